@@ -36,11 +36,11 @@ const layers: readonly Layer[] = [
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
   ...machines.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
-  {
-    place: "src/jetstream/",
+  ...["src/jetstream/", "src/migrate/"].map((place) => ({
+    place,
     mayImport: ["src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
-  },
+  })),
   ...serverRooms,
   { place: "src/server/", mayImport: belowServer, remedy: throughPorts },
   {
@@ -117,6 +117,7 @@ const layers: readonly Layer[] = [
       "src/compose/plugins/",
       "src/go_cluster/",
       "src/jetstream/mod.ts",
+      "src/migrate/mod.ts",
       "src/raft/mod.ts",
       "src/store/",
       "src/config/",

@@ -36,7 +36,7 @@ const pureFiles = [
     "progress",
     "consumer_place",
   ]
-    .map((name) => `src/jetstream/${name}.ts`),
+    .flatMap((name) => [`src/jetstream/${name}.ts`, `src/migrate/${name}.ts`]),
   "src/raft/log/wal_format.ts",
   "src/store/retention.ts",
   "src/store/file/format/record.ts",
