@@ -10,6 +10,7 @@ import {
   type Monitored,
   NATS_PAGES,
   Rates,
+  StartupProblems,
   statusFile,
   statusPage,
   streamingPage,
@@ -32,6 +33,8 @@ interface Connection {
 }
 
 export class Monitoring {
+  /** The status page shows these. Reporting one does not log it. */
+  readonly startupProblems: StartupProblems = new StartupProblems();
   readonly #options: Options;
   readonly #host: Host;
   readonly #lifecycle: Lifecycle;
@@ -177,6 +180,7 @@ export class Monitoring {
       losses: server?.losses ?? [],
       troubles: server?.troubles.present ?? { failure: "", warnings: [] },
       places: server?.troubles.places ?? [],
+      startupProblems: this.startupProblems.all,
       hasLogin: streaming.pageLogin,
       memory: this.#host.system.usage?.(),
       addresses: () => this.#addresses(),

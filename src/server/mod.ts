@@ -15,6 +15,8 @@ export {
   type Monitored,
   NATS_PAGES,
   Rates,
+  type StartupProblem,
+  StartupProblems,
   statusFile,
   statusPage,
   streamingPage,

@@ -10,5 +10,6 @@ export { metricsPage } from "./metrics.ts";
 export { NATS_PAGES } from "./nats_metrics.ts";
 export { errorPage, type LimitsPage, type Monitored, streamingPage } from "./pages.ts";
 export { Rates } from "./rates.ts";
+export { type StartupProblem, StartupProblems } from "./startup_problems.ts";
 export { statusPage } from "./status.ts";
 export { statusFile } from "./status_files.ts";

@@ -16,6 +16,7 @@ import {
   type Subscription,
 } from "../../streaming/mod.ts";
 import { byBytes, pageOf, paging, wholeNumber } from "./paging.ts";
+import type { StartupProblem } from "./startup_problems.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 
 /** What the pages are made from. */
@@ -55,6 +56,7 @@ export interface Monitored {
   readonly losses: readonly string[];
   /** What is wrong with this server itself. */
   readonly troubles: Troubles;
+  readonly startupProblems?: readonly StartupProblem[];
   /** Whether users may sign in on the status page. */
   readonly hasLogin?: boolean;
   /** Of this process, and how much it may be; absent where unknown. */

@@ -66,6 +66,7 @@ function overview(server: Monitored, rateOf: RateOf): object {
     now: Number(server.now / 1_000_000n),
     uptime: uptimeText(server.now - server.startTime),
     health: healthOf(server),
+    startup_problems: server.startupProblems,
     in_rate: received,
     // Followers deliver nothing.
     ...(server.leader === "elsewhere" ? {} : { out_rate: rateOf(SENT) }),
