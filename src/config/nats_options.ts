@@ -105,8 +105,16 @@ export interface NatsLeafOptions {
   /** Seconds; 0: the usual. */
   reconnect: number;
   remotes: NatsLeafRemote[];
+  compression?: NatsLeafCompression;
   /** Keys that mean nothing here, as they were written. */
   unused: string[];
+}
+
+/** S2 compression of leaf connections. */
+export interface NatsLeafCompression {
+  mode: "off" | "accept" | "s2_auto" | "s2_fast" | "s2_better" | "s2_best";
+  /** `s2_auto` compresses once the round-trip time exceeds this; absent: 10 ms. */
+  rttThreshold?: Millis;
 }
 
 /** A hub that this server is a leaf node of. */
@@ -123,6 +131,12 @@ export interface NatsLeafRemote {
   denyImports: string[];
   denyExports: string[];
   disabled: boolean;
+  compression?: NatsLeafCompression;
+  /** The HTTP proxy that connections to the hub are tunneled through. */
+  proxy?: { url: string; username: string; password: string; timeout: Millis };
+  webSocketCompression?: boolean;
+  /** How long the hub may take to send its first INFO. */
+  firstInfoTimeout?: Millis;
   unused: string[];
 }
 

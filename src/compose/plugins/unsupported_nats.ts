@@ -20,7 +20,6 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
     ...ofTls("websocket.tls", webSocket.tls),
     ...ofTls("leafnodes.tls", leafNodes.tls),
     ...leafNodes.remotes.flatMap((remote) => ofTls("leafnodes.remotes.tls", remote.tls)),
-    ...openLeafPort(nats),
   ];
   const unused = new Set([leafNodes, ...leafNodes.remotes].flatMap((block) => block.unused));
   warnings.push(...[...unused].map((key) => `"${key}" of "leafnodes" has no effect`));
@@ -31,15 +30,6 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
     return `"${key}" of "jetstream" has no effect${remedy}`;
   }));
   return warnings;
-}
-
-/** Operators who ask their clients for credentials may think that leaf nodes are asked, too. */
-function openLeafPort({ leafNodes, user, token, users, nkeys }: NatsOptions): string[] {
-  const { port, user: own, nkey, users: ownUsers } = leafNodes;
-  const isOpen = port !== 0 && own === "" && nkey === "" && ownUsers.length === 0;
-  const asksClients = user !== "" || token !== "" || users.length > 0 || nkeys.length > 0;
-  if (!isOpen || !asksClients) return [];
-  return ['Servers may connect as leaf nodes without credentials: set "authorization" in "leafnodes"'];
 }
 
 function ofTls(name: string, tls: NatsTlsOptions | undefined): string[] {
