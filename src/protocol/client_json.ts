@@ -1,0 +1,37 @@
+/** Parses JSON from a client or a peer within fixed limits, which are checked before the parser allocates anything. */
+
+/** Characters. Equal to the default `max_payload`. */
+export const JSON_LENGTH_MAX = 1024 * 1024;
+/** Nested arrays and objects. The deepest valid request has five levels; code that recurses over the result relies on this. */
+export const JSON_DEPTH_MAX = 32;
+
+/** The text exceeds a limit. It is a SyntaxError, so callers can treat it like any other malformed JSON. */
+export class JsonLimitExceeded extends SyntaxError {
+  override readonly name = "JsonLimitExceeded";
+}
+
+/** `JSON.parse` for untrusted text. Throws SyntaxError, or its subclass JsonLimitExceeded. */
+export function parseClientJson(text: string, maxLength: number = JSON_LENGTH_MAX): unknown {
+  const problem = jsonLimitProblem(text, maxLength);
+  if (problem !== undefined) throw new JsonLimitExceeded(problem);
+  return JSON.parse(text);
+}
+
+/** Describes the limit that the text exceeds, if any. The text need not be valid JSON. */
+export function jsonLimitProblem(text: string, maxLength: number = JSON_LENGTH_MAX): string | undefined {
+  if (text.length > maxLength) return `it has ${text.length} characters, and the maximum is ${maxLength}`;
+  let depth = 0;
+  let isInString = false;
+  for (let i = 0; i < text.length; i++) {
+    const character = text[i];
+    if (isInString) {
+      if (character === "\\") i++;
+      else if (character === '"') isInString = false;
+    } else if (character === '"') isInString = true;
+    else if (character === "]" || character === "}") depth--;
+    else if ((character === "[" || character === "{") && ++depth > JSON_DEPTH_MAX) {
+      return `it is nested deeper than the maximum of ${JSON_DEPTH_MAX} levels`;
+    }
+  }
+  return undefined;
+}
