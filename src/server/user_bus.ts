@@ -1,0 +1,125 @@
+/**
+ * The bus of every part that acts for users. Users choose reply subjects, inboxes, deliver subjects, republish destinations
+ * and stream subjects, but the server sends and subscribes with its own permissions. This wrapper keeps two invariants:
+ *
+ * - Nothing sent through it reaches a subject on which a server takes commands.
+ * - No subscription made through it receives admin or Raft messages.
+ */
+import type { LimitedLog } from "../ports/limited_log.ts";
+import type { Answer, BusSubscription, Handler, MessageBus, SubjectBytes, WayToNats } from "../ports/message_bus.ts";
+import {
+  isJetStreamCommand,
+  isPrivateSubject,
+  isServerSubject,
+  overlapsPrivateSubjects,
+} from "../protocol/reserved_subjects.ts";
+import type { Millis } from "../protocol/units.ts";
+
+export interface UserBusOptions {
+  /** Receives a line for each dropped message. */
+  readonly refusals: Pick<LimitedLog, "error">;
+  /**
+   * Mirrors and sources are JetStream clients: their requests, acks and flow control replies may go to JetStream's subjects.
+   * Deliveries and republished messages, which use `publishAs`, never may.
+   */
+  readonly isJetStreamClient?: boolean;
+}
+
+/** Optional methods that neither send nor subscribe. */
+const FORWARDED = [
+  "isHeard",
+  "isHeardAfar",
+  "hasLiteralSubscriber",
+  "push",
+  "relax",
+  "caughtUp",
+  "holdBack",
+  "onTopology",
+];
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+export class UserBus implements MessageBus {
+  readonly #inner: MessageBus;
+  readonly #refusals: UserBusOptions["refusals"];
+  readonly #isJetStreamClient: boolean;
+  readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
+
+  constructor(inner: MessageBus, { refusals, isJetStreamClient = false }: UserBusOptions) {
+    this.#inner = inner;
+    this.#refusals = refusals;
+    this.#isJetStreamClient = isJetStreamClient;
+    if (inner.publishAs !== undefined) {
+      this.publishAs = (to, subject, reply, payload, start, data, end) =>
+        this.#permits(to, false) && inner.publishAs!(to, subject, reply, payload, start, data, end);
+    }
+    for (const name of FORWARDED) {
+      const method: unknown = Reflect.get(inner, name);
+      if (typeof method === "function") Reflect.set(this, name, method.bind(inner));
+    }
+  }
+
+  get connected(): boolean {
+    return this.#inner.connected;
+  }
+
+  get maxPayload(): number {
+    return this.#inner.maxPayload;
+  }
+
+  get url(): string {
+    return this.#inner.url;
+  }
+
+  get way(): WayToNats | undefined {
+    return this.#inner.way;
+  }
+
+  subscribe(subject: string, handler: Handler): BusSubscription {
+    if (!overlapsPrivateSubjects(subject)) return this.#inner.subscribe(subject, handler);
+    return this.#inner.subscribe(subject, (message) => {
+      if (!isPrivateSubject(message.buffer, message.subjectStart, message.subjectEnd)) handler(message);
+    });
+  }
+
+  publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number): boolean {
+    return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publish(subject, payload, start, end);
+  }
+
+  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
+    return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publishRequest(subject, reply, payload);
+  }
+
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+    if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
+      return Promise.resolve({ kind: "no responders" });
+    }
+    return this.#inner.request(subject, payload, timeout);
+  }
+
+  flush(): Promise<void> {
+    return this.#inner.flush();
+  }
+
+  onBatchEnd(listener: () => void): void {
+    this.#inner.onBatchEnd(listener);
+  }
+
+  onConnection(listener: (connected: boolean) => void): void {
+    this.#inner.onConnection(listener);
+  }
+
+  close(): Promise<void> {
+    return this.#inner.close();
+  }
+
+  #permits(subject: SubjectBytes, allowsJetStream: boolean): boolean {
+    if (!isServerSubject(subject) && (allowsJetStream || !isJetStreamCommand(subject))) return true;
+    this.#refusals.error(() =>
+      `Dropped a message to the reserved subject ${JSON.stringify(decoder.decode(subject))}: ` +
+      "a client named it as a reply subject, inbox, deliver subject or republish destination"
+    );
+    return false;
+  }
+}
