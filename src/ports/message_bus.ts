@@ -77,6 +77,9 @@ export interface MessageBus {
    * Sends a message to whoever listens on `to`, and sees it under `subject`, with `payload[start, data)` as headers and the
    * rest up to `end` as payload. `reply` may be empty. Returns `false` when nobody listens there, too. Absent where NATS
    * lets nobody do so.
+   *
+   * This call delivers stored messages, so it accepts every message that a stream can hold: `subject` may contain wildcard
+   * tokens, and the payload may exceed `maxPayload`.
    */
   publishAs?(
     to: SubjectBytes,
@@ -90,6 +93,12 @@ export interface MessageBus {
 
   /** Whether anybody listens on this subject at the moment. Absent where nobody can tell. */
   isHeard?(subject: SubjectBytes): boolean;
+
+  /**
+   * Whether a subscription to exactly this subject exists: in the queue group `queue`, or outside any group if `queue` is
+   * empty. Wildcard subscriptions do not count. Present together with {@link publishAs}.
+   */
+  hasLiteralSubscriber?(subject: SubjectBytes, queue: string): boolean;
 
   /** Whether somebody beyond a leaf connection listens on this subject, and may answer. Absent where nobody can tell. */
   isHeardAfar?(subject: SubjectBytes): boolean;

@@ -23,6 +23,7 @@ export class StandingBus implements MessageBus {
   #batchEnded: () => void = () => {};
   readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
   readonly isHeard?: NonNullable<MessageBus["isHeard"]>;
+  readonly hasLiteralSubscriber?: NonNullable<MessageBus["hasLiteralSubscriber"]>;
   readonly isHeardAfar?: NonNullable<MessageBus["isHeardAfar"]>;
   readonly push?: NonNullable<MessageBus["push"]>;
   readonly relax?: NonNullable<MessageBus["relax"]>;
@@ -35,6 +36,9 @@ export class StandingBus implements MessageBus {
     this.#standstill = standstill;
     if (inner.publishAs !== undefined) this.publishAs = this.#publishAs;
     if (inner.isHeard !== undefined) this.isHeard = (subject) => inner.isHeard!(subject);
+    if (inner.hasLiteralSubscriber !== undefined) {
+      this.hasLiteralSubscriber = (subject, queue) => inner.hasLiteralSubscriber!(subject, queue);
+    }
     if (inner.isHeardAfar !== undefined) this.isHeardAfar = (subject) => inner.isHeardAfar!(subject);
     if (inner.push !== undefined) this.push = () => inner.push!();
     if (inner.relax !== undefined) this.relax = (relaxed) => inner.relax!(relaxed);

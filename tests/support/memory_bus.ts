@@ -131,6 +131,14 @@ export class MemoryNet {
     return false;
   }
 
+  /** For {@link MemoryBus}: whether a bus that it reaches subscribes to exactly this subject. */
+  hasLiteralSubscriber(from: MemoryBus, subject: string): boolean {
+    for (const { bus, subject: pattern } of this.#interested(subject)) {
+      if (pattern === subject && bus.connected && this.reaches(from.name, bus.name)) return true;
+    }
+    return false;
+  }
+
   /** For {@link MemoryBus}: sends to everybody interested in `to` and answers whether there was anybody. */
   route(from: MemoryBus, parcel: Parcel, to = parcel.subject): boolean {
     let anybody = false;
@@ -365,13 +373,18 @@ export class MemoryBus implements MessageBus {
     data: number,
     end: number,
   ): boolean {
-    if (!this.#connected || end - start > this.maxPayload) return false;
+    if (!this.#connected) return false;
     const parcel = { subject: textOf(subject), reply: textOf(reply), payload: payload.slice(start, end) };
     return this.#net.route(this, { ...parcel, headers: data - start, noResponders: false }, textOf(to));
   }
 
   isHeard(subject: Uint8Array): boolean {
     return this.#net.isHeard(this, textOf(subject));
+  }
+
+  /** This network has no queue groups. */
+  hasLiteralSubscriber(subject: Uint8Array, queue: string): boolean {
+    return queue === "" && this.#net.hasLiteralSubscriber(this, textOf(subject));
   }
 
   #lose(): void {

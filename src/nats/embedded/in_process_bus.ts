@@ -19,7 +19,14 @@ import type {
 import type { Clock } from "../../ports/clock.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
-import { NatsSubscription, publishable, type Target, validSubject } from "./subjects/mod.ts";
+import {
+  type Interest,
+  isSingleField,
+  NatsSubscription,
+  publishable,
+  type Target,
+  validSubject,
+} from "./subjects/mod.ts";
 import { caughtUp, type Consumer, isFarBehind, type Turn } from "./output/mod.ts";
 
 /** What a bus needs of its server. */
@@ -168,13 +175,23 @@ export class InProcessBus implements MessageBus, Target {
     data: number,
     end: number,
   ): boolean {
-    if (!publishable(subject)) return false;
+    if (!isSingleField(subject)) return false;
     return this.#send(to, reply, payload, start, end, data - start, subject) && this.#heard;
   }
 
   isHeard(subject: Uint8Array): boolean {
     const { locals, remotes, groups } = this.#account.cache.find(subject, 0, subject.length);
     return locals.length > 0 || remotes.length > 0 || groups.length > 0;
+  }
+
+  hasLiteralSubscriber(subject: Uint8Array, queue: string): boolean {
+    const { locals, remotes, groups } = this.#account.cache.find(subject, 0, subject.length);
+    const text = textOf(subject, 0, subject.length);
+    const isLiteral = (interest: Interest) => interest.subject === text;
+    if (queue === "") return locals.some(isLiteral) || remotes.some(isLiteral);
+    const name = utf8(queue);
+    const group = groups.find((each) => each.name === name);
+    return group !== undefined && [group.locals, group.remotes, group.far ?? []].some((each) => each.some(isLiteral));
   }
 
   isHeardAfar(subject: Uint8Array): boolean {
@@ -298,7 +315,7 @@ export class InProcessBus implements MessageBus, Target {
     const { map } = this.#account;
     const subject = map === undefined || shown.length > 0 ? to : latin1Bytes(map(textOf(to, 0, to.length)));
     const { length } = subject;
-    if (!this.#open || size > this.maxPayload) return false;
+    if (!this.#open || (size > this.maxPayload && shown.length === 0)) return false;
     if (!this.#recent.is(subject, 0, length) && !publishable(subject)) return false;
     const message = this.#message;
     const needed = subject.length + reply.length + shown.length + 36;

@@ -141,6 +141,30 @@ Deno.test("InProcessBus.publishAs shows clients another subject than where they 
   });
 });
 
+Deno.test("InProcessBus.publishAs delivers a wildcard subject and a payload above max_payload, but no white space", async () => {
+  await withEmbedded({}, async (server) => {
+    const bus = server.openBus("test");
+    bus.subscribe("in", () => {});
+    const none = new Uint8Array(0);
+    const large = new Uint8Array(bus.maxPayload + 1);
+    assert.equal(bus.publishAs!(bytes("in"), bytes("o.*"), none, large, 0, 0, large.length), true);
+    assert.equal(bus.publishAs!(bytes("in"), bytes("o x"), none, none, 0, 0, 0), false);
+    await bus.flush();
+  });
+});
+
+Deno.test("InProcessBus.hasLiteralSubscriber ignores wildcard subscriptions and other queue groups", async () => {
+  await withEmbedded({}, async (server) => {
+    const bus = server.openBus("test");
+    const client = await RawNatsClient.connect(server.address.port);
+    await client.ask('CONNECT {"verbose":false}\r\nSUB a.* 1\r\nSUB a.* g 2\r\nSUB a.plain 3\r\nSUB a.queue g 4\r\n');
+    const found = (subject: string) =>
+      ["", "g", "h"].filter((queue) => bus.hasLiteralSubscriber!(bytes(subject), queue));
+    assert.deepEqual([found("a.other"), found("a.plain"), found("a.queue")], [[], [""], ["g"]]);
+    await client.close();
+  });
+});
+
 Deno.test("InProcessBus hands out headers before the payload, those from other buses too", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");

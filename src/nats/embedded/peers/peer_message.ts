@@ -10,6 +10,8 @@ const DOT = 46;
 const T = 84;
 /** `$JS.ACK.` */
 const ACK_PREFIX = new Uint8Array([36, 74, 83, 46, 65, 67, 75, 46]);
+/** The dots in the shortest form of an ack subject. */
+const ACK_DOTS = 8;
 
 /** The message at hand, reused for every one of a connection. */
 export class PeerMessage extends Message {
@@ -72,8 +74,12 @@ export class PeerMessage extends Message {
 function findShownSubject(message: Message): boolean {
   const { buffer, replyStart, replyEnd } = message;
   for (let i = 0; i < ACK_PREFIX.length; i++) if (buffer[replyStart + i] !== ACK_PREFIX[i]) return false;
-  const mark = buffer.lastIndexOf(AT, replyEnd - 1);
-  if (mark < replyStart || mark === replyEnd - 1) return false;
+  // Names and the subject may contain the separator too: it is the first one after the numbers have begun.
+  let mark = replyStart;
+  for (let dots = 0; mark < replyEnd && (dots < ACK_DOTS || buffer[mark] !== AT); mark++) {
+    if (buffer[mark] === DOT) dots++;
+  }
+  if (mark >= replyEnd - 1) return false;
   message.shownStart = mark + 1;
   message.shownEnd = replyEnd;
   message.replyEnd = mark;

@@ -303,9 +303,9 @@ Deno.test("the subject that clients are to see travels behind the reply subject,
     const client = await quietClient(server);
     await client.ask("SUB here 7\r\n");
     client.take();
-    await peer.send("RMSG $G here $JS.ACK.s.c.1@a@orders 2\r\nhi\r\nRMSG $G here a@b 2\r\nho\r\n");
+    await peer.send("RMSG $G here $JS.ACK.s@t.c.1.1.1.9.0@to@example 2\r\nhi\r\nRMSG $G here a@b 2\r\nho\r\n");
     const seen = await client.until((text) => text.endsWith("ho\r\n"));
-    assert.equal(seen, "MSG orders 7 $JS.ACK.s.c.1@a 2\r\nhi\r\nMSG here 7 a@b 2\r\nho\r\n");
+    assert.equal(seen, "MSG to@example 7 $JS.ACK.s@t.c.1.1.1.9.0 2\r\nhi\r\nMSG here 7 a@b 2\r\nho\r\n");
     await client.close();
     await peer.close();
   });

@@ -4,7 +4,7 @@
  * Must not know: connections, or what messages hold.
  */
 export { type Interest, RemoteInterest } from "./interest.ts";
-export { publishable } from "./publishable.ts";
+export { isSingleField, publishable } from "./publishable.ts";
 export { SubjectCache } from "./subject_cache.ts";
 export { covers } from "../../../protocol/subjects.ts";
 export { splitEntry, USER_INFO } from "./subject_rules.ts";

@@ -12,3 +12,12 @@ export function publishable(subject: Uint8Array): boolean {
   }
   return true;
 }
+
+/** Whether the bytes form one field of a protocol line: not empty, and without white space. */
+export function isSingleField(bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i]!;
+    if (byte === 32 || byte === 9 || byte === 13 || byte === 10) return false;
+  }
+  return bytes.length > 0;
+}
