@@ -10,7 +10,7 @@ import { eventually } from "./deadline.ts";
 /** Options of a hub that everybody may be a leaf of. */
 export function hubOptions(port: Partial<LeafPortOptions> = {}): Partial<EmbeddedNatsOptions> {
   return {
-    leafNodes: { port: { host: "127.0.0.1", port: 0, authorization: {}, isOpen: true, ...port } },
+    leafNodes: { port: { host: "127.0.0.1", port: 0, authorization: {}, ...port } },
   };
 }
 

@@ -26,7 +26,7 @@ function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
   const { host, port, advertise, noAdvertise, tls, account, minVersion, authTimeout } = nats.leafNodes;
   const own = ownUsersOf(nats);
   return {
-    ...{ host, port: portOf(port), noAdvertise, isOpen: own === undefined },
+    ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: own === undefined },
     authorization: { ...own ?? authorizationOf(nats, "LEAFNODE"), timeout: authTimeout * SECOND },
     ...given({
       advertise: advertise || undefined,

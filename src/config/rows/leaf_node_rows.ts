@@ -34,7 +34,7 @@ const portRows: readonly OptionRow[] = [
     ...LEAF_NODES,
     keys: ["authorization"],
     help: "Map, below: what leaf nodes must present",
-    defaultText: "what clients must; without a user they get into the global account",
+    defaultText: "the credentials that clients need",
   },
   {
     ...LEAF_NODES,

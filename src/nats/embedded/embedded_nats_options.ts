@@ -146,8 +146,8 @@ export interface LeafPortOptions {
   readonly tls?: ClientTlsOptions;
   /** Who may connect, and to which account. */
   readonly authorization: AuthorizationOptions;
-  /** Whether those who give no credentials may as well. */
-  readonly isOpen?: boolean;
+  /** True if the port has no users of its own, so that `authorization` is that of clients. */
+  readonly usesClientCredentials?: boolean;
   /** The account of those whose user has none; absent: the global one. */
   readonly account?: string;
   /** The oldest release of nats-server that may connect, e.g. `2.9.0`. */
@@ -194,7 +194,7 @@ export interface LeafNodeOptions {
 
 /** The pages whose scripts may connect. Programs name no page, and may. */
 export interface OriginRules {
-  /** Only pages from the host and port that the client calls this server by. */
+  /** Allows only pages with the scheme, host and port of the request. */
   readonly sameOrigin?: boolean;
   /** Only pages from these, as `https://host[:port]`; absent or empty: from anywhere. */
   readonly allowedOrigins?: readonly string[];

@@ -6,6 +6,7 @@ import { quoted, utf8 } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Message } from "../message.ts";
 import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
+import { hasWhitespace } from "../subjects/mod.ts";
 import { Leaf, type LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type LeafConnect, readLeafConnect, type Welcome } from "./leaf_info.ts";
@@ -26,6 +27,8 @@ export class AcceptedLeaf extends Leaf {
   readonly nonce: string;
   /** Resolves once it is known who the other server is. */
   readonly known: Promise<void>;
+  /** What the log adds if the login is refused. */
+  refusalReason = "";
   readonly #door: LeafDoor;
   #permissions: Permissions | undefined;
   /** What it has said of itself, once it is taken in. */
@@ -73,6 +76,8 @@ export class AcceptedLeaf extends Leaf {
   #faultOf({ lang, gateway, cluster, version }: LeafConnect): string | undefined {
     if (lang !== "") return "attempted to connect to leaf node port";
     if (gateway !== "") return `Rejecting connection from gateway ${quoted(utf8(gateway))} on the leafnode port`;
+    // The name becomes an argument of the lines that are sent on routes.
+    if (hasWhitespace(cluster)) return "cluster name cannot contain spaces";
     const { minVersion } = this.#door;
     if (minVersion !== undefined && isOlder(version, minVersion)) {
       return `connection rejected since minimum version required is ${quoted(minVersion)}`;
@@ -97,6 +102,11 @@ export class AcceptedLeaf extends Leaf {
   #expectEnd(until: Millis | undefined): void {
     this.#end();
     this.#end = until === undefined ? () => {} : this.server.clock.wakeAt(until, () => this.fail(...USER_EXPIRED));
+  }
+
+  override refuse(): void {
+    const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
+    this.fail("Authorization Violation", "Authentication Failure", `Authorization Violation${reason}`);
   }
 
   protected override left(reason: string): void {

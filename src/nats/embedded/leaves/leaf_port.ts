@@ -7,7 +7,7 @@ import { demandsCertificates, type LeafPortOptions } from "../embedded_nats_opti
 import { ownUrls } from "../addresses.ts";
 import { greet } from "../greeting.ts";
 import { newNonce } from "../identity.ts";
-import { type Admission, type Gate, isNobody } from "../security/mod.ts";
+import type { Admission, Gate } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafDoor } from "./accepted_leaf.ts";
 import type { LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
@@ -18,6 +18,8 @@ const AUTH_TIMEOUT: Millis = 2_000;
 const ACCEPT_PAUSE: Millis = 100;
 /** Connections that have not said who they are; more are not accepted. */
 const MAX_STRANGERS = 256;
+const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
+  'add them to its remote, or set "authorization" in "leafnodes" on this server';
 
 /** The port could not be opened. */
 export class LeafPortFailed extends NetworkFailed {}
@@ -97,15 +99,15 @@ export class LeafPort implements LeafDoor {
     for (const connection of this.#strangers) void connection.close();
   }
 
-  admission({ nonce, connection }: AcceptedLeaf, request: LeafConnect): Awaitable<Admission | undefined> {
-    // As in the reference: where the port has no users of its own, credentials are for those who want another account.
-    const isWelcome = this.#options.isOpen === true && (isNobody(request) || !this.#authorization.hasUsers);
-    const stranger = isWelcome ? this.#authorization.stranger() : undefined;
-    return stranger ?? this.#authorization.check({
-      request,
-      nonce,
-      certificate: connection.tls?.peer,
-      address: connection.remote.host,
+  admission(leaf: AcceptedLeaf, request: LeafConnect): Awaitable<Admission | undefined> {
+    const { nonce, connection } = leaf;
+    const explain = (reason: string) => leaf.refusalReason = reason;
+    if (this.#options.usesClientCredentials === true) explain(CLIENT_CREDENTIALS_NEEDED);
+    // Older leaf nodes send the token in `nats://token@host` only as a user name.
+    const token = request.token || (request.password === "" ? request.user : "");
+    return this.#authorization.check({
+      ...{ request: { ...request, token }, nonce, explain },
+      ...{ certificate: connection.tls?.peer, address: connection.remote.host },
     });
   }
 

@@ -7,7 +7,7 @@ import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
 import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { rounds } from "../../../../tests/support/series.ts";
-import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
+import type { AuthorizationOptions, EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
 const connect = (more: object = {}) => `CONNECT ${JSON.stringify({ name: "edge", headers: true, ...more })}\r\n`;
 
@@ -82,7 +82,7 @@ Deno.test("JetStream's own subjects stay on their side, whatever is subscribed t
 Deno.test("a leaf's user limits what it passes on, in both directions", async () => {
   const rules = { publish: { allow: ["up.>"], deny: ["up.secret"] }, subscribe: { allow: ["down.*"] } };
   const authorization = { users: [{ user: "u", password: "p", permissions: rules }] };
-  await withEmbedded(hubOptions({ authorization, isOpen: false }), async (server) => {
+  await withEmbedded(hubOptions({ authorization }), async (server) => {
     const one = await client(server);
     await one.ask("SUB up.a 1\r\nSUB up.secret 2\r\nSUB > 3\r\nSUB other 4\r\n");
     const { leaf, told } = await joined(server, { user: "u", pass: "p" });
@@ -136,7 +136,7 @@ Deno.test("a leaf that takes nothing keeps nobody waiting: what is too much for 
 });
 
 const strict: Partial<EmbeddedNatsOptions> = hubOptions({
-  ...{ authorization: { users: [{ user: "u", password: "p" }] }, isOpen: false, minVersion: "2.9.10" },
+  ...{ authorization: { users: [{ user: "u", password: "p" }] }, minVersion: "2.9.10" },
 });
 
 Deno.test("who may not be a leaf is told why", async (t) => {
@@ -149,6 +149,7 @@ Deno.test("who may not be a leaf is told why", async (t) => {
       [connect({ ...known, lang: "node" }), "attempted to connect to leaf node port"],
       [connect({ ...known, gateway: "g" }), 'Rejecting connection from gateway "g" on the leafnode port'],
       [connect({ ...known, cluster: "c1" }), "remote leafnode has same cluster name"],
+      [connect({ ...known, cluster: "c2 $G x\r\nRMSG B note 0\r\n" }), "cluster name cannot contain spaces"],
       [connect({ ...known, version: "2.9.9" }), 'connection rejected since minimum version required is "2.9.10"'],
     ];
     for (const [said, answer] of cases) {
@@ -163,6 +164,35 @@ Deno.test("who may not be a leaf is told why", async (t) => {
     assert.equal(server.leaves.list().length, 1);
     await close(welcome.leaf);
   });
+});
+
+Deno.test("a leaf port without users of its own requires the credentials of a client", async () => {
+  const users = [{ user: "u", password: "p" }];
+  const cases: readonly (readonly [AuthorizationOptions, credentials: object, isAdmitted: boolean])[] = [
+    [{}, {}, true],
+    [{}, { user: "u", pass: "wrong" }, true],
+    [{ user: "u", password: "p" }, {}, false],
+    [{ user: "u", password: "p" }, { user: "u", pass: "wrong" }, false],
+    [{ user: "u", password: "p" }, { user: "u", pass: "p" }, true],
+    [{ token: "t" }, {}, false],
+    [{ token: "t" }, { user: "wrong" }, false],
+    [{ token: "t" }, { auth_token: "t" }, true],
+    [{ token: "t" }, { user: "t" }, true],
+    [{ users }, {}, false],
+    [{ users }, { user: "u", pass: "p" }, true],
+    [{ users, noAuthUser: "u" }, {}, true],
+    [{ users, noAuthUser: "u" }, { user: "u", pass: "wrong" }, false],
+  ];
+  for (const [authorization, credentials, isAdmitted] of cases) {
+    const log = new RecordingLog();
+    await withEmbedded(hubOptions({ authorization, usesClientCredentials: true }), async (server) => {
+      const { leaf } = await joined(server, credentials);
+      const refusals = log.count(/Authorization Violation: .* set "authorization" in "leafnodes"/);
+      const expected = isAdmitted ? [1, 0] : [0, 1];
+      assert.deepEqual([server.leaves.list().length, refusals], expected, JSON.stringify([authorization, credentials]));
+      await leaf.close();
+    }, { log });
+  }
 });
 
 const word = fc.oneof(

@@ -23,7 +23,7 @@ export function parseLeafUrl(text: string): LeafUrl {
   return {
     ...addressIn(url),
     user,
-    password: user === undefined ? undefined : decodeURIComponent(url.password),
+    password: url.password === "" ? undefined : decodeURIComponent(url.password),
     tls: url.protocol === "tls:",
   };
 }

@@ -196,7 +196,9 @@ export class RemoteHub {
     this.#session = session;
     this.#hears(info);
     const user = [url, ...this.#urls].find((each) => each.user !== undefined);
-    const password = user === undefined ? {} : { user: user.user, pass: user.password ?? "" };
+    // A user name without a password may be a token.
+    const secret = user?.password === undefined ? { auth_token: user?.user } : { pass: user.password };
+    const password = user === undefined ? {} : { user: user.user, ...secret };
     const credentials = { ...password, ...login?.answer(info.nonce) };
     await session.run(leafConnectLine(this.#parts.own(), { isHub, denied: denyImports, credentials }));
     await session.ended;

@@ -35,7 +35,7 @@ class World {
   }
 
   startHub(): Promise<NatsServer> {
-    const port = { host: "10.0.0.1", port: PORT, authorization: {}, isOpen: true };
+    const port = { host: "10.0.0.1", port: PORT, authorization: {} };
     return this.start("10.0.0.1", { leafNodes: { port } });
   }
 
@@ -106,7 +106,7 @@ Deno.test("a hub that hears itself through this leaf is left alone for half a mi
   const leaf = await world.startLeaf();
   await world.clock.until(() => hub.leaves.list().length === 1, 1_000, "the leaf");
   // The leaf has a second way to the hub, as if that were another.
-  const port = { host: "10.0.0.2", port: PORT, authorization: {}, isOpen: true };
+  const port = { host: "10.0.0.2", port: PORT, authorization: {} };
   await world.stop(leaf);
   const bridge = await world.start("10.0.0.2", {
     leafNodes: { port, remotes: [{ urls: [`nats-leaf://10.0.0.1:${PORT}`] }] },

@@ -45,10 +45,6 @@ export class JwtAuthorization implements Gate {
     return undefined;
   }
 
-  stranger(): undefined {
-    return undefined;
-  }
-
   /** Nobody knows what tokens there are. */
   someoneMayPublish(): boolean {
     return true;

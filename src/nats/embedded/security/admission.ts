@@ -29,6 +29,8 @@ export interface Applicant {
   readonly certificate: PeerCertificate | undefined;
   /** Where it comes from. */
   readonly address?: string;
+  /** Called before a refusal whose cause the log should name. The peer is never told. */
+  readonly explain?: (reason: string) => void;
 }
 
 /** Decides who may come in. */
@@ -47,8 +49,6 @@ export interface Gate {
   refusalOf(request: Credentials): string;
   /** The rights of a connection that has not said who it is; `undefined`: it must say so first. */
   anonymous(): Admission | undefined;
-  /** The rights of a connection that need not say who it is; `undefined`: there is none. */
-  stranger(): Admission | undefined;
   /** Checks credentials; `undefined`: refused. */
   check(applicant: Applicant): Awaitable<Admission | undefined>;
   /** Whether some user of an account may connect and publish to a subject. */

@@ -77,11 +77,6 @@ export class Authorization implements Gate {
     return this.#guest === undefined ? undefined : this.#admit(this.#guest, this.#guest.user);
   }
 
-  /** The rights of a connection that need not say who it is. */
-  stranger(): Admission {
-    return this.anonymous() ?? { account: this.#parts.account(undefined), permissions: undefined, user: "" };
-  }
-
   /** Checks credentials; `undefined`: refused. Answers later when a hash must be computed. */
   check(applicant: Applicant): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();

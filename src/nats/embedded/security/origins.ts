@@ -11,9 +11,8 @@ export function originFault(
   if (origin === undefined || origin === "" || (!sameOrigin && allowedOrigins.length === 0)) return undefined;
   const page = normalOrigin(origin);
   if (page === undefined) return `origin not allowed: ${JSON.stringify(origin)} names no host`;
-  // A page and its server may differ in whether they are encrypted: a port tells enough.
   const own = normalOrigin(`${isEncrypted ? "https" : "http"}://${host}`);
-  if (sameOrigin && (own === undefined || placeOf(page) !== placeOf(own))) return "origin not allowed: not same origin";
+  if (sameOrigin && page !== own) return "origin not allowed: not same origin";
   if (allowedOrigins.length === 0 || allowedOrigins.some((allowed) => normalOrigin(allowed) === page)) return undefined;
   return "origin not allowed: not in the allowed list";
 }
@@ -24,8 +23,4 @@ function normalOrigin(text: string): string | undefined {
   const { protocol, hostname, port } = new URL(text);
   if (hostname === "") return undefined;
   return `${protocol}//${hostname}:${port || (protocol === "https:" ? "443" : "80")}`;
-}
-
-function placeOf(origin: string): string {
-  return origin.slice(origin.indexOf("//"));
 }

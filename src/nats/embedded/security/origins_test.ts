@@ -19,6 +19,8 @@ const cases: readonly [rules: OriginRules, host: string, tls: boolean, origin: s
   [same, "[::1]:8080", false, "http://[::1]:8080"],
   [same, "a.test:8443", true, "https://a.test", notSame],
   [same, "a.test", true, "http://a.test", notSame],
+  [same, "a.test:8443", true, "http://a.test:8443", notSame],
+  [same, "a.test:8080", false, "https://a.test:8080", notSame],
   [same, "a.test", false, "http://a.test.example", notSame],
   [same, "", false, "http://a.test", notSame],
   [listed, "a.test", false, "https://shop.example"],
