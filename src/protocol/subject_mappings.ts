@@ -1,6 +1,6 @@
 /** Where messages go instead of the subject that they are published to. Texts hold one character a byte. */
 import { BadTransform, numbered, SubjectTransform } from "./subject_transform.ts";
-import { matches } from "./subjects.ts";
+import { hasWildcard, matches } from "./subjects.ts";
 
 const FULL_WEIGHT = 100;
 
@@ -21,6 +21,9 @@ export interface MappingDestination {
 export function mappingFault({ subject, destinations }: SubjectMapping): string | undefined {
   const totals = new Map<string, number>();
   for (const { subject: to, weight, cluster } of destinations) {
+    // Only functions may contain spaces, and only a source with wildcards has its functions evaluated.
+    const literal = hasWildcard(subject) ? to.replace(/(?<=^|\.)\{\{[^.]*\}\}(?=\.|$)/g, "") : to;
+    if (/[ \t\r\n]/.test(literal)) return `to ${JSON.stringify(to)} : a subject cannot contain whitespace`;
     try {
       new SubjectTransform(subject, to);
     } catch (cause) {

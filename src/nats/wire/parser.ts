@@ -255,7 +255,11 @@ export class FrameParser {
     let byte = 0;
     for (;;) {
       const blanks = at;
-      while (at < end && ((byte = buffer[at]!) === SPACE || byte === TAB)) at++;
+      // A CR without LF separates arguments, as it does for the nats-servers that the subject may be forwarded to.
+      while (
+        at < end &&
+        ((byte = buffer[at]!) === SPACE || byte === TAB || (byte === CR && at + 1 < end && buffer[at + 1] !== LF))
+      ) at++;
       if (at >= end) break;
       if (count === 0) this.argumentsStart = at;
       if (byte === LF || (byte === CR && at + 1 < end && buffer[at + 1] === LF)) {
@@ -336,14 +340,13 @@ export class FrameParser {
   }
 }
 
-/** The end of the token that begins at `at`; `end` when that is not certain yet. A CR counts as its byte unless LF follows. */
+/** The end of the token that begins at `at`; `end` if more bytes are needed to find it. */
 function tokenEnd(buffer: Uint8Array, at: number, end: number): number {
   let i = at;
   for (; i < end; i++) {
     const byte = buffer[i]!;
     if (byte > SPACE) continue;
-    if (byte === SPACE || byte === TAB || byte === LF) return i;
-    if (byte === CR && (i + 1 >= end || buffer[i + 1] === LF)) return i + 1 >= end ? end : i;
+    if (byte === SPACE || byte === TAB || byte === LF || byte === CR) return i;
   }
   return end;
 }

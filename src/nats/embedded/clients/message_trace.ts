@@ -6,7 +6,7 @@ import { textOf, utf8 } from "../../wire/frames.ts";
 import { type Account, Delivery, type Interested, type ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import type { Random } from "../../../ports/random.ts";
-import { type NatsSubscription, validLiteral } from "../subjects/mod.ts";
+import { type NatsSubscription, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
 
 /** What `nats` shows kinds of connections by. */
@@ -82,7 +82,7 @@ export class TracedDelivery extends Delivery {
     const [acc, subj] = [utf8(account.name), message.subjectText];
     this.#events.push({ type: "in", ts: now(), kind: Kind.client, ...shown(from), acc, subj });
     const delivered = this.fromClient(account.name, interested, message);
-    if (!validLiteral(order.destination)) return { delivered };
+    if (!validSubject(order.destination)) return { delivered };
     const request = JSON.stringify({ header: order.headers, msgsize: message.size });
     const text = `{"server":${utf8(server)},"request":${request},"events":${JSON.stringify(this.#events)}}`;
     return { delivered, report: textMessage(order.destination, text) };

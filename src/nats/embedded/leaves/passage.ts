@@ -4,7 +4,7 @@ import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
-import { covers } from "../subjects/mod.ts";
+import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 /** Subjects whose answer is remembered. */
 const MAX_REMEMBERED = 256;
@@ -37,9 +37,9 @@ export class Passage {
 
   /** An entry that names a queue group, `subject queue`, is of no use between servers: it allows nothing, and denies all. */
   constructor(...rules: readonly SubjectRules[]) {
-    const allow = rules.flatMap((each) => each.allow ?? []);
-    this.#allow = allow.filter((entry) => !/\s/.test(entry.trim())).map((entry) => entry.trim());
-    this.#deny = rules.flatMap((each) => each.deny ?? []).map((entry) => entry.trim().split(/\s/)[0]!);
+    const allow = rules.flatMap((each) => wireEntries(each.allow)).map(splitEntry);
+    this.#allow = allow.filter(({ queue }) => queue === undefined).map(({ subject }) => subject);
+    this.#deny = rules.flatMap((each) => wireEntries(each.deny)).map((entry) => splitEntry(entry).subject);
     if (allow.length > 0 && this.#allow.length === 0) this.#deny = [">"];
     this.#isOpen = allow.length === 0 && this.#deny.every((entry) => /^(\$|_S)/.test(entry));
   }

@@ -1,6 +1,6 @@
 /** Which interest a server tells its routes, and which it honours. */
 import { matches } from "../../../protocol/subjects.ts";
-import { covers } from "../subjects/mod.ts";
+import { covers, wireEntries } from "../subjects/mod.ts";
 import type { ClusterOptions, SubjectRules } from "../embedded_nats_options.ts";
 
 export class RoutePermissions {
@@ -8,8 +8,8 @@ export class RoutePermissions {
   readonly #export: SubjectRules;
 
   constructor(permissions: ClusterOptions["permissions"]) {
-    this.#import = permissions?.import ?? {};
-    this.#export = permissions?.export ?? {};
+    this.#import = wireRules(permissions?.import);
+    this.#export = wireRules(permissions?.export);
   }
 
   /** Whether others may hear that this is wanted here: the pattern is looked up as if it were a published subject. */
@@ -25,4 +25,8 @@ export class RoutePermissions {
     return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) &&
       !deny.some((rule) => covers(rule, subject));
   }
+}
+
+function wireRules(rules: SubjectRules | undefined): SubjectRules {
+  return { allow: wireEntries(rules?.allow), deny: wireEntries(rules?.deny) };
 }

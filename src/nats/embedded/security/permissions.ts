@@ -1,7 +1,7 @@
 /** What one user may publish and subscribe to. */
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { covers, type NatsSubscription, splitEntry } from "../subjects/mod.ts";
+import { covers, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -44,13 +44,13 @@ export class Permissions {
   constructor(rules: PermissionRules, clock: Clock) {
     this.rules = rules;
     this.#clock = clock;
-    const allow = rules.publish?.allow ?? [];
+    const allow = wireEntries(rules.publish?.allow);
     const repliesOnly = rules.responses !== undefined && allow.length === 0;
     this.#publishAllow = allow.length > 0 || repliesOnly ? allow : undefined;
-    this.#publishDeny = rules.publish?.deny ?? [];
-    const subscribe = (rules.subscribe?.allow ?? []).map(splitEntry);
+    this.#publishDeny = wireEntries(rules.publish?.deny);
+    const subscribe = wireEntries(rules.subscribe?.allow).map(splitEntry);
     this.#subscribeAllow = subscribe.length > 0 ? subscribe : undefined;
-    this.#subscribeDeny = (rules.subscribe?.deny ?? []).map(splitEntry);
+    this.#subscribeDeny = wireEntries(rules.subscribe?.deny).map(splitEntry);
     this.#replies = rules.responses === undefined ? undefined : new Map();
     this.#maxReplies = rules.responses?.max ?? 1;
     this.#expiry = rules.responses?.expires ?? REPLY_EXPIRY;

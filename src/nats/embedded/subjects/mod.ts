@@ -7,6 +7,14 @@ export { type Interest, RemoteInterest } from "./interest.ts";
 export { isSingleField, publishable } from "./publishable.ts";
 export { SubjectCache } from "./subject_cache.ts";
 export { covers } from "../../../protocol/subjects.ts";
-export { splitEntry, USER_INFO } from "./subject_rules.ts";
-export { type Match, type MatchedGroup, type Place, SubjectTree, validLiteral, validSubject } from "./subject_tree.ts";
+export { splitEntry, USER_INFO, wireEntries } from "./subject_rules.ts";
+export {
+  hasWhitespace,
+  type Match,
+  type MatchedGroup,
+  type Place,
+  SubjectTree,
+  validLiteral,
+  validSubject,
+} from "./subject_tree.ts";
 export { NatsSubscription, sidKey, type Target } from "./nats_subscription.ts";

@@ -1,10 +1,16 @@
 /** Entries of permissions, and what everybody may ask. Texts hold one character a byte. */
+import { utf8 } from "../../wire/frames.ts";
 
 /** By which clients ask their server who they are and what they may do. */
 export const USER_INFO = "$SYS.REQ.USER.INFO";
 
 /** The parts of an entry `subject` or `subject queue`. */
 export function splitEntry(entry: string): { readonly subject: string; readonly queue: string | undefined } {
-  const [subject, queue] = entry.trim().split(/[ \t]+/);
+  const [subject, queue] = entry.split(/[ \t\r\n]+/).filter((part) => part !== "");
   return { subject: subject ?? "", queue };
+}
+
+/** Converts configured entries to one character a byte, the form in which subjects from the wire are compared. */
+export function wireEntries(entries: readonly string[] = []): string[] {
+  return entries.map(utf8);
 }

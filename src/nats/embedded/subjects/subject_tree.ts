@@ -375,8 +375,13 @@ export function validLiteral(subject: string): boolean {
     !subject.includes("..");
 }
 
-/** Whether a subject can be subscribed to: no empty token, and `>` alone only as the last token. */
+/** Whether the text contains a character that separates arguments or lines in the NATS protocol. */
+export function hasWhitespace(text: string): boolean {
+  return /[ \t\r\n]/.test(text);
+}
+
+/** Whether a subject can be subscribed to: no whitespace, no empty token, and `>` alone only as the last token. */
 export function validSubject(subject: string): boolean {
-  if (!validLiteral(subject)) return false;
+  if (!validLiteral(subject) || hasWhitespace(subject)) return false;
   return subject !== ">" ? !subject.startsWith(">.") && !subject.includes(".>.") : true;
 }
