@@ -144,7 +144,9 @@ export class NatsServer implements ClientHost, RouteHost, LeafHost, ShownServer 
       (isUnnamed ? { account: this.#homes[0]!, user: "" } : undefined);
     if (admission === undefined) return false;
     const isAtHome = !isUnnamed || homes.length === 0 || homes.includes(admission.account.name);
-    this.own = isAtHome ? admission : { account: this.accountOf(homes[0]), user: "" };
+    const own = isAtHome ? admission : { account: this.accountOf(homes[0]), user: "" };
+    if (login.owner !== undefined && own.account.name !== login.owner) return false;
+    this.own = own;
     for (const bus of this.buses) bus.enterAccount();
     return true;
   }

@@ -63,6 +63,8 @@ export interface OwnLogin {
   readonly certificate?: PeerCertificate;
   /** Where they name nobody: the accounts of which one is theirs; absent: any. */
   readonly homes?: readonly string[];
+  /** The account that owns the stored data. A login that would end in another account is refused and changes nothing. */
+  readonly owner?: string;
 }
 
 /** The account and rights that a connection was admitted with. */
