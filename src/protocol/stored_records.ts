@@ -19,8 +19,10 @@ export const ServerInfo = message({
    * stored there since, of which the cluster does not know. Empty where that was not noted, and for stores that are no node's.
    */
   mode: string(101),
+  /** The NATS account that owns the data. Empty until a server with an embedded NATS server has opened the store. */
+  account: string(102),
 });
-export type ServerInfo = Message<typeof ServerInfo>;
+export type ServerInfo = Omit<Message<typeof ServerInfo>, "account"> & { account?: string };
 
 /** A registered client. `pingInterval` in seconds. */
 export const ClientInfo = message({

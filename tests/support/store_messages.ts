@@ -76,6 +76,7 @@ export const identity: ServerInfo = {
   acksSubs: "_STAN.ack.test",
   nodeId: "",
   clusterIdentity: "",
+  account: "",
   mode: "",
 };
 

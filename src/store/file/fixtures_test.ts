@@ -201,6 +201,7 @@ async function checkState(state: RecoveredState | undefined, expected: FixtureSt
     acksSubs: server.AcksSubs,
     nodeId: server.NodeID,
     clusterIdentity: "",
+    account: "",
     mode: "",
   });
   const clients = follow(expected.clients, (other) => other.clients);

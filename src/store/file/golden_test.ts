@@ -20,6 +20,7 @@ const identity = {
   acksSubs: "_STAN.ack.tiny",
   nodeId: "",
   clusterIdentity: "",
+  account: "",
   mode: "",
 };
 
