@@ -6,11 +6,21 @@
  */
 import type { Millis, Nanos, Sequence } from "./units.ts";
 
+/** The first operations version with JetStream and with copies that replace a message. */
+export const JETSTREAM_VERSION = 1;
+
 /**
- * Grows with kinds of operations and fields that matter: nodes of earlier releases do not know them. 0: without JetStream and
- * copies that take the place of a message.
+ * The first operations version with these stream rules: every message has its own timestamp, a sealed stream refuses
+ * every change when it is applied, rollups apply to sourced and mirrored messages, and a stream on one literal subject
+ * can be indexed.
  */
-export const OPERATIONS_VERSION = 1;
+export const STRICT_STREAMS_VERSION = 2;
+
+/**
+ * The operations version of this release. It grows when an operation, or the way one is applied, is added. A leader
+ * proposes such an operation only when every member has announced its version.
+ */
+export const OPERATIONS_VERSION = JETSTREAM_VERSION;
 
 /**
  * Messages in the order they arrived, packed into one buffer so that none of them is an object. Message `i` has five
