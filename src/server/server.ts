@@ -190,7 +190,7 @@ export class StreamingServer {
   }
 
   /** JetStream, for whoever lets clients in or tells about it; `undefined`: it is not served here. */
-  get jetstream(): Pick<JetStream, "page" | "ready"> | undefined {
+  get jetstream(): Pick<JetStream, "page" | "inspector" | "ready"> | undefined {
     return this.#jetstream;
   }
 

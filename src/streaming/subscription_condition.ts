@@ -1,10 +1,10 @@
 /**
- * Why a subscription is sent nothing more at the moment. Every subscription is in exactly one named condition, whoever
- * asks: pages, commands. A follower knows less than the leader and names what it knows.
+ * Explains why a subscription receives no more messages at the moment. Every subscription is in exactly one condition, which
+ * the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
  */
 import type { Millis, Sequence } from "../protocol/units.ts";
 import { type Destination, movedTo } from "./moved.ts";
-import { countUndelivered, firstUndelivered } from "./selection.ts";
+import { countUndelivered, filtersOf, firstUndelivered } from "./selection.ts";
 import type { Subscription } from "./state.ts";
 import { isUnwanted } from "./subscription.ts";
 
@@ -25,7 +25,7 @@ export const CONDITIONS = [
   "client_silent",
   /** It, or a member of its group that came back, has not heard yet that it is subscribed. */
   "starting",
-  /** JetStream clients ask for none of the messages that there are for them. */
+  /** A consumer has undelivered or overdue messages, but no pull request or push subscriber to take them. */
   "unasked",
   /** A durable whose client is away. */
   "offline",
@@ -41,7 +41,9 @@ export interface Condition {
   readonly undelivered: number;
   /** Sent to it and not acknowledged. */
   readonly unacknowledged: number;
-  /** The oldest of those, ascending. */
+  /** Messages that were removed from the channel before delivery. Only the leader counts them. */
+  readonly missed: number;
+  /** The oldest unacknowledged messages, ascending. */
   readonly oldest: readonly Sequence[];
   /** Where it has moved to; absent: nowhere. */
   readonly moved?: Destination;
@@ -66,6 +68,7 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
     name,
     undelivered,
     unacknowledged: pending.size,
+    missed: leader === "here" ? missedBy(subscription, first) : 0,
     oldest: oldestOf(pending.keys()),
     ...(nextAttempt === undefined ? {} : { nextAttempt }),
     ...(moved === undefined ? {} : { moved }),
@@ -75,6 +78,29 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
 /** Its name alone, without looking at each message. */
 export function conditionNameOf(subscription: Subscription, first: Sequence, leader: Leader): ConditionName {
   return nameOf(subscription, undeliveredTo(subscription, first), leader);
+}
+
+const STALLED: ReadonlySet<ConditionName> = new Set(
+  ["leader_changing", "send_failed", "client_silent", "full", "redelivery_due"] as const,
+);
+
+/**
+ * Whether the subscription needs an operator's attention. A live worker also has no pull request while it processes a
+ * batch, so `unasked` counts only after an ack wait has expired.
+ */
+export function isStalled({ consumer }: Subscription, name: ConditionName): boolean {
+  return STALLED.has(name) || (name === "unasked" && consumer?.hasOverdue === true);
+}
+
+/** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
+function missedBy(subscription: Subscription, first: Sequence): number {
+  if (movedTo(subscription) !== undefined) return 0;
+  const { channel, group } = subscription;
+  const { lastSent, missed } = group ?? subscription;
+  const consumer = group?.consumer;
+  const wantsAll = consumer === undefined ||
+    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
+  return missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0);
 }
 
 /** Messages that it, or its group, has not been sent yet; none where it has moved. */
@@ -91,7 +117,7 @@ export function nextFor(subscription: Subscription, first: Sequence): Sequence |
   return firstUndelivered(channel, group?.lastSent ?? lastSent, first, group?.consumer);
 }
 
-/** What comes first explains more than what comes after it. */
+/** The checks are ordered from the root cause to its symptoms. */
 function nameOf(subscription: Subscription, undelivered: number, leader: Leader): ConditionName {
   const { group, pending, maxInFlight } = subscription;
   if (subscription.offline) return "offline";
@@ -102,9 +128,9 @@ function nameOf(subscription: Subscription, undelivered: number, leader: Leader)
     if (subscription.unsent.size > 0) return "send_failed";
   }
   if (pending.size >= maxInFlight) return "full";
-  if (undelivered > 0) {
-    return leader === "here" && pending.size === 0 && isUnwanted(subscription) ? "unasked" : "delivering";
-  }
+  const hasOverdue = pending.size > 0 && subscription.consumer?.hasOverdue === true;
+  if (leader === "here" && isUnwanted(subscription) && (undelivered > 0 || hasOverdue)) return "unasked";
+  if (undelivered > 0) return "delivering";
   if (pending.size === 0) return "idle";
   return wasRepeated(subscription) ? "redelivery_due" : "waiting_for_acks";
 }
@@ -146,72 +172,84 @@ export interface ConditionPage {
   readonly state: ConditionName;
   readonly reason: string;
   readonly undelivered: number;
+  /** Messages removed before delivery; absent when there are none. */
+  readonly missed?: number;
   readonly oldest_unacked: readonly Sequence[];
   /** Seconds. */
   readonly redelivery_in?: number;
 }
 
 export function conditionPage(condition: Condition, now: Millis): ConditionPage {
-  const { name, undelivered, oldest, nextAttempt } = condition;
+  const { name, undelivered, missed, oldest, nextAttempt } = condition;
   const wait = nextAttempt === undefined ? undefined : Math.max(0, Math.round(nextAttempt - now) / 1_000);
   return {
     state: name,
     reason: conditionText(condition, now),
     undelivered,
+    ...(missed === 0 ? {} : { missed }),
     oldest_unacked: oldest,
     ...(wait === undefined ? {} : { redelivery_in: wait }),
   };
 }
 
-/** The condition in a sentence for people. */
+/** Describes the condition in one sentence. */
 export function conditionText(condition: Condition, now: Millis): string {
+  const { missed } = condition;
+  const loss = missed === 0 ? "" : `; ${messages(missed)} removed by limits or a purge before delivery`;
+  return reasonText(condition, now) + loss;
+}
+
+function reasonText(condition: Condition, now: Millis): string {
   const { name, undelivered, unacknowledged } = condition;
   switch (name) {
     case "idle":
-      return "has acknowledged all there is";
+      return "no messages are pending";
     case "delivering":
-      return `${messages(undelivered)} on the way to it`;
+      return `delivering ${messages(undelivered)}`;
     case "waiting_for_acks":
-      return waiting(condition, now);
+      return ackPendingText(condition, now);
     case "redelivery_due":
-      return `${waiting(condition, now)}; some were sent more than once`;
+      return `${ackPendingText(condition, now)}; some were redelivered`;
     case "full":
-      return `gets nothing new before it acknowledges: ${waiting(condition, now)}${behind(undelivered)}`;
+      return `the in-flight limit is reached: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
     case "send_failed":
-      return `messages could not be read, or published to its inbox${again(condition, now)}`;
+      return `messages could not be read or published to the inbox${redeliveryText(condition, now)}`;
     case "client_silent":
-      return `its client does not answer heartbeats: ${waiting(condition, now)}${behind(undelivered)}`;
+      return `the client does not answer heartbeats: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
     case "starting":
-      return `gets ${
-        messages(undelivered + unacknowledged)
-      } when its client, and those of its group, know that they are subscribed`;
-    case "unasked":
-      return `no JetStream client asks for messages; ${messages(undelivered + unacknowledged)} kept for them`;
+      return `delivery of ${messages(undelivered + unacknowledged)} waits until the subscription is confirmed`;
+    case "unasked": {
+      const pending = unacknowledged === 0 ? "" : `; ${unacknowledgedText(condition)}`;
+      return `no client is requesting messages${pending}${undeliveredText(undelivered)}`;
+    }
     case "offline":
       if (condition.moved !== undefined) {
         return `it has moved to JetStream: consumer ${condition.moved.consumer} of stream ${condition.moved.stream}`;
       }
-      return `its client is away; ${messages(undelivered + unacknowledged)} kept for it`;
+      return `the client is offline; ${messages(undelivered + unacknowledged)} pending`;
     case "leader_changing":
-      return "no server leads the cluster at the moment: nothing is sent to anybody";
+      return "the cluster has no leader, so delivery is paused";
   }
 }
 
-function waiting(condition: Condition, now: Millis): string {
-  const { unacknowledged, oldest } = condition;
-  if (unacknowledged === 0) return "no message waits for an ack";
-  const more = unacknowledged > oldest.length ? ", …" : "";
-  return `${messages(unacknowledged)} without an ack (${oldest.join(", ")}${more})${again(condition, now)}`;
+function ackPendingText(condition: Condition, now: Millis): string {
+  if (condition.unacknowledged === 0) return "no acks are pending";
+  return unacknowledgedText(condition) + redeliveryText(condition, now);
 }
 
-function again({ nextAttempt }: Condition, now: Millis): string {
+function unacknowledgedText({ unacknowledged, oldest }: Condition): string {
+  const more = unacknowledged > oldest.length ? ", …" : "";
+  return `${messages(unacknowledged)} unacknowledged (${oldest.join(", ")}${more})`;
+}
+
+function redeliveryText({ nextAttempt }: Condition, now: Millis): string {
   if (nextAttempt === undefined) return "";
   const seconds = Math.ceil((nextAttempt - now) / 1_000);
-  return seconds <= 0 ? ", sent again now" : `, sent again in ${seconds} s`;
+  return seconds <= 0 ? ", redelivery is due" : `, redelivery in ${seconds} s`;
 }
 
-function behind(undelivered: number): string {
-  return undelivered === 0 ? "" : `; ${messages(undelivered)} behind them`;
+function undeliveredText(undelivered: number): string {
+  return undelivered === 0 ? "" : `; ${messages(undelivered)} undelivered`;
 }
 
 function messages(count: number): string {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
 import { StartPosition } from "../protocol/client_messages.ts";
 import type { Subscription } from "./state.ts";
-import { conditionOf, conditionPage, conditionText, type Leader } from "./subscription_condition.ts";
+import { conditionOf, conditionPage, conditionText, isStalled, type Leader } from "./subscription_condition.ts";
 
 const ALL = { position: StartPosition.first, ackWait: 30_000 };
 
@@ -27,8 +27,8 @@ Deno.test("a full subscription names the oldest messages that wait, and when the
   driver.ack(subscription, 3);
   assert.deepEqual(conditionPage(conditionOf(subscription, 1, "here"), driver.now), {
     state: "full",
-    reason: "gets nothing new before it acknowledges: 7 messages without an ack (1, 2, 4, 5, 6, …), " +
-      "sent again in 20 s; 2 messages behind them",
+    reason: "the in-flight limit is reached: 7 messages unacknowledged (1, 2, 4, 5, 6, …), " +
+      "redelivery in 20 s; 2 messages undelivered",
     undelivered: 2,
     oldest_unacked: [1, 2, 4, 5, 6],
     redelivery_in: 20,
@@ -39,18 +39,18 @@ Deno.test("what was sent once waits for acks, and is due when it was sent again"
   const driver = started();
   const subscription = driver.sub({ ...ALL, inFlight: 20 });
   driver.ack(subscription, 1, 2, 3, 4, 5, 6, 7, 8, 9);
-  assert.equal(textOf(subscription, driver), "waiting_for_acks: 1 message without an ack (10), sent again in 30 s");
+  assert.equal(textOf(subscription, driver), "waiting_for_acks: 1 message unacknowledged (10), redelivery in 30 s");
   driver.advance(31_000);
-  assert.match(textOf(subscription, driver), /^redelivery_due: .*, sent again in 29 s; some were sent more than once$/);
+  assert.match(textOf(subscription, driver), /^redelivery_due: .*, redelivery in 29 s; some were redelivered$/);
   driver.ack(subscription, 10);
-  assert.equal(textOf(subscription, driver), "idle: has acknowledged all there is");
+  assert.equal(textOf(subscription, driver), "idle: no messages are pending");
 });
 
 Deno.test("a durable whose client left is offline with all that it has not acknowledged", () => {
   const driver = started();
   const subscription = driver.sub({ ...ALL, durable: "dur", inFlight: 4 });
   driver.disconnect();
-  assert.equal(textOf(subscription, driver), "offline: its client is away; 10 messages kept for it");
+  assert.equal(textOf(subscription, driver), "offline: the client is offline; 10 messages pending");
 });
 
 Deno.test("a silent client is the reason before any other", () => {
@@ -58,7 +58,7 @@ Deno.test("a silent client is the reason before any other", () => {
   const subscription = driver.sub({ ...ALL, inFlight: 4 });
   driver.advance(30_000);
   driver.heartbeat("me", false);
-  assert.match(textOf(subscription, driver), /^client_silent: its client does not answer heartbeats: 4 messages/);
+  assert.match(textOf(subscription, driver), /^client_silent: the client does not answer heartbeats: 4 messages/);
 });
 
 Deno.test("a message that cannot be sent is tried again at the time that is told", () => {
@@ -80,7 +80,7 @@ Deno.test("members of a group wait while one that came back is being told", () =
   const other = driver.sub({ group: "g", durable: "dur" });
   assert.equal(
     textOf(other, driver),
-    "starting: gets 6 messages when its client, and those of its group, know that they are subscribed",
+    "starting: delivery of 6 messages waits until the subscription is confirmed",
   );
 });
 
@@ -104,8 +104,34 @@ Deno.test("a consumer whose clients do not ask for messages is told apart from o
   const consumer = driver.consumer("c");
   assert.equal(
     textOf(consumer.outlet, driver),
-    "unasked: no JetStream client asks for messages; 10 messages kept for them",
+    "unasked: no client is requesting messages; 10 messages undelivered",
   );
   driver.pull(consumer, 10);
   assert.equal(conditionOf(consumer.outlet, 1, "here").name, "waiting_for_acks");
+});
+
+Deno.test("a consumer whose worker died is not delivering, and is stalled after the ack wait", () => {
+  for (const pulled of [1, 10]) {
+    const driver = started();
+    driver.stream();
+    const consumer = driver.consumer("c");
+    driver.pull(consumer, pulled);
+    const state = () => {
+      const { name } = conditionOf(consumer.outlet, 1, "here");
+      return [name, isStalled(consumer.outlet, name)];
+    };
+    assert.deepEqual(state(), [pulled === 1 ? "unasked" : "waiting_for_acks", false]);
+    driver.advance(31_000);
+    assert.deepEqual(state(), ["unasked", true]);
+  }
+});
+
+Deno.test("a durable reports the messages that limits removed before delivery", () => {
+  const driver = started();
+  const subscription = driver.sub({ ...ALL, durable: "dur", inFlight: 2 });
+  driver.disconnect();
+  const { missed, reason } = conditionPage(conditionOf(subscription, 8, "here"), driver.now);
+  assert.equal(missed, 5);
+  assert.match(reason, /; 5 messages removed by limits or a purge before delivery$/);
+  assert.equal(conditionOf(subscription, 8, "elsewhere").missed, 0);
 });

@@ -18,6 +18,7 @@ import { MessageTimes } from "./message_times.ts";
 import { messageOperations } from "./messages.ts";
 import { StreamPublishes } from "./publishes.ts";
 import { jetStreamPage, type PageWish } from "./page.ts";
+import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
 import { recallMessages } from "./message_recall.ts";
@@ -174,6 +175,11 @@ export class JetStream {
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
     return jetStreamPage({ ...this.#common, useOf, api: this.#api, account }, wish);
+  }
+
+  /** For the status page. */
+  get inspector(): StreamInspector {
+    return streamInspector(this.#common);
   }
 
   onStreams(effect: StreamEffect): void {

@@ -97,7 +97,7 @@ Deno.test("a member of a group is shown with its own last sequence, an empty dur
     is_stalled: true,
     condition: {
       state: "full",
-      reason: "gets nothing new before it acknowledges: 2 messages without an ack (6, 7)",
+      reason: "the in-flight limit is reached: 2 messages unacknowledged (6, 7)",
       undelivered: 0,
       oldest_unacked: [6, 7],
     },

@@ -1,0 +1,37 @@
+/** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
+import type { Channel, Consumer } from "../../streaming/mod.ts";
+import type { ConsumerParts } from "./consumers.ts";
+import { contentsOf } from "./contents.ts";
+
+/** Replication state of a mirror or source, as in `STREAM.INFO`. */
+export interface SourceState {
+  readonly name: string;
+  readonly lag: number;
+  /** Nanoseconds since the last contact; -1 before the first. */
+  readonly active: number;
+  readonly error?: { readonly description: string };
+}
+
+export interface StreamInspector {
+  /** The figures that `STREAM.INFO` reports. */
+  contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
+  /** The mirror or the sources. Only the leader knows their lag. */
+  sources(channel: Channel): readonly SourceState[];
+  /** Waiting pull requests; `undefined` on followers. */
+  waitingPulls(consumer: Consumer): number | undefined;
+}
+
+export function streamInspector({ recorder, copies, outbound, useOf }: ConsumerParts): StreamInspector {
+  return {
+    contents(channel) {
+      // A page may be rendered while the stream is being deleted.
+      const log = recorder.channels.get(channel.name)?.messages;
+      return log === undefined ? { first: 0, count: 0, bytes: 0, subjects: 0 } : contentsOf(channel, log);
+    },
+    sources(channel) {
+      const { mirror, sources = [] } = copies.shown(channel.name) as { mirror?: SourceState; sources?: SourceState[] };
+      return mirror === undefined ? sources : [mirror];
+    },
+    waitingPulls: (consumer) => outbound.leading ? useOf(consumer).waiting : undefined,
+  };
+}
