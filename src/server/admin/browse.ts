@@ -1,0 +1,212 @@
+/**
+ * The views of `channel.messages` that the status page uses: one page of the newest messages, or of the subjects with their
+ * last messages. They are views of that command so that the same NATS permission guards keys and payloads.
+ */
+import { Buffer } from "node:buffer";
+import { type Clock, Pauses } from "../../ports/clock.ts";
+import { COPIED_HEAD } from "../../protocol/administration.ts";
+import { joined } from "../../protocol/bytes.ts";
+import { MsgWithHeaders } from "../../protocol/client_messages.ts";
+import { byteFilter } from "../../protocol/subject_filter.ts";
+import { hasWildcard, matches } from "../../protocol/subjects.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import { type Channel, isLeft } from "../../streaming/mod.ts";
+import { findChannel } from "./channels.ts";
+import type { OrderParts } from "./order_parts.ts";
+import { BadOrder, type OrderRequest } from "./order_request.ts";
+import type { Result } from "./orders.ts";
+
+/** The per-row figures of a page must fit into the 1 KiB that is reserved for a reply's head. */
+const ROWS = 25;
+const PAYLOAD_MAX = 32 * 1024;
+const HEADERS_MAX = 8 * 1024;
+/** A search yields to other work after this long. */
+const SLICE: Millis = 5;
+/** A search returns what it has found after this long, because the page repeats a command after one second. */
+const SEARCH_TIMEOUT: Millis = 700;
+/** Sequences or subjects that are examined between two clock readings. */
+const BATCH = 4096;
+
+type Index = NonNullable<NonNullable<Channel["stream"]>["index"]>;
+
+interface Row {
+  readonly sequence: Sequence;
+  /** Messages on the row's subject; only in lists of subjects. */
+  readonly count?: number;
+}
+
+interface Found {
+  readonly rows: readonly Row[];
+  /** `older`: where the next page begins. `partial`: the search timed out. `total`: matching subjects. */
+  readonly summary: {
+    readonly older?: Sequence;
+    readonly partial?: true;
+    readonly total?: number;
+    readonly has_next?: boolean;
+  };
+}
+
+/** How a view of subjects names them: `$KV.<bucket>.<key>`, `$O.<bucket>.M.<base64url>`. `undefined` hides a subject. */
+const NAMINGS = new Map<string, (subject: string) => string | undefined>([
+  ["subjects", (subject) => subject],
+  ["keys", (subject) => subject.slice(subject.indexOf(".", subject.indexOf(".") + 1) + 1)],
+  ["objects", (subject) => {
+    const [, , kind, name = ""] = subject.split(".");
+    return kind === "M" ? Buffer.from(name, "base64url").toString() : undefined;
+  }],
+]);
+
+/** Throws BadOrder. */
+export async function browse(parts: OrderParts, request: OrderRequest): Promise<Result> {
+  const channel = findChannel(parts, request);
+  if ("kind" in channel) return channel;
+  const view = request.text("view");
+  const optional = (name: string) => request.has(name) ? request.text(name) : "";
+  const pacer = new Pacer(parts.clock);
+  const nameOf = NAMINGS.get(view);
+  const index = channel.stream?.index;
+  let found: Found;
+  if (view === "messages") {
+    const to = Math.min(request.wholeIfAny("to") ?? Infinity, channel.last);
+    const filter = optional("filter") || ">";
+    found = index === undefined
+      ? newestOfChannel(parts, channel, filter, to)
+      : await newestOfIndex(index, filter, to, pacer);
+  } else if (nameOf === undefined || index === undefined) {
+    throw new BadOrder(`channel ${JSON.stringify(channel.name)} has no view ${JSON.stringify(view)}; use "messages"`);
+  } else {
+    const after = request.has("after") ? nameOf(request.text("after")) ?? "" : undefined;
+    found = await subjectsAfter(index, nameOf, optional("filter"), after, pacer);
+  }
+  return await readRows(parts, channel, found, pacer);
+}
+
+function newestOfChannel({ recorder }: OrderParts, channel: Channel, filter: string, to: Sequence): Found {
+  const { name, stream } = channel;
+  const first = Math.max(recorder.channels.get(name)?.messages.first ?? 0, channel.expiredBefore, 1);
+  const sequences: Sequence[] = [];
+  for (let at = matches(filter, name) ? to : 0; at >= first && sequences.length <= ROWS; at--) {
+    if (stream === undefined || isLeft(stream, at)) sequences.push(at);
+  }
+  return pageOfSequences(sequences);
+}
+
+async function newestOfIndex(index: Index, filter: string, to: Sequence, pacer: Pacer): Promise<Found> {
+  const sequences: Sequence[] = [];
+  if (!hasWildcard(filter)) {
+    const subject = index.subject(filter);
+    for (let at = subject?.lastUpTo(to) ?? 0; at > 0 && sequences.length <= ROWS; at = subject!.lastUpTo(at - 1)) {
+      sequences.push(at);
+    }
+    return pageOfSequences(sequences);
+  }
+  const isWanted = byteFilter(filter);
+  // The index iterates forwards only, so the search moves a window backwards.
+  for (let high = to; index.first > 0 && high >= index.first && sequences.length <= ROWS; high -= BATCH) {
+    if (pacer.hasTimedOut) {
+      return { rows: sequences.map((sequence) => ({ sequence })), summary: { older: high, partial: true } };
+    }
+    const window: Sequence[] = [];
+    index.visit(Math.max(1, high - BATCH + 1), (sequence, subject) => {
+      if (sequence <= high && isWanted(subject.bytes)) window.push(sequence);
+      return sequence < high;
+    });
+    sequences.push(...window.slice(-ROWS - 1).reverse());
+    await pacer.yieldIfDue();
+  }
+  return pageOfSequences(sequences);
+}
+
+/** `sequences`: descending, with at least one more than a page if there is a next page. */
+function pageOfSequences(sequences: readonly Sequence[]): Found {
+  const older = sequences[ROWS];
+  return {
+    rows: sequences.slice(0, ROWS).map((sequence) => ({ sequence })),
+    summary: older === undefined ? {} : { older },
+  };
+}
+
+/** The first subjects by name after `after`. A filter with wildcards is a subject pattern, any other a substring. */
+async function subjectsAfter(
+  index: Index,
+  nameOf: (subject: string) => string | undefined,
+  filter: string,
+  after: string | undefined,
+  pacer: Pacer,
+): Promise<Found> {
+  const isPattern = hasWildcard(filter);
+  const page: (Row & { readonly name: string })[] = [];
+  let [examined, total, remaining] = [0, 0, 0];
+  let isPartial = false;
+  for (const subject of index.subjects(">")) {
+    const name = nameOf(subject.name);
+    if (name !== undefined && (isPattern ? matches(filter, name) : name.includes(filter))) {
+      total++;
+      if (after === undefined || name > after) {
+        remaining++;
+        if (page.length < ROWS || name < page[ROWS - 1]!.name) {
+          // A subject that is removed and added again during the search can come twice.
+          const at = page.findLastIndex((row) => row.name < name) + 1;
+          page.splice(at, page[at]?.name === name ? 1 : 0, { name, sequence: subject.last, count: subject.count });
+          if (page.length > ROWS) page.pop();
+        }
+      }
+    }
+    if (++examined % BATCH !== 0) continue;
+    await pacer.yieldIfDue();
+    isPartial = pacer.hasTimedOut;
+    if (isPartial) break;
+  }
+  return { rows: page, summary: { total, has_next: remaining > ROWS, ...(isPartial ? { partial: true } : {}) } };
+}
+
+/** Encodes the rows' messages with truncated payloads. `sizes` has the full sizes. Messages removed meanwhile are left out. */
+async function readRows({ reader }: OrderParts, channel: Channel, found: Found, pacer: Pacer): Promise<Result> {
+  const pieces: Uint8Array[] = [];
+  const sizes: number[] = [];
+  const counts: number[] = [];
+  for (const { sequence, count } of found.rows) {
+    await reader.read(channel.name, sequence, sequence, 1, (stored, buffer, start, end) => {
+      if (stored !== sequence || (channel.stream !== undefined && !isLeft(channel.stream, sequence))) return false;
+      const message = MsgWithHeaders.decode(buffer, start, end);
+      const { data, headers } = message;
+      const encoded = MsgWithHeaders.encode({
+        ...message,
+        data: data.subarray(0, PAYLOAD_MAX),
+        headers: headers.subarray(0, HEADERS_MAX),
+      });
+      const head = new Uint8Array(COPIED_HEAD);
+      new DataView(head.buffer).setUint32(0, encoded.length, true);
+      pieces.push(head, encoded);
+      sizes.push(data.length);
+      if (count !== undefined) counts.push(count);
+      return false;
+    });
+    await pacer.yieldIfDue();
+  }
+  return { kind: "bytes", what: { ...found.summary, sizes, counts }, bytes: joined(pieces) };
+}
+
+class Pacer {
+  readonly #clock: Clock;
+  readonly #pauses: Pauses;
+  readonly #deadline: Millis;
+  #sliceEnd: Millis;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#pauses = new Pauses(clock);
+    this.#deadline = clock.now() + SEARCH_TIMEOUT;
+    this.#sliceEnd = clock.now() + SLICE;
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#clock.now() >= this.#deadline;
+  }
+
+  async yieldIfDue(): Promise<void> {
+    if (this.#clock.now() < this.#sliceEnd) return;
+    await this.#pauses.pause();
+    this.#sliceEnd = this.#clock.now() + SLICE;
+  }
+}
