@@ -59,6 +59,41 @@ export function natsPage(
   return filled.then((content) => jsonPage(content, query.get("callback")));
 }
 
+/**
+ * The response to `/healthz` when it names an account, stream or consumer that does not exist, with nats-server's texts.
+ * Returns `undefined` otherwise. `owner` is the account that has JetStream.
+ */
+export function assetHealthPage(
+  query: URLSearchParams,
+  owner: string,
+  jetstream: JetStreamView | undefined,
+): Page | undefined {
+  // Requests through the system account name the account as `acc`.
+  const account = query.get("account") ?? query.get("acc") ?? "";
+  const stream = query.get("stream") ?? "";
+  const consumer = query.get("consumer") ?? "";
+  const failure = (code: 400 | 404, error: string) =>
+    jsonPage(
+      { status: code === 400 ? "error" : "unavailable", status_code: code, error },
+      query.get("callback"),
+      "",
+      code,
+    );
+  if (account === "" && stream !== "") return failure(400, '"account" must not be empty when checking stream health');
+  if (stream === "" && consumer !== "") return failure(400, '"stream" must not be empty when checking consumer health');
+  const isShallow = ["js-server-only", "js-enabled-only", "js-enabled"].some((name) => isOn(query, name));
+  if (jetstream === undefined || account === "" || isShallow) return undefined;
+  const quoted = JSON.stringify;
+  if (account !== owner) return failure(404, `JetStream account ${quoted(account)} not found`);
+  const place = `on account ${quoted(account)}`;
+  if (stream !== "" && !jetstream.inspector.hasStream(stream)) {
+    return failure(404, `JetStream stream ${quoted(stream)} not found ${place}`);
+  }
+  if (consumer !== "" && !jetstream.inspector.hasConsumer(stream, consumer)) {
+    return failure(404, `JetStream consumer ${quoted(consumer)} not found for stream ${quoted(stream)} ${place}`);
+  }
+}
+
 function isOn(query: URLSearchParams, name: string): boolean {
   return /^[1tT]/.test(query.get(name) ?? "");
 }
@@ -87,6 +122,8 @@ async function fillAll({ server_id, now }: Content, question: Question): Promise
     streams: isMeant && isOn(query, "streams"),
     consumers: isMeant && isOn(query, "consumers"),
     config: isOn(query, "config"),
+    raft: isOn(query, "raft"),
+    streamLeaderOnly: isOn(query, "stream-leader-only"),
   }) as Content;
   const details = told["account_details"] as { stream_detail?: Content[] }[] | undefined;
   // Of streams that are on one server alone it is the leader.

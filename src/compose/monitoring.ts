@@ -18,7 +18,7 @@ import {
 import type { StandingPart } from "../standstill/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
 import { limitsPage } from "./channel_limits.ts";
-import { natsPage } from "./jetstream_pages.ts";
+import { assetHealthPage, natsPage } from "./jetstream_pages.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
@@ -75,7 +75,13 @@ export class Monitoring {
   #natsIndex(): string {
     const { httpBasePath } = this.#options.nats;
     const path = httpBasePath === "" ? "/" : httpBasePath;
-    const index = this.#lifecycle.nats?.page(path, new URLSearchParams())?.body ?? "";
+    const all = this.#lifecycle.nats?.page(path, new URLSearchParams())?.body ?? "";
+    // This server has no gateways, so that link gives way to JetStream's page.
+    const hasJetStream = this.#options.nats.jetstream && !all.includes('/jsz"');
+    const index = all.replace(
+      /<a href="([^"]*)gatewayz">[^<]*<\/a>/,
+      hasJetStream ? '<a href="$1jsz">JetStream</a>' : "",
+    );
     return index.replaceAll('href="./', () => `href=".${path.slice(0, path.lastIndexOf("/") + 1)}`);
   }
 
@@ -102,8 +108,9 @@ export class Monitoring {
   #healthz(path: string, query: URLSearchParams): Page | undefined {
     const { nats, server } = this.#lifecycle;
     const page = nats?.page(path, query);
-    if (page?.status !== 200 || server === undefined || query.get("live") === "1") return page;
-    return this.#healthPage(query);
+    if (page?.status !== 200 || server === undefined) return page;
+    const health = query.get("live") === "1" ? page : this.#healthPage(query);
+    return health.status === 200 ? assetHealthPage(query, nats!.account ?? "", server.jetstream) ?? health : health;
   }
 
   #healthPage(query: URLSearchParams): Page {
@@ -181,6 +188,11 @@ export class Monitoring {
       troubles: server?.troubles.present ?? { failure: "", warnings: [] },
       places: server?.troubles.places ?? [],
       startupProblems: this.startupProblems.all,
+      jetstream: server?.jetstream?.inspector,
+      connections: (query) => {
+        const page = this.#lifecycle.nats?.page("/connz", query);
+        return page?.status === 200 ? JSON.parse(page.body) : undefined;
+      },
       hasLogin: streaming.pageLogin,
       memory: this.#host.system.usage?.(),
       addresses: () => this.#addresses(),

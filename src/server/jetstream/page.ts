@@ -1,88 +1,149 @@
-/** What the NATS server's page `/jsz` tells about JetStream, on whichever node it is asked for. */
+/** Builds the JetStream part of `/jsz`, on leaders and followers. */
+import { Pauses } from "../../ports/clock.ts";
+import type { ClusterPage } from "../../ports/journal.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
+import type { Millis } from "../../protocol/units.ts";
 import { type ConsumerParts, consumersOf } from "./consumers.ts";
 import { consumerInfo } from "./consumer_info.ts";
+import { contentsOf } from "./contents.ts";
+import { sharedGroups } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import { clusterInfo, type StreamChannel, streamInfo } from "./stream_info.ts";
 import { messagesOf } from "./streams.ts";
 
-/** How much is told; each comes with what stands before it. */
+/** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
 export interface PageWish {
   readonly accounts: boolean;
   readonly streams: boolean;
   readonly consumers: boolean;
   readonly config: boolean;
+  /** Include the names of Raft groups. */
+  readonly raft?: boolean;
+  /** List only the streams that this server leads. */
+  readonly streamLeaderOnly?: boolean;
 }
 
 export interface PageParts extends ConsumerParts {
-  /** Requests to the API so far. */
+  /** API request counters. */
   readonly api: { readonly total: number; readonly errors: number };
-  /** The account whose clients are served. */
+  /** The account that has JetStream. */
   readonly account: string;
 }
 
-/** There are no limits but those of the streams. */
 const UNLIMITED = { max_memory: -1, max_storage: -1 };
 
-/** The page without its heading. */
-export async function jetStreamPage(parts: PageParts, wish: PageWish): Promise<object> {
-  const { machine, journal, domain, api, account } = parts;
-  const channels = [...machine.state.streams.values()] as StreamChannel[];
-  const sum = (of: (channel: StreamChannel) => number) => channels.reduce((total, each) => total + of(each), 0);
-  const bytes = sum((channel) => messagesOf(parts, channel).bytes);
+/** The page yields to other work after this long. */
+const SLICE: Millis = 5;
+
+/** Returns the page without `server_id` and `now`. */
+export async function jetStreamPage(parts: PageParts, options: PageWish): Promise<object> {
+  const { machine, journal, domain, api, account, outbound } = parts;
+  const channels = ([...machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(parts, each));
+  const totals = { streams: channels.length, consumers: 0, messages: 0, bytes: 0 };
+  for (const channel of channels) {
+    const { count, bytes } = contentsOf(channel, messagesOf(parts, channel));
+    totals.messages += count;
+    totals.bytes += bytes;
+    totals.consumers += channel.consumers.size + sharedGroups(channel).size;
+  }
   const cluster = journal.describe?.();
-  const used = {
+  const usage = {
     memory: 0,
-    storage: bytes,
+    storage: totals.bytes,
     reserved_memory: 0,
     reserved_storage: 0,
     accounts: 1,
     ha_assets: cluster === undefined ? 0 : channels.length,
     api: { level: API_LEVEL, total: api.total, errors: api.errors },
   };
-  const withStreams = wish.streams || wish.consumers;
-  const details = withStreams ? await Promise.all(channels.map((channel) => streamDetail(parts, channel, wish))) : [];
+  const withStreams = options.streams || options.consumers;
+  const isListed = withStreams && (options.streamLeaderOnly !== true || outbound.leading);
+  const details = isListed ? await streamDetails(parts, channels, cluster, options) : [];
   return {
     config: { ...UNLIMITED, ...(domain === "" ? {} : { domain }) },
-    ...used,
-    streams: channels.length,
-    consumers: sum((channel) => consumersOf(channel).length),
-    messages: sum((channel) => messagesOf(parts, channel).count),
-    bytes,
-    ...(cluster === undefined
-      ? {}
-      : { meta_cluster: { ...clusterOf(parts), cluster_size: cluster.members.filter(({ voter }) => voter).length } }),
-    ...(wish.accounts || withStreams
+    ...usage,
+    ...totals,
+    ...(cluster === undefined ? {} : { meta_cluster: metaCluster(parts, cluster) }),
+    ...(options.accounts || withStreams
       ? {
         account_details: [
-          { name: account, id: account, ...used, ...(details.length === 0 ? {} : { stream_detail: details }) },
+          { name: account, id: account, ...usage, ...(details.length === 0 ? {} : { stream_detail: details }) },
         ],
       }
       : {}),
   };
 }
 
-function clusterOf({ journal, clusterName }: PageParts): object {
-  return (clusterInfo(journal.describe?.(), clusterName) as { cluster?: object }).cluster ?? {};
+/** A stream can be deleted while the page yields. */
+function exists({ machine, recorder }: PageParts, channel: StreamChannel): boolean {
+  return machine.state.channels.get(channel.name) === channel && channel.stream !== undefined &&
+    recorder.channels.has(channel.name);
 }
 
-async function streamDetail(parts: PageParts, channel: StreamChannel, wish: PageWish): Promise<object> {
-  const cluster = parts.journal.describe?.();
-  const { state } = await streamInfo(parts, channel, cluster) as { state: object };
-  const { config, created } = channel.stream;
-  const consumers = wish.consumers ? consumersOf(channel) : [];
+/** Only the leader knows how far the replicas are, so a follower lists none. */
+function metaCluster({ clusterName, outbound }: PageParts, cluster: ClusterPage): object {
+  const { replicas, ...group } = (clusterInfo(cluster, clusterName) as { cluster: { replicas?: object } }).cluster;
   return {
-    name: config.name,
-    created: apiTime(created),
-    ...clusterInfo(cluster, parts.clusterName),
-    ...(wish.config ? { config } : {}),
-    state,
-    ...(consumers.length === 0 ? {} : {
-      consumer_detail: consumers.map((shown) => {
-        const consumer = channel.consumers.get(shown.name);
-        const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
-        return consumerInfo(channel, shown, messagesOf(parts, channel), use, clusterInfo(cluster, parts.clusterName));
-      }),
-    }),
+    ...group,
+    ...(outbound.leading ? { replicas } : {}),
+    cluster_size: cluster.members.filter(({ voter }) => voter).length,
   };
+}
+
+async function streamDetails(
+  parts: PageParts,
+  channels: readonly StreamChannel[],
+  cluster: ClusterPage | undefined,
+  options: PageWish,
+): Promise<object[]> {
+  const { clock, copies, outbound } = parts;
+  const pauses = new Pauses(clock);
+  let sliceEnd = clock.now() + SLICE;
+  const yieldIfDue = async () => {
+    if (clock.now() < sliceEnd) return;
+    await pauses.pause();
+    sliceEnd = clock.now() + SLICE;
+  };
+  const placement = clusterInfo(cluster, parts.clusterName);
+  const details: object[] = [];
+  for (const channel of channels) {
+    await yieldIfDue();
+    if (!exists(parts, channel)) continue;
+    const { config, created } = channel.stream;
+    const { state } = await streamInfo(parts, channel, undefined) as { state: object };
+    const consumers = options.consumers && exists(parts, channel) ? consumersOf(channel) : [];
+    const consumerDetails: object[] = [];
+    for (const shown of consumers) {
+      await yieldIfDue();
+      if (!exists(parts, channel)) break;
+      const consumer = channel.consumers.get(shown.name);
+      // `useOf` would create a service for a consumer that was deleted meanwhile.
+      if (consumer === undefined && "outlet" in shown) continue;
+      const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
+      const info = consumerInfo(channel, consumer ?? shown, messagesOf(parts, channel), use, placement);
+      // Exporters add up `num_pending` over all servers, so only the leader reports it.
+      consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
+    }
+    details.push({
+      name: config.name,
+      created: apiTime(created),
+      ...placement,
+      ...(options.config ? { config } : {}),
+      state,
+      ...(consumerDetails.length === 0 ? {} : { consumer_detail: consumerDetails }),
+      ...copies.shown(channel.name),
+      ...(options.raft === true && cluster !== undefined ? raftGroups(config.name, consumers) : {}),
+    });
+  }
+  return details;
+}
+
+/**
+ * One Raft group replicates everything here, but tools match the replicas of a stream or consumer by the group's name, so each
+ * gets its own. The names are escaped because those tools join them with `|`.
+ */
+function raftGroups(stream: string, consumers: readonly { readonly name: string }[]): object {
+  const escape = (name: string) => name.replaceAll("%", "%25").replaceAll("|", "%7C");
+  const groups = consumers.map(({ name }) => ({ name, raft_group: `C.${escape(stream)}.${escape(name)}` }));
+  return { stream_raft_group: `S.${escape(stream)}`, ...(groups.length === 0 ? {} : { consumer_raft_groups: groups }) };
 }

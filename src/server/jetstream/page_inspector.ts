@@ -2,6 +2,7 @@
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import type { ConsumerParts } from "./consumers.ts";
 import { contentsOf } from "./contents.ts";
+import { sharedGroups } from "./shared_groups.ts";
 
 /** Replication state of a mirror or source, as in `STREAM.INFO`. */
 export interface SourceState {
@@ -17,11 +18,14 @@ export interface StreamInspector {
   contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
   /** The mirror or the sources. Only the leader knows their lag. */
   sources(channel: Channel): readonly SourceState[];
+  /** Includes STAN durables, which JetStream clients see as consumers. */
+  hasConsumer(stream: string, name: string): boolean;
+  hasStream(name: string): boolean;
   /** Waiting pull requests; `undefined` on followers. */
   waitingPulls(consumer: Consumer): number | undefined;
 }
 
-export function streamInspector({ recorder, copies, outbound, useOf }: ConsumerParts): StreamInspector {
+export function streamInspector({ machine, recorder, copies, outbound, useOf }: ConsumerParts): StreamInspector {
   return {
     contents(channel) {
       // A page may be rendered while the stream is being deleted.
@@ -32,6 +36,11 @@ export function streamInspector({ recorder, copies, outbound, useOf }: ConsumerP
       const { mirror, sources = [] } = copies.shown(channel.name) as { mirror?: SourceState; sources?: SourceState[] };
       return mirror === undefined ? sources : [mirror];
     },
+    hasConsumer(stream, name) {
+      const channel = machine.state.streams.get(stream);
+      return channel !== undefined && (channel.consumers.has(name) || sharedGroups(channel).has(name));
+    },
+    hasStream: (name) => machine.state.streams.has(name),
     waitingPulls: (consumer) => outbound.leading ? useOf(consumer).waiting : undefined,
   };
 }
