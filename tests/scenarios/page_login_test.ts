@@ -140,11 +140,11 @@ scenario("a user signs in, sees messages as text, JSON and bytes, purges, and ev
     await press("Purge …");
     await type("1");
     await press("Purge");
-    await shows("1 messages");
+    await shows("1 message");
     await page.evaluate(`location.hash = "clients"`);
     await shows("127.0.0.1:");
     await press("Evict");
-    await shows("End the connection of client me?");
+    await shows("Disconnect client me?");
     await press("Evict");
     await shows("There are no clients.");
     await press("Sign out");
@@ -187,7 +187,7 @@ scenario("headers and names with markup stay text, and a subscription goes on fr
     await press("Sign in");
     await shows(`X-<img: ${MARKUP}`);
     await press("Reset");
-    await shows("of channel orders go on?");
+    await shows("of channel orders at which sequence?");
     await type("4");
     await press("Reset");
     assert.deepEqual((await durable.take(3)).map(({ sequence }) => sequence), [4, 5, 6]);
@@ -207,7 +207,7 @@ scenario("a page on which nobody may sign in offers nothing of it", async (world
   try {
     await handsOn(page).shows("There are no subscriptions.");
     const text = await page.evaluate("document.body.innerText") as string;
-    assert.doesNotMatch(text, /Sign in|Purge|Messages from|onerror/);
+    assert.doesNotMatch(text, /Sign in|Purge|Refresh|onerror/);
     assert.equal((await fetch(`${base}/streaming/login`, { method: "POST", headers: { Origin: base } })).status, 404);
   } finally {
     await page.close();

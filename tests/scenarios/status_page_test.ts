@@ -27,7 +27,7 @@ scenario("a thousand channels, on a phone and in the dark: names stay text, and 
         );
       await shown(50);
       const text = await page.evaluate("document.body.innerText") as string;
-      assert.ok(text.includes("All is well") && text.includes(MARKUP) && text.includes("of 1,000"), text);
+      assert.ok(text.includes("1 subscription is stalled") && text.includes(MARKUP) && text.includes("of 1,000"), text);
       assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);
 
       await page.evaluate(`{

@@ -23,7 +23,7 @@ export interface Look {
 
 interface Reply {
   readonly id?: number;
-  readonly result?: { readonly result?: { readonly value?: unknown } };
+  readonly result?: { readonly result?: { readonly value?: unknown }; readonly data?: string };
   readonly method?: string;
   readonly params?: { readonly request?: { readonly url: string } };
 }
@@ -74,6 +74,12 @@ export class BrowserPage {
   async evaluate(expression: string): Promise<unknown> {
     const reply = await this.#send("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });
     return reply.result?.result?.value;
+  }
+
+  /** Returns the viewport as a PNG file. */
+  async screenshot(): Promise<Uint8Array> {
+    const { result } = await this.#send("Page.captureScreenshot");
+    return Uint8Array.from(atob(result!.data!), (character) => character.charCodeAt(0));
   }
 
   async close(): Promise<void> {

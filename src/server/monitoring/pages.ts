@@ -17,6 +17,7 @@ import {
 } from "../../streaming/mod.ts";
 import { byBytes, pageOf, paging, wholeNumber } from "./paging.ts";
 import type { StartupProblem } from "./startup_problems.ts";
+import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 
 /** What the pages are made from. */
@@ -56,6 +57,10 @@ export interface Monitored {
   readonly losses: readonly string[];
   /** What is wrong with this server itself. */
   readonly troubles: Troubles;
+  /** Absent when JetStream is disabled. */
+  readonly jetstream?: JetStreamState | undefined;
+  /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */
+  readonly connections?: (query: URLSearchParams) => { total: number; connections: readonly object[] } | undefined;
   readonly startupProblems?: readonly StartupProblem[];
   /** Whether users may sign in on the status page. */
   readonly hasLogin?: boolean;

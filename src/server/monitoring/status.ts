@@ -1,46 +1,89 @@
-/** What the status page shows: the server and its cluster as a whole, and one part of one list. */
+/** Builds `/streaming/statusz`: an overview of the server and its cluster, and one page of one list. */
 import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
-import { healthOf } from "./health.ts";
 import type { MessageTimes } from "./message_times.ts";
-import { type Monitored, totals } from "./pages.ts";
+import type { Monitored } from "./pages.ts";
 import { paging } from "./paging.ts";
 import type { RateOf, Rates } from "./rates.ts";
-import { channelRow, channelRows, clientRows, countStanding, subscriptionRows } from "./status_lists.ts";
+import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows } from "./status_lists.ts";
+import type { ListPage, ListQuery } from "./status_query.ts";
+import { STREAM_KINDS, streamDetails, streamRows } from "./status_streams.ts";
+import { headlineOf, summarize, type Summary } from "./status_summary.ts";
 
-/** What is remembered from one look to the next. */
+/** State that is kept between requests. */
 export interface StatusMemory {
   readonly rates: Rates;
   readonly times: MessageTimes;
 }
 
-/** Rows in one answer: as many as are asked for, and at most. */
+/** The default and the maximum number of rows in a response. */
 const ROWS = 50;
 const ROWS_MAX = 200;
 
-/** Counts deliveries among the messages of channels, whose names have no slash. */
+/** The rate counter for deliveries. It cannot collide with a channel's counter, because channel names have no slash. */
 const SENT = "/out";
 
-/** Answers `/streaming/statusz`. `list`, `search`, `sort`, `offset` and `limit` choose what is listed. */
+/** `list`, `search`, `sort`, `offset` and `limit` select the rows; `channel` and `stream` also add details. */
 export async function statusPage(query: URLSearchParams, server: Monitored, memory: StatusMemory): Promise<Page> {
   const rateOf = memory.rates.of(countsOf(server), server.monotonic);
   const { offset, limit } = paging(query);
   const text = (name: string) => query.get(name) ?? "";
-  const asked = {
+  const listQuery = {
     search: text("search").toLowerCase(),
     sort: text("sort"),
     channel: text("channel"),
     client: text("client"),
     state: text("state"),
+    protocol: text("protocol"),
     offset,
     limit: query.get("limit") === null ? ROWS : Math.min(limit, ROWS_MAX),
   };
-  const about = asked.channel === "" ? undefined : await channelRow(server, asked.channel, rateOf, memory.times);
-  const part = text("list") === "subscriptions"
-    ? await subscriptionRows(server, asked, memory.times)
-    : text("list") === "clients"
-    ? clientRows(server, asked)
-    : await channelRows(server, asked, rateOf, memory.times);
-  return jsonPage({ ...overview(server, rateOf), offset, about, ...part }, null, "");
+  const summary = summarize(server);
+  const list = text("list") === "default" ? defaultList(server, summary) : text("list");
+  const { channel } = listQuery;
+  const about = channel === "" ? undefined : await channelRow(server, channel, rateOf, memory.times);
+  const stream = streamDetails(server, text("stream"), rateOf);
+  const page = await listPage(server, list, { ...listQuery, stream: text("stream") }, rateOf, memory.times);
+  const connections = list === "connections" ? page : connectionRows(server, { ...listQuery, sort: "", limit: 1 });
+  const tabs = { ...summary.tabs, connections: connections?.total };
+  return jsonPage(
+    { ...overview(server, summary, rateOf), tabs, list, offset, about, stream, total: 0, rows: [], ...page },
+    null,
+    "",
+  );
+}
+
+/** The first tab that has rows. */
+function defaultList({ jetstream }: Monitored, { tabs }: Summary): string {
+  const first = ([...STREAM_KINDS, "channels"] as const).find((list) => tabs[list] > 0);
+  return first ?? (jetstream === undefined ? "channels" : "streams");
+}
+
+async function listPage(
+  server: Monitored,
+  list: string,
+  query: ListQuery & { readonly stream: string },
+  rateOf: RateOf,
+  times: MessageTimes,
+): Promise<ListPage | undefined> {
+  switch (list) {
+    case "streams":
+    case "buckets":
+    case "objects":
+      return streamRows(server, list, query, rateOf);
+    case "consumers": {
+      const channel = query.stream === "" ? "" : server.streaming.streams.get(query.stream)?.name;
+      if (channel === undefined) return { total: 0, rows: [] };
+      return await subscriptionRows(server, { ...query, channel, protocol: "jetstream" }, times);
+    }
+    case "connections":
+      return connectionRows(server, query);
+    case "subscriptions":
+      return await subscriptionRows(server, query, times);
+    case "clients":
+      return clientRows(server, query);
+    default:
+      return await channelRows(server, query, rateOf, times);
+  }
 }
 
 function countsOf({ streaming, traffic }: Monitored): Map<string, number> {
@@ -49,13 +92,10 @@ function countsOf({ streaming, traffic }: Monitored): Map<string, number> {
   return counts;
 }
 
-function overview(server: Monitored, rateOf: RateOf): object {
+function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
   const { streaming, cluster } = server;
-  const kept = totals(server);
-  let subscriptions = 0;
   let received: number | undefined = rateOf(SENT) === undefined ? undefined : 0;
   for (const channel of streaming.channels.values()) {
-    subscriptions += channel.subscriptions.size;
     if (received !== undefined) received += rateOf(channel.name) ?? 0;
   }
   return {
@@ -65,21 +105,23 @@ function overview(server: Monitored, rateOf: RateOf): object {
     state: server.state,
     now: Number(server.now / 1_000_000n),
     uptime: uptimeText(server.now - server.startTime),
-    health: healthOf(server),
+    health: headlineOf(server, summary),
     startup_problems: server.startupProblems,
     in_rate: received,
     // Followers deliver nothing.
     ...(server.leader === "elsewhere" ? {} : { out_rate: rateOf(SENT) }),
     leader: server.leader,
-    msgs: kept.total_msgs,
-    bytes: kept.total_bytes,
-    /** Of the fullest disk; absent where nothing is kept in files. */
+    msgs: summary.msgs,
+    bytes: summary.bytes,
+    /** The disk with the least free space; absent without a file store. */
     ...fullest(server.places),
     memory: server.memory?.memory,
     memory_limit: server.memory?.memoryLimit || undefined,
     channels: streaming.channels.size,
-    subscriptions,
-    standing: countStanding(server),
+    subscriptions: summary.tabs.subscriptions + summary.tabs.consumers,
+    standing: summary.stalled.subscriptions + summary.stalled.consumers,
+    stalled: summary.stalled,
+    jetstream: server.jetstream !== undefined,
     clients: streaming.clients.size,
     login: server.hasLogin || undefined,
     ...(cluster === undefined ? {} : { node_id: cluster.node_id, nodes: nodesOf(cluster) }),
@@ -99,7 +141,7 @@ function nodesOf(cluster: NonNullable<Monitored["cluster"]>): object[] {
       id,
       voter,
       role: isSelf ? cluster.role : id === cluster.leader ? "Leader" : "Follower",
-      /** Entries of the log that it lacks; of this node itself, those that are not in its store yet. */
+      /** Log entries that the node lacks. For this node: committed entries that are not applied yet. */
       lag: isSelf ? cluster.commit - cluster.applied : behind,
       state,
       disk,

@@ -13,6 +13,14 @@ const files = new Map<string, readonly [type: string, read: () => Promise<{ read
     "/streaming/status_console.js",
     ["text/javascript", () => import("./page/status_console.js", { with: { type: "text" } })],
   ],
+  [
+    "/streaming/status_columns.js",
+    ["text/javascript", () => import("./page/status_columns.js", { with: { type: "text" } })],
+  ],
+  [
+    "/streaming/status_messages.js",
+    ["text/javascript", () => import("./page/status_messages.js", { with: { type: "text" } })],
+  ],
   ["/streaming/status_text.js", ["text/javascript", () => import("./page/status_text.js", { with: { type: "text" } })]],
 ]);
 

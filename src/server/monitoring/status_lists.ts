@@ -3,44 +3,36 @@
  * Times are Unix milliseconds.
  */
 import type { ChannelStore } from "../../ports/store.ts";
-import type { Nanos } from "../../protocol/units.ts";
+import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import {
   type Channel,
   type Client,
   type ConditionName,
-  conditionNameOf,
   conditionOf,
   conditionPage,
+  isStalled,
   nextFor,
   ownerOf,
+  type Subscription,
   undeliveredTo,
 } from "../../streaming/mod.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
-import { byBytes, highestFirst, type Paging, sortedPage } from "./paging.ts";
+import { byBytes, highestFirst, sortedPage } from "./paging.ts";
+import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import type { RateOf } from "./rates.ts";
-import { findSubscriptions, type FoundSubscription, type SubscriptionFilter } from "./subscription_list.ts";
-
-export interface ListQuery extends Paging, SubscriptionFilter {
-  /** A column; each list has its own order for what is none of them. */
-  readonly sort: string;
-}
-
-/** A part of what was found, and how much that is. */
-interface Part {
-  readonly total: number;
-  readonly rows: readonly object[];
-}
-
-type Measures<T> = Readonly<Record<string, (item: T) => number>>;
+import { isIndexed, kindOf } from "./status_streams.ts";
+import { findSubscriptions, type FoundSubscription } from "./subscription_list.ts";
 
 export async function channelRows(
   { streaming, stores }: Monitored,
   query: ListQuery,
   rateOf: RateOf,
   times: MessageTimes,
-): Promise<Part> {
-  const found = [...streaming.channels.values()].filter(({ name }) => name.toLowerCase().includes(query.search));
+): Promise<ListPage> {
+  const found = [...streaming.channels.values()].filter((channel) =>
+    channel.name.toLowerCase().includes(query.search) && !(query.protocol === "stan" && isIndexed(channel))
+  );
   const logOf = ({ name }: Channel) => stores.get(name)?.messages;
   const measures: Measures<Channel> = {
     rate: ({ name }) => rateOf(name) ?? 0,
@@ -102,22 +94,10 @@ function mostBehind({ subscriptions }: Channel, log: ChannelStore["messages"] | 
   return most;
 }
 
-/** What is at least as urgent does not get on by itself. */
-const STANDS_STILL = 5;
+/** Stalled subscriptions sort before all others. */
+const STALLED_URGENCY = 10;
 
-/** Subscriptions that operators should look at. */
-export function countStanding({ streaming, stores, leader }: Monitored): number {
-  let count = 0;
-  for (const { name, subscriptions } of streaming.channels.values()) {
-    const first = stores.get(name)?.messages.first ?? 0;
-    for (const each of subscriptions.values()) {
-      if (URGENCY[conditionNameOf(each, first, leader)] >= STANDS_STILL) count++;
-    }
-  }
-  return count;
-}
-
-/** What operators should look at comes first. */
+/** The default sort order, highest first. */
 const URGENCY: Readonly<Record<ConditionName, number>> = {
   leader_changing: 9,
   send_failed: 8,
@@ -136,7 +116,7 @@ export async function subscriptionRows(
   server: Monitored,
   query: ListQuery,
   times: MessageTimes,
-): Promise<Part & { readonly states: object }> {
+): Promise<ListPage & { readonly states: object }> {
   const { stores, leader, monotonic } = server;
   const { found, states } = findSubscriptions(server, query);
   const byLag = highestFirst<FoundSubscription>(({ lag }) => lag, () => 0);
@@ -146,7 +126,9 @@ export async function subscriptionRows(
     redelivered: ({ subscription }) => subscription.redelivered,
   };
   const measure = measureOf(measures, query.sort);
-  const compare = highestFirst(measure ?? (({ state }) => URGENCY[state]), query.sort === "channel" ? () => 0 : byLag);
+  const urgencyOf = ({ subscription, state }: FoundSubscription) =>
+    URGENCY[state] + (isStalled(subscription, state) ? STALLED_URGENCY : 0);
+  const compare = highestFirst(measure ?? urgencyOf, query.sort === "channel" ? () => 0 : byLag);
   const shown = sortedPage(found, compare, query).map(({ subscription, lag }) => {
     const { channel } = subscription;
     const first = stores.get(channel.name)?.messages.first ?? 0;
@@ -165,7 +147,8 @@ export async function subscriptionRows(
         client: ownerOf(subscription),
         durable: subscription.durableName,
         group: subscription.group?.name ?? "",
-        consumer: subscription.consumer?.name,
+        ...consumerFields(server, subscription),
+        stalled: isStalled(subscription, condition.name),
         lag,
         since: millisOf(oldest.get(each)),
         pending: subscription.pending.size,
@@ -177,7 +160,37 @@ export async function subscriptionRows(
   };
 }
 
-export function clientRows({ streaming, addresses }: Monitored, query: ListQuery): Part {
+/** Filters in a row. */
+const FILTERS_MAX = 3;
+
+function consumerFields({ jetstream, now }: Monitored, { consumer, channel }: Subscription): object {
+  if (consumer === undefined || channel.stream === undefined) return {};
+  const { config } = consumer;
+  const filters = config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
+  // A watcher's filter names keys, which only signed-in users may see.
+  const isPublic = kindOf(channel.stream.config) === "streams";
+  return {
+    consumer: consumer.name,
+    stream: channel.stream.config.name,
+    push: Boolean(config.deliver_subject),
+    filters: isPublic ? filters.slice(0, FILTERS_MAX) : [],
+    more_filters: isPublic ? Math.max(0, filters.length - FILTERS_MAX) : 0,
+    max_ack_pending: config.max_ack_pending,
+    waiting: jetstream?.waitingPulls(consumer),
+    paused_until: pauseLeft(config, now) > 0n ? config.pause_until : undefined,
+  };
+}
+
+/** The sort orders of `/connz` that the page offers. */
+const CONNECTION_SORTS = ["subs", "pending", "msgs_to", "msgs_from", "idle", "uptime"];
+
+export function connectionRows({ connections }: Monitored, { sort, offset, limit }: ListQuery): ListPage | undefined {
+  const order = CONNECTION_SORTS.includes(sort) ? sort : "cid";
+  const page = connections?.(new URLSearchParams({ sort: order, offset: `${offset}`, limit: `${limit}` }));
+  return page && { total: page.total, rows: page.connections };
+}
+
+export function clientRows({ streaming, addresses }: Monitored, query: ListQuery): ListPage {
   const found = [...streaming.clients.values()].filter(({ id }) => id.toLowerCase().includes(query.search));
   const measures: Measures<Client> = {
     subscriptions: ({ subscriptions }) => subscriptions.size,
@@ -202,12 +215,4 @@ function pendingOf({ subscriptions }: Client): number {
   let pending = 0;
   for (const subscription of subscriptions) pending += subscription.pending.size;
   return pending;
-}
-
-function measureOf<T>(measures: Measures<T>, name: string): ((item: T) => number) | undefined {
-  return Object.hasOwn(measures, name) ? measures[name] : undefined;
-}
-
-function millisOf(time: Nanos | undefined): number | undefined {
-  return time === undefined || time === 0n ? undefined : Number(time / 1_000_000n);
 }

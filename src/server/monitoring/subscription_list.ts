@@ -8,8 +8,10 @@ export interface SubscriptionFilter {
   readonly channel: string;
   readonly client: string;
   readonly state: string;
-  /** Part of the name of the channel, client, durable or group. */
+  /** A substring of the name of the channel, stream, client, durable, group or consumer. */
   readonly search: string;
+  /** `stan` or `jetstream`. */
+  readonly protocol?: string;
 }
 
 export interface FoundSubscription {
@@ -35,6 +37,7 @@ export function findSubscriptions(server: Monitored, filter: SubscriptionFilter)
   for (const name of names) {
     const first = server.stores.get(name)?.messages.first ?? 0;
     for (const subscription of channels.get(name)?.subscriptions.values() ?? []) {
+      if (filter.protocol === (subscription.consumer === undefined ? "jetstream" : "stan")) continue;
       if (filter.client !== "" && ownerOf(subscription) !== filter.client) continue;
       if (search !== "" && !searchText(subscription).includes(search)) continue;
       const state = conditionNameOf(subscription, first, server.leader);
@@ -47,6 +50,14 @@ export function findSubscriptions(server: Monitored, filter: SubscriptionFilter)
 }
 
 function searchText(subscription: Subscription): string {
-  const { channel, durableName, group } = subscription;
-  return `${channel.name}\n${ownerOf(subscription)}\n${durableName}\n${group?.name ?? ""}`.toLowerCase();
+  const { channel, durableName, group, consumer } = subscription;
+  const names = [
+    channel.name,
+    channel.stream?.config.name,
+    ownerOf(subscription),
+    durableName,
+    group?.name,
+    consumer?.name,
+  ];
+  return names.join("\n").toLowerCase();
 }

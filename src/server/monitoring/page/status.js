@@ -1,87 +1,29 @@
-/** The status page: asks the server every few seconds and shows the answer. Names are only ever set as text. */
+/** The status page: polls the server and renders the response. Names are only ever set as text. */
 
+import { channelFacts, COLUMNS, defaultSort, displayName, rowKey, stateName, streamFacts } from "./status_columns.js";
 import { refresh } from "./status_console.js";
-import { age, count, rate, size, whole } from "./status_text.js";
+import { byId, count, make, rate, size, whole, words } from "./status_text.js";
 
 const INTERVAL = 2_000;
-/** The second look comes sooner: rates need two. */
-const SECOND_LOOK = 700;
+/** The second poll comes sooner, because a rate needs two samples. */
+const SECOND_POLL = 700;
 const HISTORY = 60;
 const ROWS = 50;
 
-const byId = (id) => document.getElementById(id);
-const words = (state) => state.replaceAll("_", " ");
+const JETSTREAM_TABS = ["streams", "consumers", "buckets", "objects"];
+const STAN_TABS = ["channels", "subscriptions", "clients"];
 
-const LEVELS = {
-  leader_changing: "error",
-  send_failed: "error",
-  client_silent: "error",
-  full: "warning",
-  redelivery_due: "warning",
-  idle: "ok",
-  delivering: "ok",
-  waiting_for_acks: "ok",
-};
-
-/** Name, how it is sorted by, and what a cell holds: a text, or what `link` and `noted` make. */
-const COLUMNS = {
-  channels: [
-    ["Channel", "name", (row) => ({
-      ...link(row.name, "subscriptions", { channel: row.name }),
-      note: [
-        ...(row.stream === undefined ? [] : [`stream ${row.stream}`]),
-        ...(row.exhausted === undefined ? [] : [`${count(row.exhausted)} dead letters`]),
-      ].join(" · "),
-    })],
-    ["Rate", "rate", (row) => rate(row.rate)],
-    ["Messages", "msgs", (row) => count(row.msgs)],
-    ["Size", "bytes", (row) => size(row.bytes)],
-    ["Newest", "newest", (row, now) => age(row.newest, now)],
-    ["Oldest", "", (row, now) => age(row.oldest, now)],
-    ["Subscriptions", "subscriptions", (row) => count(row.subscriptions)],
-    ["Behind", "behind", (row) => row.subscriptions === 0 ? "" : count(row.behind)],
-  ],
-  subscriptions: [
-    ["Channel", "channel", (row) => noted(row.channel, nameOf(row))],
-    ["Client", "", (row) => link(row.client, "subscriptions", { client: row.client })],
-    ["State", "state", (row) => noted(words(row.state), row.reason, LEVELS[row.state] ?? "")],
-    ["Behind", "lag", (row, now) => noted(count(row.lag), age(row.since, now))],
-    ["Without ack", "", (row) => `${count(row.pending)} of ${count(row.max_inflight)}`],
-    ["Sent again", "redelivered", (row) => count(row.redelivered)],
-  ],
-  clients: [
-    ["Client", "name", (row) => link(row.id, "subscriptions", { client: row.id })],
-    ["Address", "", (row) => row.address ?? ""],
-    ["Subscriptions", "subscriptions", (row) => count(row.subscriptions)],
-    ["Without ack", "pending", (row) => count(row.pending)],
-    ["Missed heartbeats", "missed", (row) => count(row.missed)],
-  ],
-};
-
-const keyOf = {
-  channels: (row) => row.name,
-  subscriptions: (row) => `${row.id} ${row.channel}`,
-  clients: (row) => row.id,
-};
-const FIRST_SORT = { channels: "name", subscriptions: "state", clients: "name" };
-
-function nameOf({ durable, group, consumer }) {
-  if (consumer !== undefined) return `consumer ${consumer}`;
-  if (group !== "") return `group ${group}`;
-  return durable === "" ? "" : `durable ${durable}`;
-}
-
-const link = (text, list, query) => ({ text, href: `#${list}?${new URLSearchParams(query)}` });
-const noted = (text, note, level) => ({ text, note, level });
-
-/** What is shown stands in the address, so that it can be kept and sent: `#subscriptions?state=full`. */
+/** The URL holds the view, so that it can be shared: `#subscriptions?state=full`. Without one the server picks the list. */
 function view() {
   const [name, query] = location.hash.slice(1).split(/\?(.*)/s);
-  return { list: Object.hasOwn(COLUMNS, name) ? name : "channels", query: new URLSearchParams(query) };
+  return { list: Object.hasOwn(COLUMNS, name) ? name : "default", query: new URLSearchParams(query) };
 }
 
-/** Changes what is shown; an empty value takes the parameter away. */
+let shownList = "default";
+
+/** Changes the view. An empty value removes the parameter. */
 function show(changes, list = view().list) {
+  if (list === "default") list = shownList;
   const { query } = view();
   query.delete("offset");
   for (const [name, value] of Object.entries(changes)) {
@@ -90,18 +32,11 @@ function show(changes, list = view().list) {
   }
   const text = query.toString();
   history.replaceState(null, "", `#${list}${text === "" ? "" : `?${text}`}`);
-  look();
+  poll();
 }
 
 function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
-}
-
-function make(tag, text = "", className = "") {
-  const element = document.createElement(tag);
-  element.textContent = text;
-  if (className !== "") element.className = className;
-  return element;
 }
 
 function fillCell(cell, content) {
@@ -110,24 +45,20 @@ function fillCell(cell, content) {
   cell.seen = seen;
   cell.toggleAttribute("data-zero", /^0(\/s| B|)$/.test(content.text ?? content));
   if (typeof content === "string") return setText(cell, content);
-  const { text, href, note, level } = content;
-  const main = make(href === undefined ? "span" : "a", text, level === undefined ? "" : "state");
+  const { text, href, note, level, noteLevel } = content;
+  const main = make(href === undefined ? "span" : "a", text, { className: level === undefined ? "" : "state" });
   if (href !== undefined) main.href = href;
   if (level) main.dataset.level = level;
-  cell.replaceChildren(main, ...(note ? [make("small", note)] : []));
+  cell.replaceChildren(main, ...(note ? [make("small", note, { className: noteLevel ?? "" })] : []));
 }
-
-/** How columns are set; the others hold numbers. */
-const CLASSES = { Channel: "name", Client: "name", State: "wide" };
-const classOf = (title) => CLASSES[title] ?? "number";
 
 function showHead(list, sort) {
   const shown = `${list} ${sort}`;
   const head = byId("head");
   if (head.dataset.shown === shown) return;
   head.dataset.shown = shown;
-  head.replaceChildren(...COLUMNS[list].map(([title, column]) => {
-    const cell = make("th", "", classOf(title));
+  head.replaceChildren(...COLUMNS[list].map(([title, column, , className = "number"]) => {
+    const cell = make("th", "", { className });
     cell.scope = "col";
     if (column === "") cell.textContent = title;
     else {
@@ -135,24 +66,24 @@ function showHead(list, sort) {
       button.type = "button";
       button.onclick = () => show({ sort: column });
       cell.append(button);
-      if (column === sort) cell.ariaSort = ["name", "channel"].includes(column) ? "ascending" : "descending";
+      if (column === sort) cell.ariaSort = ["name", "channel", "cid"].includes(column) ? "ascending" : "descending";
     }
     return cell;
   }));
 }
 
-/** Rows stay the same elements while they are shown, so that a selection or a focus survives. */
+/** Reuses row elements, so that the selection and the focus survive a refresh. */
 function showRows(list, rows, now) {
   const body = byId("rows");
   if (body.dataset.list !== list) body.replaceChildren();
   body.dataset.list = list;
   const known = new Map([...body.children].map((row) => [row.key, row]));
   const wanted = rows.map((data) => {
-    const key = keyOf[list](data);
+    const key = rowKey(data);
     const row = known.get(key) ?? make("tr");
     row.key = key;
-    COLUMNS[list].forEach(([title, , contentOf], i) => {
-      const cell = row.children[i] ?? row.appendChild(make("td", "", classOf(title)));
+    COLUMNS[list].forEach(([title, , contentOf, className = "number"], i) => {
+      const cell = row.children[i] ?? row.appendChild(make("td", "", { className }));
       cell.dataset.label = title;
       fillCell(cell, contentOf(data, now));
     });
@@ -183,7 +114,7 @@ function showFilters(list, query, states = {}) {
   filters.replaceChildren(
     ...chosen,
     ...names.map((name) =>
-      filter(`${words(name)} ${count(states[name] ?? 0)}`, name === state, { state: name === state ? "" : name })
+      filter(`${stateName(name)} ${count(states[name] ?? 0)}`, name === state, { state: name === state ? "" : name })
     ),
   );
 }
@@ -202,35 +133,67 @@ function showPager(offset, shown, total) {
   byId("next").onclick = () => show({ offset: String(offset + ROWS) });
 }
 
-/** The channel whose subscriptions are listed. */
-function showChannel(row, now) {
-  const about = byId("about");
-  about.hidden = row === undefined;
-  const seen = JSON.stringify([row, now]);
-  if (row === undefined || about.seen === seen) return;
-  about.seen = seen;
-  const facts = {
-    Rate: rate(row.rate),
-    Messages: count(row.msgs),
-    Sequences: row.first === undefined ? `next ${row.last + 1}` : `${row.first} – ${row.last}`,
-    Size: size(row.bytes),
-    Newest: age(row.newest, now),
-    Oldest: age(row.oldest, now),
-  };
-  const shown = Object.entries(facts).filter(([, text]) => text !== "");
-  about.replaceChildren(...shown.map(([title, text]) => {
-    const fact = make("div");
-    fact.append(make("dt", title), make("dd", text));
-    return fact;
+/** Shows the details of the selected stream or channel. */
+function showDetails({ stream, about, now }) {
+  const facts = stream ? streamFacts(stream, now) : about ? channelFacts(about, now) : {};
+  const shown = Object.entries(facts).filter(([, content]) => content !== "");
+  byId("details").hidden = shown.length === 0;
+  setText(byId("details-name"), stream ? displayName(stream) : about?.name ?? "");
+  const list = byId("about");
+  while (list.children.length > shown.length) list.lastChild.remove();
+  shown.forEach(([title, content], i) => {
+    const fact = list.children[i] ?? list.appendChild(make("div"));
+    if (fact.children.length === 0) fact.append(make("dt"), make("dd"));
+    setText(fact.firstChild, title);
+    fillCell(fact.lastChild, content);
+  });
+}
+
+/** A protocol's tabs appear when it is in use. */
+function showTabs({ tabs, stalled, jetstream, stream }, list) {
+  const hasStan = !jetstream || tabs.clients + tabs.subscriptions > 0 || tabs.channels > tabs.stream_channels;
+  for (const name of Object.keys(COLUMNS)) {
+    const tab = byId(name).parentElement;
+    const isUsed = JETSTREAM_TABS.includes(name) ? jetstream : STAN_TABS.includes(name) ? hasStan : name in tabs;
+    tab.hidden = !isUsed && name !== list;
+    tab.ariaCurrent = name === (stream?.kind ?? list) ? "true" : null;
+    setText(byId(name), count(tabs[name] ?? 0));
+  }
+  for (const [name, number] of Object.entries(stalled)) {
+    byId(`stalled-${name}`).hidden = number === 0;
+    setText(byId(`stalled-${name}`), `${count(number)} stalled`);
+  }
+  byId("search").hidden = list === "connections" || stream !== undefined;
+}
+
+function showStartupProblems({ startup_problems: problems = [] }) {
+  const list = byId("problems");
+  list.hidden = problems.length === 0;
+  const seen = JSON.stringify(problems);
+  if (list.seen === seen) return;
+  list.seen = seen;
+  list.replaceChildren(...problems.map(({ level, text }) => {
+    const item = make("li", `${level === "error" ? "Error" : "Warning"}: ${text}`);
+    item.dataset.level = level;
+    return item;
   }));
 }
 
-/** So many entries are under way to a node that is well. */
-const KEEPS_UP = 100;
+function emptyText({ stream, tabs }, list, query) {
+  const noun = list === "objects" ? "object stores" : list;
+  if (list === "consumers" && query.has("stream")) {
+    if (stream === undefined) return `Stream ${query.get("stream")} does not exist.`;
+    if (stream.consumers === 0) return stream.kind === "streams" ? "This stream has no consumers." : "";
+  }
+  return tabs[list] ? `No ${noun} match.` : `There are no ${noun}.`;
+}
+
+/** A healthy node can have this many log entries in flight. */
+const CURRENT_LAG = 100;
 
 const LOOPBACK = /^(localhost|127\..*|\[::1\])$/;
 
-/** Another node's page, unless that is on a machine where this browser is not. */
+/** A loopback URL is reachable only if this page was loaded from one too. */
 function isReachable(url) {
   if (!URL.canParse(url)) return false;
   const { protocol, hostname } = new URL(url);
@@ -244,7 +207,7 @@ function nodeLink(id, url) {
   return other;
 }
 
-/** A follower hears late of deliveries, and of their troubles not at all. */
+/** A follower learns of deliveries late, and not at all of delivery problems. */
 function showHint({ leader, nodes = [] }) {
   const hint = byId("hint");
   const found = nodes.find(({ role }) => role === "Leader");
@@ -253,7 +216,7 @@ function showHint({ leader, nodes = [] }) {
   if (hint.hidden || hint.seen === seen) return;
   hint.seen = seen;
   hint.replaceChildren(
-    "This node follows. More of subscriptions and clients is known to the leader, ",
+    "This node is a follower. Delivery state and mirror lag are current only on the leader, ",
     nodeLink(found.id, found.url),
     ".",
   );
@@ -266,27 +229,27 @@ function showNodes({ nodes = [], node_id }) {
   if (section.seen === seen) return;
   section.seen = seen;
   section.replaceChildren(...nodes.map(({ id, voter, role, lag, state, disk, silent, url }) => {
-    const card = make("div", "", "node");
+    const card = make("div", "", { className: "node" });
     const name = make("strong");
     name.append(id === node_id ? id : nodeLink(id, url));
     const notes = [
       ...(id === node_id ? ["this node"] : []),
-      ...(voter ? [] : ["does not vote yet"]),
-      ...(lag === undefined ? [] : [lag < KEEPS_UP ? "keeps up" : `${count(lag)} entries behind`]),
+      ...(voter ? [] : ["non-voter"]),
+      ...(lag === undefined ? [] : [lag < CURRENT_LAG ? "current" : `lag ${count(lag)} entries`]),
       ...(state === undefined || state === "replicate" ? [] : [state]),
       ...(disk === undefined || disk === "ok" ? [] : [`disk ${disk}`]),
     ];
-    const note = make("small", silent === undefined ? notes.join(" · ") : `has not answered for ${silent} s`);
+    const note = make("small", silent === undefined ? notes.join(" · ") : `unreachable for ${silent} s`);
     if (silent !== undefined) note.dataset.level = "error";
     card.append(name, make("span", role.toLowerCase()), note);
     return card;
   }));
 }
 
-const history_ = { in: [], out: [] };
+const samples = { in: [], out: [] };
 
 function showLine(name, value) {
-  const values = history_[name];
+  const values = samples[name];
   if (value !== undefined) values.push(value);
   if (values.length > HISTORY) values.shift();
   const most = Math.max(...values, 1);
@@ -300,7 +263,7 @@ function showLine(name, value) {
   line.setAttribute("points", points.join(" "));
 }
 
-/** A figure, and of how much it is a part. */
+/** Shows a used amount and its total. */
 function showShare(name, value, all) {
   byId(name).parentElement.hidden = value === undefined;
   setText(byId(name), value === undefined ? "" : size(value));
@@ -320,8 +283,9 @@ function showHealth(level, text) {
     }"/></svg>`;
 }
 
-function render(answer, { list, query }) {
-  const { health, cluster_id, node_id, state, version, uptime, now, rows } = answer;
+function render(status, query) {
+  const { list, health, cluster_id, node_id, state, version, uptime, now, rows } = status;
+  shownList = list;
   document.body.classList.remove("stale");
   showHealth(health.level, health.text);
   const name = cluster_id === "" ? "NATS Streaming" : cluster_id;
@@ -330,79 +294,77 @@ function render(answer, { list, query }) {
   const node = node_id === undefined ? words(state).toLowerCase() : `node ${node_id}`;
   setText(byId("server"), `${node} · version ${version} · up ${uptime}`);
   for (const id of ["figures", "lists"]) byId(id).hidden = false;
-  setText(byId("in"), rate(answer.in_rate));
-  setText(byId("out"), rate(answer.out_rate));
-  showLine("in", answer.in_rate);
-  showLine("out", answer.out_rate);
-  setText(byId("msgs"), count(answer.msgs));
-  setText(byId("bytes"), size(answer.bytes));
-  showShare("free", answer.free, answer.disk);
-  showShare("memory", answer.memory, answer.memory_limit);
-  showNodes(answer);
-  showHint(answer);
-  byId("out").parentElement.hidden = answer.leader === "elsewhere";
-  for (const each of Object.keys(COLUMNS)) {
-    setText(byId(each), count(answer[each]));
-    const tab = byId(each).parentElement;
-    tab.ariaCurrent = each === list ? "true" : null;
-  }
-  byId("standing").hidden = !answer.standing;
-  setText(byId("standing"), `${count(answer.standing ?? 0)} ${answer.standing === 1 ? "stands" : "stand"} still`);
-  showChannel(list === "subscriptions" ? answer.about : undefined, now);
-  const sort = query.get("sort") ?? FIRST_SORT[list];
+  setText(byId("in"), rate(status.in_rate));
+  setText(byId("out"), rate(status.out_rate));
+  showLine("in", status.in_rate);
+  showLine("out", status.out_rate);
+  setText(byId("msgs"), count(status.msgs));
+  setText(byId("bytes"), size(status.bytes));
+  showShare("free", status.free, status.disk);
+  showShare("memory", status.memory, status.memory_limit);
+  showNodes(status);
+  showHint(status);
+  byId("out").parentElement.hidden = status.leader === "elsewhere";
+  showStartupProblems(status);
+  showTabs(status, list);
+  showDetails(status);
+  const sort = query.get("sort") ?? defaultSort(list);
   showHead(list, sort);
-  showFilters(list, query, answer.states);
+  showFilters(list, query, status.states);
   showRows(list, rows, now);
-  showPager(answer.offset, rows.length, answer.total);
-  if (answer.login) refresh(answer, { list, query }, { columns: COLUMNS, link, look: lookAnew });
-  byId("none").hidden = rows.length > 0;
-  setText(byId("none"), answer[list] === 0 ? `There are no ${list}.` : `No ${list} are found.`);
+  showPager(status.offset, rows.length, status.total);
+  if (status.login) refresh(status, query, redraw);
+  const none = rows.length > 0 ? "" : emptyText(status, list, query);
+  byId("table").hidden = rows.length === 0;
+  byId("none").hidden = none === "";
+  setText(byId("none"), none);
 }
 
-/** Columns have come or gone. */
-function lookAnew() {
+/** Rebuilds the table, whose columns depend on the signed-in user. */
+function redraw() {
   byId("head").dataset.shown = "";
   byId("rows").replaceChildren();
-  look();
+  poll();
 }
 
 let timer;
-let looks = 0;
-let answered = Date.now();
+let polls = 0;
+let respondedAt = Date.now();
 
-/** Asks and shows; of several looks under way only the last one counts. */
-async function look() {
+/** Fetches and renders the status. Of several requests in flight, only the latest is rendered. */
+async function poll() {
   clearTimeout(timer);
-  const number = ++looks;
+  const number = ++polls;
   const shown = view();
   const query = new URLSearchParams(shown.query);
   query.set("list", shown.list);
+  query.set("protocol", "stan");
   query.set("limit", String(ROWS));
   const search = byId("search");
   if (document.activeElement !== search) search.value = query.get("search") ?? "";
   try {
     const response = await fetch(`streaming/statusz?${query}`, { signal: AbortSignal.timeout(15_000) });
     if (!response.ok) throw new Error(await response.text());
-    const answer = await response.json();
-    if (number !== looks) return;
-    answered = Date.now();
-    render(answer, shown);
+    const status = await response.json();
+    if (number !== polls) return;
+    respondedAt = Date.now();
+    render(status, shown.query);
   } catch (error) {
-    if (number !== looks) return;
+    if (number !== polls) return;
     document.body.classList.add("stale");
-    const seconds = Math.round((Date.now() - answered) / 1000);
-    showHealth("error", `The server has not answered for ${seconds} s`);
+    const seconds = Math.round((Date.now() - respondedAt) / 1000);
+    showHealth("error", `The server has not responded for ${seconds} s`);
     console.warn(error);
   }
-  if (!document.hidden) timer = setTimeout(look, number === 1 ? SECOND_LOOK : INTERVAL);
+  if (!document.hidden) timer = setTimeout(poll, number === 1 ? SECOND_POLL : INTERVAL);
 }
 
 byId("search").addEventListener("input", (event) => show({ search: event.target.value }));
-addEventListener("hashchange", look);
-document.addEventListener("visibilitychange", () => document.hidden ? clearTimeout(timer) : look());
+addEventListener("hashchange", poll);
+document.addEventListener("visibilitychange", () => document.hidden ? clearTimeout(timer) : poll());
 addEventListener("keydown", (event) => {
   if (event.key !== "/" || event.target instanceof HTMLInputElement) return;
   event.preventDefault();
   byId("search").focus();
 });
-look();
+poll();

@@ -1,4 +1,14 @@
-/** Numbers, sizes and ages as the status page shows them. */
+/** Formats numbers, sizes and ages, and creates elements that contain plain text. */
+
+export const byId = (id) => document.getElementById(id);
+
+export function make(tag, text = "", properties = {}) {
+  return Object.assign(document.createElement(tag), { textContent: text }, properties);
+}
+
+export const button = (text, onclick) => make("button", text, { type: "button", onclick });
+
+export const words = (state) => state.replaceAll("_", " ");
 
 export const whole = new Intl.NumberFormat("en");
 const short = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notation: "compact" });
@@ -13,13 +23,20 @@ export function rate(value) {
 }
 
 export function size(bytes) {
-  const units = ["B", "KB", "MB", "GB", "TB", "PB"];
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   let unit = 0;
-  for (; bytes >= 1000 && unit < 5; unit++) bytes /= 1024;
+  for (; bytes >= 1024 && unit < 5; unit++) bytes /= 1024;
   return `${unit === 0 || bytes >= 99.5 ? Math.round(bytes) : bytes.toFixed(1)} ${units[unit]}`;
 }
 
-/** How long ago a time was. */
+/** Formats a configured duration in nanoseconds in the largest unit that divides it. */
+export function duration(nanos) {
+  const seconds = nanos / 1e9;
+  const [length, unit] = [[86_400, "d"], [3_600, "h"], [60, "min"]].find(([each]) => seconds % each === 0) ?? [1, "s"];
+  return `${seconds / length} ${unit}`;
+}
+
+/** Formats the time since `time`. */
 export function age(time, now) {
   if (time === undefined) return "";
   const seconds = Math.max(0, Math.round((now - time) / 1000));

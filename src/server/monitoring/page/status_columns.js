@@ -1,0 +1,200 @@
+/** The columns of each list, and the details of one stream or channel. A cell is a string or a description for `fillCell`. */
+
+import { age, count, duration, rate, size, words } from "./status_text.js";
+
+export const link = (text, list, query) => ({ text, href: `#${list}?${new URLSearchParams(query)}` });
+const noted = (text, note, level) => ({ text, note, level });
+const joined = (...parts) => parts.filter(Boolean).join(" · ");
+const listed = (items, more) => items.join(", ") + (more > 0 ? ` and ${count(more)} more` : "");
+
+const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight limit"], [
+  "redelivery_due",
+  "redelivering",
+]]);
+export const stateName = (state) => STATE_NAMES.get(state) ?? words(state);
+
+function stateCell({ state, reason, stalled, missed, paused_until: pausedUntil }) {
+  if (pausedUntil !== undefined) return noted("paused", `until ${pausedUntil}`, "");
+  if (["leader_changing", "send_failed", "client_silent"].includes(state)) {
+    return noted(stateName(state), reason, "error");
+  }
+  const isHealthy = ["idle", "delivering", "waiting_for_acks"].includes(state);
+  return noted(stateName(state), reason, stalled || missed ? "warning" : isHealthy ? "ok" : "");
+}
+
+function subscriberName({ durable, group }) {
+  if (group !== "") return `queue group ${group}`;
+  return durable === "" ? "" : `durable ${durable}`;
+}
+
+/** A bucket or object store is known by its name without the stream's prefix. */
+export const displayName = ({ name, kind }) => kind === "streams" ? name : name.slice(name.indexOf("_") + 1);
+
+function sourcesText({ mirror, sources, more_sources: more }) {
+  if (sources.length === 0) return "";
+  const texts = sources.map(({ name, lag, error }) =>
+    `${name} (${error ?? `lag ${lag === undefined ? "unknown" : count(lag)}`})`
+  );
+  return `${mirror ? "mirror of" : "sources"} ${listed(texts, more)}`;
+}
+
+function limitsText(row) {
+  return joined(
+    row.max_msgs > 0 && `${count(row.max_msgs)} msgs`,
+    row.max_bytes > 0 && size(row.max_bytes),
+    row.max_age > 0 && duration(row.max_age),
+    row.max_msgs_per_subject > 0 && `${count(row.max_msgs_per_subject)} per subject`,
+  );
+}
+
+const retentionText = ({ retention }) => retention === "workqueue" ? "work queue" : retention;
+
+const streamCell = (row) => ({
+  ...link(displayName(row), "consumers", { stream: row.name }),
+  note: joined(row.kind === "streams" && listed(row.subjects, row.more_subjects), sourcesText(row)),
+  noteLevel: row.sources.some(({ error }) => error !== undefined) ? "warning" : undefined,
+});
+
+const RATE = ["Rate", "rate", (row) => rate(row.rate)];
+const SIZE = ["Size", "bytes", (row) => size(row.bytes)];
+const LAST_WRITE = ["Last write", "newest", (row, now) => age(row.newest, now)];
+const TTL = ["TTL", "", (row) => row.max_age > 0 ? duration(row.max_age) : ""];
+const MAX_SIZE = ["Max size", "", (row) => row.max_bytes > 0 ? size(row.max_bytes) : ""];
+const STATE = ["State", "state", stateCell, "wide"];
+const LAG = ["Lag", "lag", (row, now) => noted(count(row.lag), age(row.since, now))];
+const REDELIVERED = ["Redelivered", "redelivered", (row) => count(row.redelivered)];
+
+/** Each column: title, sort key, cell, and CSS class (by default "number"). The first column with a sort key is the default. */
+export const COLUMNS = {
+  streams: [
+    ["Stream", "name", streamCell, "name"],
+    ["Retention", "", (row) => noted(retentionText(row), limitsText(row)), "text"],
+    RATE,
+    ["Messages", "msgs", (row) => count(row.msgs)],
+    SIZE,
+    LAST_WRITE,
+    ["Consumers", "consumers", (row) => count(row.consumers)],
+  ],
+  consumers: [
+    [
+      "Consumer",
+      "",
+      (row) => noted(row.consumer, joined(row.push ? "push" : "pull", listed(row.filters, row.more_filters))),
+      "name",
+    ],
+    ["Stream", "", (row) => link(row.stream, "consumers", { stream: row.stream }), "text"],
+    STATE,
+    LAG,
+    [
+      "Ack pending",
+      "",
+      (row) => count(row.pending) + (row.max_ack_pending > 0 ? ` of ${count(row.max_ack_pending)}` : ""),
+    ],
+    REDELIVERED,
+    ["Waiting pulls", "", (row) => row.push || row.waiting === undefined ? "" : count(row.waiting)],
+  ],
+  buckets: [
+    ["Bucket", "name", streamCell, "name"],
+    ["Keys", "subjects", (row) => count(row.num_subjects)],
+    ["Revisions", "msgs", (row) => count(row.msgs)],
+    SIZE,
+    ["History", "", (row) => row.max_msgs_per_subject > 0 ? count(row.max_msgs_per_subject) : ""],
+    TTL,
+    RATE,
+    LAST_WRITE,
+  ],
+  objects: [["Object store", "name", streamCell, "name"], SIZE, MAX_SIZE, TTL, LAST_WRITE],
+  connections: [
+    [
+      "Connection",
+      "cid",
+      (row) => noted(row.name ?? `#${row.cid}`, joined(row.name && `#${row.cid}`, row.lang, row.version)),
+      "name",
+    ],
+    [
+      "Address",
+      "",
+      (row) =>
+        noted(
+          `${row.ip}:${row.port}`,
+          joined(row.type === "websocket" && "WebSocket", row.tls_version && `TLS ${row.tls_version}`),
+        ),
+      "text",
+    ],
+    ["Subscriptions", "subs", (row) => count(row.subscriptions)],
+    ["Messages in", "msgs_from", (row) => noted(count(row.in_msgs), size(row.in_bytes))],
+    ["Messages out", "msgs_to", (row) => noted(count(row.out_msgs), size(row.out_bytes))],
+    ["Pending", "pending", (row) => size(row.pending_bytes)],
+    ["Idle", "idle", (row) => row.idle],
+    ["Uptime", "uptime", (row) => row.uptime],
+  ],
+  channels: [
+    ["Channel", "name", (row) => ({
+      ...link(row.name, "subscriptions", { channel: row.name }),
+      note: joined(row.stream && `stream ${row.stream}`, row.exhausted && `${count(row.exhausted)} dead letters`),
+    }), "name"],
+    RATE,
+    ["Messages", "msgs", (row) => count(row.msgs)],
+    SIZE,
+    ["Newest", "newest", (row, now) => age(row.newest, now)],
+    ["Oldest", "", (row, now) => age(row.oldest, now)],
+    ["Subscriptions", "subscriptions", (row) => count(row.subscriptions)],
+    ["Max lag", "behind", (row) => row.subscriptions === 0 ? "" : count(row.behind)],
+  ],
+  subscriptions: [
+    ["Channel", "channel", (row) => noted(row.channel, subscriberName(row)), "name"],
+    ["Client", "", (row) => link(row.client, "subscriptions", { client: row.client }), "name"],
+    STATE,
+    LAG,
+    ["Ack pending", "", (row) => `${count(row.pending)} of ${count(row.max_inflight)}`],
+    REDELIVERED,
+  ],
+  clients: [
+    ["Client", "name", (row) => link(row.id, "subscriptions", { client: row.id }), "name"],
+    ["Address", "", (row) => row.address ?? "", "text"],
+    ["Subscriptions", "subscriptions", (row) => count(row.subscriptions)],
+    ["Ack pending", "pending", (row) => count(row.pending)],
+    ["Missed heartbeats", "missed", (row) => count(row.missed)],
+  ],
+};
+
+export const defaultSort = (list) =>
+  list === "subscriptions" ? "state" : COLUMNS[list].find(([, key]) => key !== "")[1];
+
+/** Identifies a row across refreshes. */
+export const rowKey = (row) => JSON.stringify([row.cid, row.name, row.id, row.channel]);
+
+const sequencesText = ({ first, last }) => first === undefined ? `next ${last + 1}` : `${first} – ${last}`;
+
+export function channelFacts(row, now) {
+  return {
+    Rate: rate(row.rate),
+    Messages: count(row.msgs),
+    Sequences: sequencesText(row),
+    Size: size(row.bytes),
+    Newest: age(row.newest, now),
+    Oldest: age(row.oldest, now),
+  };
+}
+
+export function streamFacts(row, now) {
+  const isStream = row.kind === "streams";
+  return {
+    Description: row.description ?? "",
+    Stream: isStream ? "" : row.name,
+    Subjects: isStream ? listed(row.subjects, row.more_subjects) : "",
+    Replication: sourcesText(row),
+    Retention: joined(retentionText(row), `discard ${row.discard}`, row.sealed && "sealed"),
+    Limits: joined(limitsText(row), row.max_msg_size > 0 && `${size(row.max_msg_size)} per message`) || "none",
+    "Duplicate window": isStream && row.duplicate_window > 0 ? duration(row.duplicate_window) : "",
+    Keys: row.kind === "buckets" ? count(row.num_subjects) : "",
+    Messages: count(row.msgs),
+    Sequences: sequencesText(row),
+    Size: size(row.bytes),
+    Rate: rate(row.rate),
+    "Last write": age(row.newest, now),
+    "STAN subscriptions": row.stan_subscriptions > 0
+      ? link(count(row.stan_subscriptions), "subscriptions", { channel: row.channel })
+      : "",
+  };
+}

@@ -1,0 +1,102 @@
+/** The status page's lists of streams, buckets and object stores. Rows contain no keys and no payloads. */
+import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { Channel, Consumer } from "../../streaming/mod.ts";
+import type { Monitored } from "./pages.ts";
+import { byBytes, highestFirst, sortedPage } from "./paging.ts";
+import type { RateOf } from "./rates.ts";
+import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
+
+/** What the status page reads from the JetStream service. */
+export interface JetStreamState {
+  contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
+  sources(channel: Channel): readonly {
+    readonly name: string;
+    readonly lag: number;
+    /** Nanoseconds since the last contact; -1 before the first. */
+    readonly active: number;
+    readonly error?: { readonly description: string };
+  }[];
+  waitingPulls(consumer: Consumer): number | undefined;
+}
+
+export const STREAM_KINDS = ["streams", "buckets", "objects"] as const;
+export type StreamKind = typeof STREAM_KINDS[number];
+
+/** Clients recognise buckets and object stores by the stream's name, and so does the page. */
+export function kindOf({ name }: StreamConfig): StreamKind {
+  return /^KV_./.test(name) ? "buckets" : /^OBJ_./.test(name) ? "objects" : "streams";
+}
+
+/** Subjects and sources in a row of a list, and in the details of one stream. */
+const LISTED_MAX = 3;
+const DETAILED_MAX = 50;
+
+export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery, rateOf: RateOf): ListPage {
+  const { jetstream, streaming } = server;
+  if (jetstream === undefined) return { total: 0, rows: [] };
+  const isMatch = (text: string) => text.toLowerCase().includes(query.search);
+  const found = [...streaming.streams.values()].filter((channel) => {
+    const config = configOf(channel);
+    return kindOf(config) === kind && (isMatch(config.name) || config.subjects.some(isMatch));
+  });
+  const measures: Measures<Channel> = {
+    rate: ({ name }) => rateOf(name) ?? 0,
+    msgs: (channel) => jetstream.contents(channel).count,
+    bytes: (channel) => jetstream.contents(channel).bytes,
+    subjects: (channel) => jetstream.contents(channel).subjects,
+    newest: ({ lastTimestamp }) => millisOf(lastTimestamp) ?? 0,
+    consumers: ({ consumers }) => consumers.size,
+  };
+  const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(configOf(a).name, configOf(b).name));
+  const rows = sortedPage(found, compare, query).map((channel) => rowOf(server, channel, rateOf, LISTED_MAX));
+  return { total: found.length, rows };
+}
+
+/** Returns `undefined` if the stream does not exist. */
+export function streamDetails(server: Monitored, name: string, rateOf: RateOf): object | undefined {
+  const channel = server.streaming.streams.get(name);
+  if (channel === undefined || server.jetstream === undefined) return undefined;
+  const { description, discard, max_msg_size, duplicate_window, sealed } = configOf(channel);
+  return {
+    ...rowOf(server, channel, rateOf, DETAILED_MAX),
+    ...{ description, discard, max_msg_size, duplicate_window, sealed },
+    channel: channel.name,
+    indexed: isIndexed(channel),
+    stan_subscriptions: channel.subscriptions.size - channel.consumers.size,
+  };
+}
+
+/** An indexed stream has an internal channel, which STAN clients cannot use. */
+export function isIndexed({ stream }: Channel): boolean {
+  return stream?.index !== undefined;
+}
+
+function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: number): object {
+  const config = configOf(channel);
+  const { name, subjects, retention, max_msgs, max_bytes, max_age, max_msgs_per_subject } = config;
+  const contents = server.jetstream!.contents(channel);
+  const sources = server.jetstream!.sources(channel);
+  return {
+    ...{ name, kind: kindOf(config), retention, max_msgs, max_bytes, max_age, max_msgs_per_subject },
+    subjects: subjects.slice(0, listed),
+    more_subjects: Math.max(0, subjects.length - listed),
+    rate: rateOf(channel.name),
+    msgs: contents.count,
+    bytes: contents.bytes,
+    num_subjects: contents.subjects,
+    first: contents.count === 0 ? undefined : contents.first,
+    last: channel.last,
+    newest: channel.last === 0 ? undefined : millisOf(channel.lastTimestamp),
+    consumers: channel.consumers.size,
+    mirror: config.mirror !== undefined,
+    // Failing sources come first, so that a shortened list shows them.
+    sources: sources.toSorted((a, b) => Number(b.error !== undefined) - Number(a.error !== undefined) || b.lag - a.lag)
+      .slice(0, listed)
+      .map(({ name, lag, active, error }) => ({ name, lag: active < 0 ? undefined : lag, error: error?.description })),
+    more_sources: Math.max(0, sources.length - listed),
+  };
+}
+
+function configOf({ stream }: Channel): StreamConfig {
+  return stream!.config;
+}
