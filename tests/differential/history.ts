@@ -1,0 +1,40 @@
+/** A history is a list of client actions on one stream. It is plain data, and every subset of its steps can be run. */
+
+export type Json = null | boolean | number | string | Json[] | Fields;
+export type Fields = { [name: string]: Json };
+
+/**
+ * `fields` is the request's JSON, or the headers of a message. These strings in it are resolved when the step runs, so
+ * that a step stays meaningful when earlier steps are removed:
+ *
+ * - `@last-2`, `@last+1`: relative to the stream's last sequence
+ * - `@time-2`: the timestamp of the message at `@last-2`
+ * - `@subject`: the sequence of the latest message published to the message's subject
+ */
+export type Step =
+  | { readonly kind: StreamRequest; readonly fields: Fields }
+  | { readonly kind: ConsumerRequest; readonly consumer: string; readonly fields: Fields }
+  /** The messages are sent without waiting for replies in between. */
+  | { readonly kind: "publish"; readonly messages: readonly Message[] }
+  /** `back` counts the consumer's deliveries from the latest: only unacknowledged ones, unless `repeat` is set. */
+  | {
+    readonly kind: "ack";
+    readonly consumer: string;
+    readonly back: number;
+    readonly repeat: boolean;
+    readonly body: string;
+  }
+  /** `unsubscribe` drops the consumer's deliver subject and the inboxes of its pull requests. */
+  | { readonly kind: "subscribe" | "unsubscribe" | "delete consumer"; readonly consumer: string };
+
+/** The fields of an update are merged into the last configuration that the server accepted. */
+export type StreamRequest = "create stream" | "update stream" | "purge" | "delete message" | "get" | "direct get";
+export type ConsumerRequest = "create consumer" | "update consumer" | "pull" | "pause";
+
+export interface Message {
+  readonly subject: string;
+  readonly size: number;
+  readonly fields: Fields;
+}
+
+export type History = readonly Step[];

@@ -1,0 +1,146 @@
+/** Compares this server with nats-server on seeded random histories. See README.md in this folder. */
+import { parseArgs } from "node:util";
+import { Scenario } from "../support/scenario.ts";
+import { generateHistory } from "./generator.ts";
+import type { History } from "./history.ts";
+import { KNOWN_DIFFERENCES } from "./known_differences.ts";
+import { compare, type Comparison, type Mismatch, type Outcome, signature } from "./lockstep.ts";
+import { findOracle, startOracle, startOurs } from "./servers.ts";
+import { shrink } from "./shrink.ts";
+
+const USAGE = `usage: deno task test:differential [options]
+  --seed N      the first seed (1)
+  --count N     the number of histories (100; 1 with --seed)
+  --steps N     the steps of a history (50)
+  --nodes 1|3   run this server standalone or as a cluster (1)
+  --grace MS    how long a difference must last (1000)
+  --shrink N    shrink at most N distinct mismatches (5)
+  --streams     leave out the steps of consumers
+  --strict      tolerate no known difference
+  --self        compare nats-server with a second nats-server, to test the test`;
+
+interface Options {
+  readonly seed: number;
+  readonly count: number;
+  readonly steps: number;
+  readonly nodes: 1 | 3;
+  readonly grace: number;
+  readonly shrink: number;
+  readonly streams: boolean;
+  readonly strict: boolean;
+  readonly self: boolean;
+}
+
+function parseOptions(args: string[]): Options {
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const flags = { streams: flag, strict: flag, self: flag };
+  const { values } = parseArgs({
+    args,
+    options: { seed: text, count: text, steps: text, nodes: text, grace: text, shrink: text, ...flags },
+  });
+  const number = (name: Exclude<keyof Options, keyof typeof flags>, fallback: number, minimum = 1): number => {
+    const value = Number(values[name] ?? fallback);
+    if (Number.isSafeInteger(value) && value >= minimum) return value;
+    throw new Error(`--${name} ${values[name]} is not an integer of at least ${minimum}`);
+  };
+  const nodes = number("nodes", 1);
+  if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
+  return {
+    seed: number("seed", 1),
+    count: number("count", values.seed === undefined ? 100 : 1),
+    steps: number("steps", 50),
+    nodes,
+    grace: number("grace", 1000),
+    shrink: number("shrink", 5, 0),
+    streams: values.streams ?? false,
+    strict: values.strict ?? false,
+    self: values.self ?? false,
+  };
+}
+
+/** Returns the number of histories that failed. */
+async function runSeeds(scenario: Scenario, oracle: string, options: Options): Promise<number> {
+  const [expectedUrl, urls] = await Promise.all([
+    startOracle(scenario, oracle, "oracle"),
+    options.self ? startOracle(scenario, oracle, "twin").then((url) => [url]) : startOurs(scenario, options.nodes),
+  ]);
+  const known = options.strict || options.self ? [] : KNOWN_DIFFERENCES;
+  const sightings = new Map(known.map((entry) => [entry, 0]));
+  const failures = new Map<string, number[]>();
+  let [steps, failed] = [0, 0];
+  for (let seed = options.seed; seed < options.seed + options.count; seed++) {
+    const comparison = { expectedUrl, actualUrl: urls[seed % urls.length]!, known, graceMs: options.grace };
+    const history = generateHistory(seed, options.steps).filter((step) => !(options.streams && "consumer" in step));
+    const outcome = await runSeed(seed, history, comparison);
+    steps += outcome.steps;
+    for (const entry of outcome.known) sightings.set(entry, sightings.get(entry)! + 1);
+    if (outcome.mismatch === undefined) continue;
+    failed++;
+    const key = signature(outcome.mismatch);
+    failures.set(key, [...failures.get(key) ?? [], seed]);
+    if (failures.get(key)!.length > 1) continue;
+    print(
+      `seed ${seed}`,
+      failures.size > options.shrink ? outcome.mismatch : await minimize(outcome.mismatch, comparison),
+    );
+  }
+  for (const [{ name }, count] of sightings) console.log(`known, in ${count} histories: ${name}`);
+  for (const [key, seeds] of failures) console.log(`FAILED ${key}: seeds ${seeds.join(" ")}`);
+  console.log(`${steps} steps agreed`);
+  return failed;
+}
+
+/** nats-server is not fully deterministic, so a history fails only if it differs in three runs out of three. */
+async function runSeed(seed: number, history: History, comparison: Comparison): Promise<Outcome> {
+  let outcome = await compare(history, comparison);
+  for (let run = 1; run < 3 && outcome.mismatch !== undefined; run++) {
+    const { mismatch } = outcome;
+    outcome = await compare(history, comparison);
+    if (outcome.mismatch === undefined) console.log(`seed ${seed}: not reproducible: ${signature(mismatch)}`);
+  }
+  return outcome;
+}
+
+/** Shrinks with a short grace period for speed, and confirms the result with the full one. */
+async function minimize(mismatch: Mismatch, comparison: Comparison): Promise<Mismatch> {
+  const hasty = { ...comparison, graceMs: comparison.graceMs / 16 };
+  const smallest = await shrink(mismatch.history, async (candidate) => {
+    const found = (await compare(candidate, hasty)).mismatch;
+    return found !== undefined && signature(found) === signature(mismatch) ? found.history : undefined;
+  });
+  return (await compare(smallest, comparison)).mismatch ?? mismatch;
+}
+
+function print(title: string, mismatch: Mismatch): void {
+  console.log(`\n--- ${title}: ${signature(mismatch)}`);
+  for (const line of mismatch.transcript) console.log(`  ${line}`);
+  for (const { path, expected, actual } of mismatch.differences) {
+    console.log(`  ! ${path}: nats-server ${JSON.stringify(expected)}, ours ${JSON.stringify(actual)}`);
+  }
+}
+
+async function main(): Promise<number> {
+  let options: Options;
+  try {
+    options = parseOptions(Deno.args);
+  } catch (error) {
+    console.error(`${(error as Error).message}\n${USAGE}`);
+    return 2;
+  }
+  const oracle = findOracle();
+  if (oracle === undefined) return 2;
+  const scenario = new Scenario();
+  for (const signal of ["SIGINT", "SIGTERM"] as const) {
+    Deno.addSignalListener(signal, () => scenario.end(false).finally(() => Deno.exit(1)));
+  }
+  let failed: number | undefined;
+  try {
+    failed = await runSeeds(scenario, oracle, options);
+  } finally {
+    await scenario.end(failed === undefined);
+  }
+  console.log(`differential: ${options.count - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
+}
+
+if (import.meta.main) Deno.exit(await main());

@@ -1,0 +1,249 @@
+/** One client connection that runs a history against one server and records what the server sends. */
+import { connect, headers, type Msg, type NatsConnection, type Subscription } from "@nats-io/transport-node";
+import { deadline } from "../support/deadline.ts";
+import type { Fields, Json, Message, Step } from "./history.ts";
+import { describeMessage, normalize } from "./observation.ts";
+
+interface Delivery {
+  readonly ackSubject: string;
+  acknowledged: boolean;
+}
+
+/** What the session knows of a consumer name. */
+interface ConsumerState {
+  /** The last configuration that the server accepted; `undefined` while the consumer does not exist. */
+  config: Fields | undefined;
+  deliveries: Delivery[];
+  readonly inboxes: Subscription[];
+  push: Subscription | undefined;
+}
+
+export class Session {
+  /** The requests sent so far, one line each, with their placeholders resolved. */
+  readonly transcript: string[] = [];
+  readonly #connection: NatsConnection;
+  readonly #stream: string;
+  readonly #consumers = new Map<string, ConsumerState>();
+  readonly #replies = new Map<string, (reply: Msg) => void>();
+  readonly #lastBySubject = new Map<string, number>();
+  #streamConfig: Fields | undefined;
+  #lastSequence = 0;
+  #requests = 0;
+  #inboxes = 0;
+  /** Replies and deliveries since the current step began, by inbox. Only the order within an inbox is defined. */
+  #received: Record<string, Json[]> = {};
+
+  private constructor(connection: NatsConnection, stream: string) {
+    this.#connection = connection;
+    this.#stream = stream;
+    connection.subscribe(`reply.${stream}.*`, {
+      callback: (_error, reply) => this.#replies.get(reply.subject)?.(reply),
+    });
+    this.#listen("out.>", "republished");
+  }
+
+  /** `stream` must be a name that the server has not seen, so that nothing is left over from another history. */
+  static async open(url: string, stream: string): Promise<Session> {
+    return new Session(await connect({ servers: url, reconnect: false, timeout: 120_000 }), stream);
+  }
+
+  /** Sends the step and waits for the replies that every server must send. Others show up in {@link observe}. */
+  async perform(step: Step): Promise<void> {
+    this.#received = {};
+    const stream = this.#stream;
+    switch (step.kind) {
+      case "create stream":
+      case "update stream": {
+        const config = merge({ name: stream, ...this.#streamConfig }, step.fields);
+        const verb = step.kind === "create stream" ? "CREATE" : "UPDATE";
+        if (await this.#api(`STREAM.${verb}.${stream}`, config)) this.#streamConfig = config;
+        return;
+      }
+      case "purge":
+        return void await this.#api(`STREAM.PURGE.${stream}`, await this.#resolve(step.fields));
+      case "delete message":
+        return void await this.#api(`STREAM.MSG.DELETE.${stream}`, await this.#resolve(step.fields));
+      case "get":
+        return void await this.#api(`STREAM.MSG.GET.${stream}`, await this.#resolve(step.fields));
+      case "direct get":
+        return void this.#send(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(await this.#resolve(step.fields)));
+      case "publish":
+        return this.#publish(step.messages);
+      default:
+        return this.#performOnConsumer(step);
+    }
+  }
+
+  /** Returns what the current step has caused so far, and the present stream info and consumer info. */
+  async observe(): Promise<Fields> {
+    const names = [...this.#consumers].filter(([, { config }]) => config !== undefined).map(([name]) => name);
+    const [stream, ...consumers] = await Promise.all([
+      this.#query(`STREAM.INFO.${this.#stream}`, { deleted_details: true, subjects_filter: ">" }),
+      ...names.map((name) => this.#query(`CONSUMER.INFO.${this.#stream}.${name}`, {})),
+    ]);
+    this.#lastSequence = (stream.state as Fields | undefined)?.last_seq as number | undefined ?? 0;
+    const infos = Object.fromEntries(names.map((name, i) => [name, consumers[i]!]));
+    return normalize({ received: this.#received, stream, consumers: infos }, this.#stream) as Fields;
+  }
+
+  /** Deletes the stream and disconnects. */
+  async close(): Promise<void> {
+    try {
+      await this.#query(`STREAM.DELETE.${this.#stream}`, {});
+    } finally {
+      await this.#connection.close();
+    }
+  }
+
+  async #performOnConsumer(step: Extract<Step, { consumer: string }>): Promise<void> {
+    const path = `${this.#stream}.${step.consumer}`;
+    const consumer = this.#consumer(step.consumer);
+    switch (step.kind) {
+      case "create consumer":
+      case "update consumer": {
+        const creates = step.kind === "create consumer";
+        const base = { durable_name: step.consumer, ...(creates ? {} : consumer.config) };
+        const config = merge(base, await this.#resolve(step.fields));
+        const request = { stream_name: this.#stream, config, action: creates ? "create" : "update" };
+        if (await this.#api(`CONSUMER.CREATE.${path}`, request)) consumer.config = config;
+        return;
+      }
+      case "delete consumer":
+        await this.#api(`CONSUMER.DELETE.${path}`, {});
+        consumer.config = undefined;
+        consumer.deliveries = [];
+        return;
+      case "pause":
+        return void await this.#api(`CONSUMER.PAUSE.${path}`, step.fields);
+      case "pull":
+        if (consumer.config === undefined) return;
+        consumer.inboxes.push(this.#send(`$JS.API.CONSUMER.MSG.NEXT.${path}`, JSON.stringify(step.fields), consumer));
+        return;
+      case "ack": {
+        const candidates = consumer.deliveries.filter(({ acknowledged }) => step.repeat || !acknowledged);
+        const delivery = candidates.at(-1 - step.back % candidates.length);
+        if (delivery === undefined) return;
+        delivery.acknowledged ||= step.body !== "+WPI";
+        consumer.inboxes.push(this.#send(delivery.ackSubject, step.body, consumer));
+        return;
+      }
+      case "subscribe":
+        this.#note(`subscribe to push.${step.consumer}`);
+        consumer.push ??= this.#listen(`push.${step.consumer}`, `push ${step.consumer}`, consumer);
+        return this.#connection.flush();
+      case "unsubscribe":
+        this.#note(`unsubscribe from push.${step.consumer} and from the inboxes of ${step.consumer}`);
+        for (const subscription of [...consumer.inboxes.splice(0), consumer.push]) subscription?.unsubscribe();
+        consumer.push = undefined;
+        return this.#connection.flush();
+    }
+  }
+
+  #consumer(name: string): ConsumerState {
+    if (!this.#consumers.has(name)) {
+      this.#consumers.set(name, { config: undefined, deliveries: [], inboxes: [], push: undefined });
+    }
+    return this.#consumers.get(name)!;
+  }
+
+  async #publish(messages: readonly Message[]): Promise<void> {
+    const resolved = await Promise.all(messages.map(({ fields, subject }) => this.#resolve(fields, subject)));
+    const replies = await Promise.all(messages.map(({ subject, size }, i) => {
+      const fields = resolved[i]!;
+      const shown = Object.keys(fields).length > 0 ? ` ${JSON.stringify(fields)}` : "";
+      this.#note(`publish ${subject}, ${size} bytes${shown}${i > 0 ? " (pipelined)" : ""}`);
+      return this.#request(subject, String(this.transcript.length % 10).repeat(size), fields);
+    }));
+    const acks = this.#received.reply = replies.map(bodyOf);
+    for (const [i, { seq, duplicate }] of acks.entries()) {
+      if (typeof seq === "number" && seq > 0 && !duplicate) this.#lastBySubject.set(messages[i]!.subject, seq);
+    }
+  }
+
+  /** Sends an API request as part of the history. Returns whether it succeeded. */
+  async #api(operation: string, request: Fields): Promise<boolean> {
+    this.#note(`${operation} ${JSON.stringify(request)}`);
+    const reply = await this.#query(operation, request);
+    // A reply with a consumer's counters races with the first deliveries. `observe` reads them once they are stable.
+    const racing = operation.startsWith("CONSUMER.CREATE.") && (request.config as Fields).deliver_subject !== undefined;
+    this.#received.reply = [racing && reply.error === undefined ? { config: reply.config ?? null } : reply];
+    return reply.error === undefined;
+  }
+
+  async #query(operation: string, request: Fields): Promise<Fields> {
+    const body = Object.keys(request).length === 0 ? "" : JSON.stringify(request);
+    return bodyOf(await this.#request(`$JS.API.${operation}`, body));
+  }
+
+  async #request(subject: string, body: string, fields: Fields = {}): Promise<Msg> {
+    const reply = `reply.${this.#stream}.${this.#requests++}`;
+    const replied = new Promise<Msg>((resolve) => this.#replies.set(reply, resolve));
+    const block = headers();
+    for (const [name, value] of Object.entries(fields)) block.set(name, String(value));
+    this.#connection.publish(subject, body, { reply, ...(block.keys().length > 0 ? { headers: block } : {}) });
+    const closed = this.#connection.closed().then(() => undefined);
+    const problem = () => new Error(`no reply to ${subject} after\n${this.transcript.join("\n")}`);
+    const message = await deadline(Promise.race([replied, closed]), problem);
+    this.#replies.delete(reply);
+    if (message === undefined) throw problem();
+    return message;
+  }
+
+  /** Sends a request that has any number of replies, now or during later steps. */
+  #send(subject: string, body: string, consumer?: ConsumerState): Subscription {
+    const name = `inbox${++this.#inboxes}`;
+    const reply = `${name}.${this.#stream}`;
+    const subscription = this.#listen(reply, name, consumer);
+    this.#note(`${subject} ${body} -> ${name}`);
+    this.#connection.publish(subject, body, { reply });
+    return subscription;
+  }
+
+  #listen(subject: string, name: string, consumer?: ConsumerState): Subscription {
+    return this.#connection.subscribe(subject, {
+      callback: (_error, message) => {
+        (this.#received[name] ??= []).push(describeMessage(message));
+        if (!message.reply?.startsWith("$JS.ACK.") || consumer === undefined) return;
+        // Inboxes interleave freely, so the consumer sequence defines the order that `ack` steps count in.
+        consumer.deliveries.push({ ackSubject: message.reply, acknowledged: false });
+        consumer.deliveries.sort((a, b) => consumerSequence(a) - consumerSequence(b));
+      },
+    });
+  }
+
+  async #resolve(fields: Fields, subject = ""): Promise<Fields> {
+    const resolved = { ...fields };
+    for (const [name, value] of Object.entries(fields)) {
+      if (value === "@subject") resolved[name] = this.#lastBySubject.get(subject) ?? 0;
+      const [, what, offset] = /^@(last|time)([+-]\d+)$/.exec(String(value)) ?? [];
+      if (what === undefined) continue;
+      const sequence = Math.max(this.#lastSequence + Number(offset), name.startsWith("Nats-") ? 0 : 1);
+      resolved[name] = what === "last" ? sequence : await this.#timestampOf(sequence);
+    }
+    return resolved;
+  }
+
+  /** Returns a time before all messages if the message does not exist. */
+  async #timestampOf(seq: number): Promise<Json> {
+    const { message } = await this.#query(`STREAM.MSG.GET.${this.#stream}`, { seq });
+    this.#note(`(the next time is ${message === undefined ? "before all messages" : `that of message ${seq}`})`);
+    return (message as Fields | undefined)?.time ?? "2001-01-01T00:00:00Z";
+  }
+
+  #note(line: string): void {
+    this.transcript.push(line.replaceAll(this.#stream, "S"));
+  }
+}
+
+/** `null` removes a field. */
+function merge(base: Fields, changes: Fields): Fields {
+  return Object.fromEntries(Object.entries({ ...base, ...changes }).filter(([, value]) => value !== null));
+}
+
+function bodyOf(reply: Msg): Fields {
+  return reply.data.length === 0 ? { error: { ...describeMessage(reply), subject: "<inbox>" } } : reply.json<Fields>();
+}
+
+function consumerSequence({ ackSubject }: Delivery): number {
+  return Number(ackSubject.split(".").at(-3));
+}
