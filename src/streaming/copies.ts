@@ -1,6 +1,6 @@
 /**
- * Messages that come from other streams. Each is stored once and in its order, whoever copies it: every copy tells which message of
- * its origin it is, and which one was copied before.
+ * The replicated position of mirrors and sources. Each copied message carries its origin sequence and the sequence that
+ * precedes it, so replicas store it once and in order, whichever leader proposes it.
  */
 import { MARKS, type PackedMessages } from "../protocol/operations.ts";
 import type { Sequence } from "../protocol/units.ts";
@@ -10,19 +10,19 @@ import type { Channel, Stream } from "./state.ts";
 export interface Copied {
   /** The origin's key. */
   readonly origin: string;
-  /** 0: none was. */
+  /** The origin sequence of the previous copied message; 0 if there is none. */
   readonly after: Sequence;
   readonly sequence: Sequence;
 }
 
-/** What stands with a copy where a streaming client's message has its guid. */
+/** Encodes the mark that a copied message has in place of a STAN message's guid. */
 export function copyMark({ origin, after, sequence }: Copied): Uint8Array {
   return new TextEncoder().encode(`${after} ${sequence} ${origin}`);
 }
 
 const decoder = new TextDecoder();
 
-/** `undefined`: message `i` is no copy. */
+/** Returns `undefined` if message `i` was not copied from another stream. */
 export function copiedAt({ bytes, bounds }: PackedMessages, i: number): Copied | undefined {
   const mark = i * MARKS;
   const hasClient = bounds[mark + 4]! > bounds[mark + 3]!;
@@ -31,10 +31,10 @@ export function copiedAt({ bytes, bounds }: PackedMessages, i: number): Copied |
   return { origin: origin!, after: Number(after), sequence: Number(sequence) };
 }
 
-/** Under which keys a channel's store keeps how far its stream has come with each origin. */
+/** The prefix of the channel metadata keys that hold the position in each origin. */
 const PREFIX = "origin/";
 
-/** Notes it: the messages that told it may be gone after a restart. */
+/** Persists the positions, because the messages that record them may be removed before a restart. */
 export function noteOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
   for (const origin of origins) {
     const text = String(stream!.origins.get(origin));
@@ -42,12 +42,12 @@ export function noteOrigins(context: Context, { name, stream }: Channel, origins
   }
 }
 
-/** Takes in what notes tell. */
+/** Loads the positions from channel metadata. */
 export function restoreOrigins({ origins }: Stream, notes: ReadonlyMap<string, string>): void {
   for (const [key, text] of notes) if (key.startsWith(PREFIX)) origins.set(key.slice(PREFIX.length), Number(text));
 }
 
-/** A stored message tells more than the last note, where the server was killed between the two. */
+/** Advances a position from a stored source header: a crash may have come before the metadata was written. */
 export function recallOrigin({ origins }: Stream, source: string): void {
   const [origin = "", text] = source.split(" ");
   const sequence = Number(text);

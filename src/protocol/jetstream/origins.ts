@@ -1,19 +1,21 @@
-/** From which other streams a stream has its messages: from one, as its mirror, or from several beside its own. */
+/** The `mirror` and `sources` of a stream configuration. The stream that either one copies from is its origin. */
+import { isReservedDestination, isServerSubject } from "../reserved_subjects.ts";
+import { covers, hasWildcard, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { isName } from "./names.ts";
 import { readRule, ruleProblem, type SubjectRule } from "./stream_additions.ts";
 
 export interface Origin {
-  /** The stream's name there. */
+  /** The name of the origin stream. */
   readonly name: string;
   readonly opt_start_seq?: number;
   /** RFC 3339. */
   readonly opt_start_time?: string;
   readonly filter_subject?: string;
-  /** Only messages whose subjects match one of these are taken, and get another subject where it says so. */
+  /** Only messages that match a `src` are copied; a `dest` that is not empty rewrites their subject. */
   readonly subject_transforms?: readonly SubjectRule[];
-  /** Set where it is not in this server's own JetStream: how its requests begin, and the subjects of its messages. */
+  /** Set if the origin is in another domain or account: the prefixes of its API and of its deliveries. */
   readonly external?: { readonly api: string; readonly deliver?: string };
 }
 
@@ -22,7 +24,7 @@ export interface Origins {
   readonly sources?: readonly Origin[];
 }
 
-/** Throws WrongField; answers an error where something is asked for that is not there. */
+/** Throws WrongField if a field has the wrong type, and returns an error if its value is invalid. */
 export function readOrigins(fields: JsonFields): Origins | ApiError {
   const mirror = fields.value("mirror");
   const sources = fields.value("sources") ?? [];
@@ -31,8 +33,64 @@ export function readOrigins(fields: JsonFields): Origins | ApiError {
   const refusal = read.find((each) => "err_code" in each);
   if (refusal !== undefined) return refusal as ApiError;
   const origins = read as Origin[];
-  if (mirror !== undefined) return sources.length > 0 ? ApiErrors.mirrorWithSources : { mirror: origins[0]! };
-  return origins.length === 0 ? {} : { sources: origins };
+  if (mirror === undefined) return origins.length === 0 ? {} : sourcesProblem(origins) ?? { sources: origins };
+  if (sources.length > 0) return ApiErrors.mirrorWithSources;
+  if ((fields.whole("first_seq") ?? 0) > 0) {
+    return badRequest(10143, "stream mirrors can not have first sequence configured");
+  }
+  return mirrorProblem(origins[0]!) ?? { mirror: origins[0]! };
+}
+
+function mirrorProblem(mirror: Origin): ApiError | undefined {
+  const invalid = invalidFilter(mirror);
+  if (invalid !== undefined) return badRequest(10151, `mirror transform source: invalid subject ${invalid}`);
+  return hasPair(mirror, overlap) ? badRequest(10152, "mirror subject filters can not overlap") : undefined;
+}
+
+function sourcesProblem(sources: readonly Origin[]): ApiError | undefined {
+  if (new Set(sources.map(originKey)).size < sources.length) {
+    return badRequest(10140, "duplicate source configuration detected");
+  }
+  const invalid = sources.map(invalidFilter).find((filter) => filter !== undefined);
+  if (invalid !== undefined) return badRequest(10145, `source transform source: invalid subject ${invalid}`);
+  return sources.some((source) => hasPair(source, covers))
+    ? badRequest(10147, "source filters can not overlap")
+    : undefined;
+}
+
+function invalidFilter(
+  { filter_subject: filter = "", subject_transforms: transforms = [] }: Origin,
+): string | undefined {
+  return [filter, ...transforms.map(({ src }) => src)].find((subject) => subject !== "" && !isPattern(subject));
+}
+
+/** Returns whether the filters of two different transforms are related. */
+function hasPair({ subject_transforms: transforms = [] }: Origin, related: (a: string, b: string) => boolean): boolean {
+  const filters = transforms.map(({ src }) => src || ">");
+  return filters.some((a, i) => filters.some((b, j) => i !== j && related(a, b)));
+}
+
+function isPattern(subject: string): boolean {
+  return !/[\s\0]|^\.|\.\.|\.$|(^|\.)>\./.test(subject);
+}
+
+/** The server writes both prefixes into protocol lines, so they must be literal subjects. */
+export function externalProblem(
+  { api = "", deliver = "" }: Partial<NonNullable<Origin["external"]>>,
+): ApiError | undefined {
+  const isLiteral = (subject: string) => isPattern(subject) && !hasWildcard(subject);
+  if (!isLiteral(deliver)) {
+    return badRequest(10024, `stream external delivery prefix ${JSON.stringify(deliver)} must not contain wildcards`);
+  }
+  if (isReservedDestination(`${deliver}.`) || isServerSubject(new TextEncoder().encode(`${api}.`))) {
+    return invalidStream("stream external prefixes can not be subjects on which the server takes commands");
+  }
+  if (isLiteral(api)) return undefined;
+  return invalidStream(`stream external api prefix ${JSON.stringify(api)} must be a valid subject without wildcards`);
+}
+
+function badRequest(err_code: number, description: string): ApiError {
+  return { code: 400, err_code, description };
 }
 
 function readOrigin(value: unknown): Origin | ApiError {
@@ -55,7 +113,8 @@ function readOrigin(value: unknown): Origin | ApiError {
   }
   if (sequence > 0 && time !== "") return ApiErrors.mirrorWithTwoStarts;
   if (filter !== "" && transforms.length > 0) return ApiErrors.originWithFilterAndTransforms;
-  const problem = transforms.map((rule) => ruleProblem("an origin's subject transform", rule)).find(Boolean);
+  const problem = transforms.map((rule) => ruleProblem("an origin's subject transform", rule)).find(Boolean) ??
+    externalProblem({ api, deliver });
   if (problem !== undefined) return problem;
   if (time !== "" && Number.isNaN(Date.parse(time))) throw new WrongField("opt_start_time");
   return {
@@ -68,18 +127,19 @@ function readOrigin(value: unknown): Origin | ApiError {
   };
 }
 
-/** Tells the origins of one stream apart, in a word: streams of one name may be in several places. */
+/** Returns a stored identifier without spaces. A stream may source one name from several domains or with several filters. */
 export function originKey({ name, external, filter_subject, subject_transforms: transforms }: Origin): string {
   const place = external?.api ?? "";
   const filter = filter_subject ?? (transforms === undefined ? "" : JSON.stringify(transforms));
   return place === "" && filter === "" ? name : `${name}:${checksum(`${place} ${filter}`).toString(36)}`;
 }
 
-function checksum(text: string): number {
+/** FNV-1a. */
+export function checksum(text: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   return hash >>> 0;
 }
 
-/** The header of a copy that says where it comes from: the origin's key and the sequence there. */
+/** The header of a sourced message that holds the origin's key and the origin sequence. */
 export const SOURCE_HEADER = "Nats-Stream-Source";

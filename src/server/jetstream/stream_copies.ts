@@ -1,65 +1,79 @@
-/** Streams that have messages of other streams, as a mirror or beside their own: the server that leads copies them. */
+/** Runs the mirrors and sources of all streams while this server leads. */
 import { type Origin, originKey, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
-import { type CopyParts, OriginCopy } from "./origin_copy.ts";
+import { hasCycle, originsOf } from "./mirror_cycles.ts";
+import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 
 export class StreamCopies {
-  readonly #parts: CopyParts;
-  /** By channel, then by the origin's key. */
-  readonly #copies = new Map<string, Map<string, OriginCopy>>();
+  readonly #dependencies: WriterDependencies;
+  /** By channel, then by origin key. */
+  readonly #writers = new Map<string, Map<string, MirrorWriter>>();
+  /** Writers that are deleting their consumer on the origin, by consumer name. */
+  readonly #removing = new Map<string, MirrorWriter>();
   #isLeading = false;
 
-  constructor(parts: CopyParts) {
-    this.#parts = parts;
+  constructor(dependencies: WriterDependencies) {
+    this.#dependencies = dependencies;
   }
 
   lead(): void {
     this.#isLeading = true;
-    for (const { name } of this.#parts.machine.state.streams.values()) this.changed(name);
+    for (const { name } of this.#dependencies.machine.state.streams.values()) this.changed(name);
   }
 
   follow(): void {
     this.#isLeading = false;
-    for (const copies of this.#copies.values()) for (const copy of copies.values()) copy.stop();
-    this.#copies.clear();
+    for (const writers of [...this.#writers.values(), this.#removing]) {
+      for (const writer of writers.values()) writer.stop();
+    }
+    this.#writers.clear();
+    this.#removing.clear();
   }
 
-  /** The channel's stream came, went, or has other origins now. */
+  /** The channel's stream was created, updated or deleted. */
   changed(channel: string): void {
     if (!this.#isLeading) return;
-    const { config, index } = this.#parts.machine.state.channels.get(channel)?.stream ?? {};
-    // What could not be read back may have been copied.
-    const { mirror, sources = [] } = index?.isComplete === false ? {} : config ?? {};
-    const wanted = new Map((mirror === undefined ? sources : [mirror]).map((origin) => [originKey(origin), origin]));
-    const present = this.#copies.get(channel) ?? new Map<string, OriginCopy>();
-    for (const [key, copy] of present) {
-      if (wanted.has(key)) continue;
-      copy.stop();
-      present.delete(key);
+    const wanted = this.#wantedOrigins(channel);
+    const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
+    for (const [key, writer] of writers) {
+      if (wanted.delete(writer.consumerName)) continue;
+      writers.delete(key);
+      this.#removing.set(writer.consumerName, writer);
+      writer.remove(() => this.#removing.delete(writer.consumerName));
     }
-    for (const [key, origin] of wanted) {
-      if (present.has(key)) continue;
-      const copy = new OriginCopy(this.#parts, channel, origin, mirror !== undefined);
-      present.set(key, copy);
-      copy.start();
+    for (const [consumerName, origin] of wanted) {
+      this.#removing.get(consumerName)?.stop();
+      this.#removing.delete(consumerName);
+      const writer = new MirrorWriter(this.#dependencies, channel, origin);
+      writers.set(originKey(origin), writer);
+      writer.start();
     }
-    if (present.size === 0) this.#copies.delete(channel);
-    else this.#copies.set(channel, present);
+    if (writers.size === 0) this.#writers.delete(channel);
+    else this.#writers.set(channel, writers);
   }
 
-  /** What `STREAM.INFO` tells of a stream's origins. */
+  /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    const { mirror, sources } = this.#parts.machine.state.channels.get(channel)?.stream?.config ?? {};
+    const { mirror, sources } = this.#dependencies.machine.state.channels.get(channel)?.stream?.config ?? {};
     const show = (origin: Origin) => {
-      const copy = this.#copies.get(channel)?.get(originKey(origin));
-      return copy?.shown() ?? { name: origin.name, lag: 0, active: -1 };
+      const { opt_start_seq: _sequence, opt_start_time: _time, ...shown } = origin;
+      return { ...shown, ...this.#writers.get(channel)?.get(originKey(origin))?.status() ?? { lag: 0, active: -1 } };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
     return sources === undefined ? {} : { sources: sources.map(show) };
   }
+
+  /** Returns the origins to copy from, by consumer name. */
+  #wantedOrigins(channel: string): Map<string, Origin> {
+    const { machine, domain } = this.#dependencies;
+    const stream = machine.state.channels.get(channel)?.stream;
+    // The position of a stream that could not be read at startup is unknown.
+    if (stream === undefined || stream.config.sealed || stream.index?.isComplete === false) return new Map();
+    return new Map(originsOf(stream.config).map((origin) => [consumerIdentity(stream, origin, domain).name, origin]));
+  }
 }
 
-/** The streams here that are mirrors of this one. */
+/** Returns the local mirrors of a stream. */
 export function mirrorsOf({ streams }: Machine["state"], name: string): Channel[] {
   return [...streams.values()].filter(({ stream }) => {
     const { mirror } = stream!.config;
@@ -67,17 +81,7 @@ export function mirrorsOf({ streams }: Machine["state"], name: string): Channel[
   });
 }
 
-/** Whether messages would come back to the stream that they were copied from, again and again: as far as this server sees. */
+/** Returns whether local streams would copy a message in a loop if `config` took effect. */
 export function formsCycle({ streams }: Machine["state"], config: StreamConfig): boolean {
-  const seen = new Set<string>();
-  const originsOf = ({ mirror, sources = [] }: StreamConfig) =>
-    (mirror === undefined ? sources : [mirror]).filter(({ external }) => external === undefined);
-  const leadsBack = ({ name }: Origin): boolean => {
-    if (name === config.name) return true;
-    const origin = streams.get(name)?.stream?.config;
-    if (origin === undefined || seen.has(name)) return false;
-    seen.add(name);
-    return originsOf(origin).some(leadsBack);
-  };
-  return originsOf(config).some(leadsBack);
+  return originsOf(config).length > 0 && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
 }

@@ -1,0 +1,94 @@
+/** The JetStream API of the origin of a mirror or source. The origin may be local, remote, or a nats-server. */
+import type { MessageBus } from "../../ports/message_bus.ts";
+import { parseClientJson } from "../../protocol/client_json.ts";
+import type { ApiError, Origin } from "../../protocol/jetstream/mod.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import {
+  apiSubject,
+  consumerIn,
+  type ConsumerRequest,
+  countIn,
+  createRequest,
+  errorIn,
+  isNameConflict,
+  objectIn,
+  type OriginConsumer,
+  originFilters,
+  rejectsSourcing,
+  type Reply,
+} from "./mirror_protocol.ts";
+
+const TIMEOUT: Millis = 5_000;
+const NO_MESSAGE_FOUND = 10037;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** A failure without an API error of the origin has the error code 0. */
+export function failure(description: string): ApiError {
+  return { code: 503, err_code: 0, description };
+}
+
+export interface ConsumerIdentity {
+  /** Stable across restarts and leader changes, and unique to the mirror or source. */
+  readonly name: string;
+  readonly metadata: ConsumerRequest["metadata"];
+}
+
+export class OriginApi {
+  readonly #bus: MessageBus;
+  readonly #origin: Origin;
+  readonly #identity: ConsumerIdentity;
+
+  constructor(bus: MessageBus, origin: Origin, identity: ConsumerIdentity) {
+    this.#bus = bus;
+    this.#origin = origin;
+    this.#identity = identity;
+  }
+
+  /** Creates or resets a consumer whose next delivery has the consumer sequence 1. */
+  async createConsumer(position: Sequence, inbox: string): Promise<OriginConsumer | ApiError> {
+    const request = { ...this.#identity, origin: this.#origin, position, inbox, sourcing: true };
+    const named = await this.#create(request);
+    if (!("err_code" in named)) {
+      return named.isDurable || named.number === 0 ? named : this.#create({ ...request, name: undefined });
+    }
+    if (rejectsSourcing(named)) return this.#create({ ...request, name: undefined, sourcing: false });
+    return isNameConflict(named) ? this.#create({ ...request, name: undefined }) : named;
+  }
+
+  /** Returns whether the origin has decided: the consumer is gone, or it cannot be deleted. */
+  async deleteConsumer(name = this.#identity.name): Promise<boolean> {
+    const reply = await this.#request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`);
+    return errorIn(reply)?.code !== 503;
+  }
+
+  /** Returns the first matching sequence from `from` on that the origin has; Infinity if it has none. */
+  async nextSequence(from: Sequence): Promise<Sequence | ApiError> {
+    const filters = originFilters(this.#origin);
+    let next = Infinity;
+    for (const filter of filters.length === 0 ? [">"] : filters) {
+      const subject = apiSubject(this.#origin, "STREAM.MSG.GET");
+      const reply = await this.#request(subject, { seq: from, next_by_subj: filter });
+      const error = errorIn(reply);
+      if (error === undefined) next = Math.min(next, countIn(objectIn(reply.message).seq));
+      else if (error.err_code !== NO_MESSAGE_FOUND) return error;
+    }
+    return next;
+  }
+
+  async #create(request: ConsumerRequest): Promise<OriginConsumer | ApiError> {
+    const reply = await this.#request(apiSubject(this.#origin, "CONSUMER.CREATE"), createRequest(request));
+    return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? failure("the origin's reply names no consumer");
+  }
+
+  async #request(subject: string, body?: object): Promise<Reply> {
+    const payload = encoder.encode(body === undefined ? "" : JSON.stringify(body));
+    const reply = await this.#bus.request(subject, payload, TIMEOUT);
+    if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
+    try {
+      return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));
+    } catch {
+      return { error: failure(`the reply to ${subject} is not JSON`) };
+    }
+  }
+}

@@ -1,0 +1,215 @@
+/**
+ * Replicates one origin stream into a mirror or a sourcing stream, in order and without duplicates.
+ *
+ * Each entry names the origin sequence that precedes it, and replicas store it only in that place, so a commit with an
+ * unknown outcome can be repeated. A message that the stream refuses blocks the ones after it: it is never skipped.
+ */
+import { type Clock, sleep } from "../../ports/clock.ts";
+import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import type { MessageBus } from "../../ports/message_bus.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  MILLISECOND,
+  notStored,
+  type Origin,
+  originKey,
+} from "../../protocol/jetstream/mod.ts";
+import { checksum } from "../../protocol/jetstream/origins.ts";
+import { MessageParts } from "../../protocol/message_headers.ts";
+import type { Nuid } from "../../protocol/nuid.ts";
+import { MARKS, type Publish } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
+import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
+import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
+import type { Machine, Stream } from "../../streaming/mod.ts";
+import { BatchBuilder } from "./mirror_batch.ts";
+import type { ConsumerIdentity } from "./mirror_origin.ts";
+import { type MessageSink, MirrorReader, type OriginMessage } from "./mirror_reader.ts";
+import { Republishing } from "./republishing.ts";
+
+const MESSAGES_PER_COMMIT = 1_000;
+/** Backoff while the stream is full or the journal is busy. */
+const RETRY_FIRST: Millis = 50;
+const RETRY_LAST: Millis = 2_000;
+/** nats-server's error codes for a mirror and a source that cannot read their origin. */
+const MIRROR_FAILED = 10029;
+const SOURCE_FAILED = 10045;
+
+export interface WriterDependencies {
+  readonly machine: Machine;
+  readonly journal: Journal;
+  readonly bus: MessageBus;
+  readonly clock: Clock;
+  readonly nuid: Nuid;
+  /** This server's JetStream domain; empty if it has none. */
+  readonly domain: string;
+}
+
+export class MirrorWriter implements MessageSink {
+  readonly #dependencies: WriterDependencies;
+  readonly #channel: string;
+  readonly #origin: Origin;
+  readonly #reader: MirrorReader;
+  readonly #created: Nanos;
+  /** The name of its consumer on the origin. */
+  readonly consumerName: string;
+  /** Updated only between commits: during one, the machine's value may be ahead of the store and may be rolled back. */
+  position: Sequence;
+  /** Messages after `position`, in ascending order. */
+  #queue: OriginMessage[] = [];
+  /** Callbacks that wait for `position` to reach a sequence, in ascending order. */
+  #waiters: { readonly sequence: Sequence; readonly callback: () => void }[] = [];
+  #builder: BatchBuilder | undefined;
+  /** Why the next message cannot be stored. */
+  #refusal: ApiError | undefined;
+  #isWriting = false;
+  #isStopped = false;
+
+  constructor(dependencies: WriterDependencies, channel: string, origin: Origin) {
+    this.#dependencies = dependencies;
+    this.#channel = channel;
+    this.#origin = origin;
+    const stream = dependencies.machine.state.channels.get(channel)!.stream!;
+    this.#created = stream.created;
+    this.position = stream.origins.get(originKey(origin)) ?? 0;
+    const identity = consumerIdentity(stream, origin, dependencies.domain);
+    this.consumerName = identity.name;
+    this.#reader = new MirrorReader(dependencies, origin, identity, this);
+  }
+
+  start(): void {
+    void this.#reader.start();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#reader.stop();
+  }
+
+  /** Stops and deletes the consumer on the origin. */
+  remove(done: () => void): void {
+    this.#isStopped = true;
+    this.#reader.remove(done);
+  }
+
+  push(message: OriginMessage): void {
+    this.#queue.push(message);
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    this.#dependencies.clock.soon(() => void this.#write());
+  }
+
+  whenStored(callback: () => void): void {
+    const last = this.#queue.at(-1);
+    if (last === undefined) callback();
+    else this.#waiters.push({ sequence: last.sequence, callback });
+  }
+
+  /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
+  status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
+    const { heardAt, pending } = this.#reader;
+    const active = heardAt === undefined ? -1 : Math.round((this.#dependencies.clock.now() - heardAt) * MILLISECOND);
+    const status = { lag: pending + this.#queue.length, active };
+    const error = this.#reader.error ?? this.#refusal;
+    if (error === undefined) return status;
+    const code = error.err_code || (this.#stream?.config.mirror === undefined ? SOURCE_FAILED : MIRROR_FAILED);
+    return { ...status, error: { ...error, err_code: code } };
+  }
+
+  /** Returns `undefined` once the stream is deleted, even if another one has taken its name. */
+  get #stream(): Stream | undefined {
+    const stream = this.#dependencies.machine.state.channels.get(this.#channel)?.stream;
+    return stream?.created === this.#created ? stream : undefined;
+  }
+
+  async #write(): Promise<void> {
+    const { clock } = this.#dependencies;
+    let retryAfter = RETRY_FIRST;
+    while (!this.#isStopped && this.#queue.length > 0) {
+      const stream = this.#stream;
+      if (stream === undefined) break;
+      const { operations, oversized } = this.#nextBatch(stream);
+      if (operations.length === 0) {
+        this.#rejectOversized(oversized!);
+        continue;
+      }
+      const before = this.position;
+      this.#refusal = await this.#commit(stream, operations);
+      this.#advance();
+      if (this.position > before) retryAfter = RETRY_FIRST;
+      else if (!this.#isStopped) {
+        await sleep(clock, retryAfter);
+        retryAfter = Math.min(2 * retryAfter, RETRY_LAST);
+      }
+    }
+    this.#isWriting = false;
+  }
+
+  #nextBatch({ config }: Stream) {
+    if (this.#builder?.config !== config) this.#builder = new BatchBuilder(this.#channel, this.#origin, config);
+    // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
+    const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
+    return this.#builder.build(this.#queue.slice(0, count), this.position, this.#dependencies.clock.wall());
+  }
+
+  /** Returns the first refusal. */
+  async #commit(stream: Stream, operations: readonly Publish[]): Promise<ApiError | undefined> {
+    let outcomes: readonly Outcome[];
+    try {
+      outcomes = await this.#dependencies.journal.commit(operations);
+    } catch (error) {
+      if (!(error instanceof NotAgreed)) throw error;
+      return error.code === "store" ? notStored(error.message) : undefined;
+    }
+    const { name, republish } = stream.config;
+    const republishing = republish && new Republishing(this.#dependencies.bus, name, republish);
+    let refusal: ApiError | undefined;
+    for (const [place, operation] of operations.entries()) {
+      const results = new PublishOutcomes(outcomes[place]!);
+      for (let i = 0; i < operation.messages.count; i++) {
+        const result = results.next();
+        if (!("sequence" in result)) refusal ??= result;
+        else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
+          republishing.send(operation.messages, i, result);
+        }
+      }
+    }
+    return refusal;
+  }
+
+  #advance(): void {
+    const position = this.position = this.#stream?.origins.get(originKey(this.#origin)) ?? this.position;
+    const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
+    this.#queue = stored < 0 ? [] : this.#queue.slice(stored);
+    while (this.#waiters.length > 0 && this.#waiters[0]!.sequence <= position) this.#waiters.shift()!.callback();
+  }
+
+  /** Reads the origin again later: by then the limit may be raised, or the message deleted there. */
+  #rejectOversized(sequence: Sequence): void {
+    this.#reader.pending += this.#queue.length;
+    this.#queue = [];
+    this.#waiters = [];
+    const { description, ...codes } = ApiErrors.messageTooLarge;
+    const remedy = `raise max_msg_size, or delete message ${sequence} from "${this.#origin.name}"`;
+    this.#reader.reconnect({ ...codes, description: `${description}: ${remedy}` });
+  }
+}
+
+/**
+ * Two streams that shared a durable consumer would acknowledge each other's messages, so the name depends on the
+ * creation time too: the origin's other mirrors may have the same stream name and no domain.
+ */
+export function consumerIdentity({ config, created }: Stream, origin: Origin, domain: string): ConsumerIdentity {
+  const id = `${created.toString(36)}_${checksum(`${domain} ${config.name} ${originKey(origin)}`).toString(36)}`;
+  const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
+  const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
+  return { name: `${prefix}_${id}`, metadata };
+}
+
+const parts = new MessageParts();
+
+function isPlaceholder({ messages: { bytes, bounds } }: Publish, i: number): boolean {
+  parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+  return parts.subjectEnd === parts.subjectStart;
+}
