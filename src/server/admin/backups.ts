@@ -9,6 +9,7 @@ import { matches } from "../../protocol/subjects.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
 import { type Channel, durableOf, ownerOf, shapeOf, type Subscription } from "../../streaming/mod.ts";
 import type { Orders, Result } from "./orders.ts";
+import { browse } from "./browse.ts";
 import { findChannel } from "./channels.ts";
 import type { OrderParts } from "./order_parts.ts";
 import type { OrderRequest } from "./order_request.ts";
@@ -27,7 +28,7 @@ export function backupOrders(parts: OrderParts): Orders {
     },
     "backup.read": (request) => read(parts, request),
     // The same for who may look at messages, and may not copy everything.
-    "channel.messages": (request) => read(parts, request),
+    "channel.messages": (request) => request.has("view") ? browse(parts, request) : read(parts, request),
   };
 }
 
