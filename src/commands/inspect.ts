@@ -1,4 +1,5 @@
 /** `inspect`: says what a directory of either server holds, and whether this server starts on it. Changes nothing. */
+import { unreadNatsServerStore } from "../compose/mod.ts";
 import { ENCRYPTION_KEY_VARIABLE, parseCommandLine } from "../config/mod.ts";
 import type { Files } from "../ports/files.ts";
 import type { InheritedChannel } from "../ports/predecessor.ts";
@@ -22,8 +23,9 @@ export const inspect: Command = {
   options: { json: "flag", log: "value" },
   async run(args, io) {
     const { directory, log, json } = parse(args);
-    const place = findServer(io.files, directory, log);
-    const report = await examine(place, io);
+    const place = findServer(io.files, storeBelow(io.files, directory), log);
+    const foreign = natsServerStoreBeside(io.files, place.directory);
+    const report = { ...await examine(place, io), ...(foreign === undefined ? {} : { nats_server_store: foreign }) };
     io.print(json ? `${JSON.stringify(report, undefined, 2)}\n` : textOf(report));
     return report.starts ? 0 : 1;
   },
@@ -59,6 +61,17 @@ interface Place {
   readonly logPath: string | undefined;
 }
 
+/** A JetStream `store_dir` has the store in its subdirectory `streaming`. */
+function storeBelow(files: Files, directory: string): string {
+  const below = `${directory}/streaming`;
+  return !files.exists(`${directory}/server.dat`) && files.exists(`${below}/server.dat`) ? below : directory;
+}
+
+function natsServerStoreBeside(files: Files, directory: string): string | undefined {
+  const storeDir = directory === "streaming" ? "." : directory.replace(/\/streaming$/, "");
+  return unreadNatsServerStore(files, storeDir) ?? unreadNatsServerStore(files, directory);
+}
+
 function findServer(files: Files, directory: string, logPath: string | undefined): Place {
   if (!files.exists(directory)) throw new CommandFailed(`${directory} does not exist`);
   const problems: string[] = [];
@@ -72,6 +85,8 @@ function findServer(files: Files, directory: string, logPath: string | undefined
     return { directory, clusterId: info.clusterId, nodeId, logPath };
   }
   if (problems.length > 0) throw new CommandFailed(`${directory} cannot be read: ${problems.join("; ")}`);
+  const foreign = unreadNatsServerStore(files, directory.replace(/(^|\/)jetstream$/, (_, slash) => slash || "."));
+  if (foreign !== undefined) throw new CommandFailed(foreign);
   const folders = listChannels(inspection).length;
   throw new CommandFailed(
     `${directory} is no server's store: server.dat is missing${
@@ -99,6 +114,8 @@ interface Report {
   readonly clients: readonly string[];
   readonly channels: readonly ReturnType<typeof channelReport>[];
   readonly damage: readonly string[];
+  /** Present if a nats-server's streams lie beside the store. */
+  readonly nats_server_store?: string;
 }
 
 async function examine(place: Place, io: CommandIo): Promise<Report> {
@@ -172,6 +189,7 @@ function textOf(report: Report): string {
       ...subscriptions.map(subscriptionText),
     ]),
     ...report.damage.map((each) => `damage: ${each}`),
+    ...(report.nats_server_store === undefined ? [] : [`warning: ${report.nats_server_store}`]),
     `start: ${report.starts ? "yes" : "no"}, ${report.start}`,
   ];
   return `${lines.join("\n")}\n`;

@@ -18,3 +18,4 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
+export { unreadNatsServerStore } from "./nats_server_store.ts";

@@ -68,6 +68,14 @@ export interface NatsPage {
   readonly body: string;
 }
 
+/** The account that a store's data belongs to. */
+export interface StoreOwner {
+  /** Empty: the store is new, or has never recorded one. */
+  readonly account: string;
+  /** Whether the store holds streams that only JetStream clients can read. */
+  readonly hasStreams: boolean;
+}
+
 /** NATS, wherever it is: gives connections to it. */
 export interface Nats {
   /** Where clients connect, e.g. `nats://127.0.0.1:4222`. */
@@ -78,10 +86,17 @@ export interface Nats {
   readonly webSocketUrl?: string;
   /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` …). */
   connect(role: string): Awaitable<MessageBus>;
+  /** A connection that monitoring does not list. Absent with an external server. */
+  connectUnlisted?(): MessageBus;
   /** Why a streaming server cannot serve JetStream clients through this; `undefined`: it can. */
   readonly obstacleToJetStream?: string | undefined;
   /** The account that streaming is in; absent with an external server. */
   readonly account?: string;
+  /**
+   * Moves streaming to the account that owns the store, and keeps it there across reloads. Rejects with StartFailed if the
+   * configuration forbids that. Absent with an external server.
+   */
+  serveOwner?(owner: StoreOwner): Promise<void>;
   /** `/varz` and its like; `undefined` for an unknown path. */
   page(path: string, query: URLSearchParams): NatsPage | undefined;
   /** Answers tools that ask through NATS with these pages, by their paths without {@link page}'s common beginning. */

@@ -19,6 +19,8 @@ export interface Host {
   readonly registry?: Registry;
   /** What the pages name where the reference names its Go version, e.g. `deno2.9.6`. */
   readonly runtime: string;
+  /** Where a nats-server without a `store_dir` would have left its streams. Absent: nobody looks there. */
+  readonly defaultStoreDir?: string;
   /** Open file descriptors and their limit; zeros where unknown. */
   readonly openFiles: () => { open: number; max: number };
   /** Opens the monitoring listener, once pages can be answered; `undefined` where none is wanted. */

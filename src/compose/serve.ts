@@ -5,9 +5,10 @@
 import { BUILD, type Options, VERSION } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
-import type { Store } from "../ports/store.ts";
+import type { RecoveredState, Store } from "../ports/store.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
 import { StartFailed } from "../protocol/errors.ts";
+import { APART } from "../protocol/jetstream/mod.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
@@ -19,6 +20,7 @@ import {
   Partitions,
   refuseDuplicateServer,
   type ServerParts,
+  type StartupProblem,
   StreamingServer,
   subjectLines,
   watchForDuplicateServer,
@@ -26,11 +28,13 @@ import {
 import { StandingPart } from "../standstill/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
+import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
 import { type Choice, choiceOf, loadParts } from "./parts.ts";
-import type { JournalPlugin, Nats, Registry, StorePlugin, System } from "./registry.ts";
+import type { JournalPlugin, Nats, Registry, StoreOwner, StorePlugin, System } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
+import { storeWarnings } from "./store_warnings.ts";
 
 export { VERSION };
 export type { Host, RunningServer };
@@ -71,6 +75,7 @@ class Serving implements RunningServer {
   /** For what the journal writes, when encryption is on. */
   #seal: Seal | undefined;
   #partitions: Partitions | undefined;
+  #stopWatching: (() => void) | undefined;
   /** Clients are heard, or this server stops. */
   readonly #served = Promise.withResolvers<void>();
 
@@ -120,6 +125,7 @@ class Serving implements RunningServer {
       build: BUILD,
     };
     for (const line of identityLines(identity)) log.notice(line);
+    this.#report("security", "error", this.#options.process.securityErrors ?? []);
     this.#journal.check(this.#options);
     await this.#leaveCluster();
     const store = this.#lifecycle.store = await this.#openStore();
@@ -129,6 +135,7 @@ class Serving implements RunningServer {
       throw new StartFailed("cluster_force_members is for clustered nodes");
     }
     const nats = this.#lifecycle.nats = await this.#registry.get("bus", this.#choice.bus).start(this.#options, system);
+    if (nats.account !== undefined) this.#report("store", "warning", storeWarnings(this.#options, this.#host));
     nats.answerWith?.((path, query) => this.#monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
     nats.announce?.();
@@ -165,6 +172,26 @@ class Serving implements RunningServer {
     const started = server.start();
     this.#served.resolve(server.jetstream?.ready);
     await started;
+    if (server.jetstream !== undefined) this.#watchForDuplicateJetStream(nats);
+  }
+
+  /** Logs problems and shows them on the status page, in place of the earlier ones from `source`. */
+  #report(source: string, level: StartupProblem["level"], texts: readonly string[]): void {
+    const { log } = this.#host.system;
+    for (const text of texts) log[level === "error" ? "error" : "warn"](text);
+    this.#monitoring.startupProblems.report(source, texts.map((text) => ({ level, text })));
+  }
+
+  #watchForDuplicateJetStream(nats: Nats): void {
+    if (this.#options.streaming.cluster.clustered || nats.routeUrl === undefined || this.#stopped !== undefined) return;
+    const bus = nats.connectUnlisted?.();
+    if (bus === undefined) return;
+    this.#stopWatching = watchForDuplicateJetStream({
+      bus,
+      clock: this.#host.system.clock,
+      inbox: `_INBOX.${this.#nuid.next()}`,
+      onChange: (others) => this.#report("duplicates", "error", others === 0 ? [] : [duplicateJetStreamText(others)]),
+    });
   }
 
   /**
@@ -239,7 +266,10 @@ class Serving implements RunningServer {
   }
 
   async reload(options: Options): Promise<void> {
-    await this.#lifecycle.nats?.reload(options);
+    this.#report("security", "error", options.process.securityErrors ?? []);
+    const { nats, server } = this.#lifecycle;
+    await nats?.reload(options);
+    if (nats?.account !== undefined) await server?.setAccount(nats.account);
     await this.#monitor?.reload?.(options.nats);
   }
 
@@ -257,6 +287,7 @@ class Serving implements RunningServer {
     this.#lifecycle.noteOpened();
     this.#served.resolve();
     ft?.stop();
+    this.#stopWatching?.();
     this.#partitions?.stop();
     if (server !== undefined) await server.stop();
     else await store?.close();
@@ -302,6 +333,10 @@ class Serving implements RunningServer {
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         ...await this.#jetstream(nats),
+        claimStore: async (recovered) => {
+          await nats.serveOwner?.(ownerOf(recovered));
+          return nats.account;
+        },
         ...(ft === undefined ? {} : { fence: () => ft.fence() }),
         disk: {
           directory: streaming.store === "MEMORY" ? "" : streaming.dir,
@@ -337,19 +372,20 @@ class Serving implements RunningServer {
     return server;
   }
 
-  /** What serves JetStream clients, where it is wanted and NATS lets this server. */
-  async #jetstream({ obstacleToJetStream: obstacle }: Nats): Promise<Pick<ServerParts, "jetstream">> {
-    const { jetstream: isWanted, jetstreamDomain: domain, cluster } = this.#options.nats;
-    if (!isWanted) return {};
-    if (obstacle !== undefined) {
-      this.#host.system.log.warn(`JetStream is not served here: ${obstacle}`);
-      return {};
-    }
-    if (this.#options.streaming.store === "MEMORY") {
-      this.#host.system.log.warn("JetStream: streams are in memory, and end with this server; -store_dir keeps them");
-    }
+  /** Loads JetStream if it is enabled. Whether the account has it is known only once the store's owner is. */
+  async #jetstream(nats: Nats): Promise<Pick<ServerParts, "jetstream">> {
+    const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options.nats;
+    if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
-    return { jetstream: (parts) => new JetStream({ ...parts, domain, clusterName: cluster.name }) };
+    const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
+    return {
+      jetstream: (parts) => {
+        const { obstacleToJetStream: obstacle } = nats;
+        if (obstacle === undefined) return new JetStream({ ...parts, ...settings });
+        this.#report("jetstream", "warning", [`JetStream is not served here: ${obstacle}`]);
+        return undefined;
+      },
+    };
   }
 
   #fail(reason: string, code: number): void {
@@ -358,6 +394,16 @@ class Serving implements RunningServer {
     this.#host.system.log.fatal(reason);
     this.#host.onFatal(reason, code);
   }
+}
+
+/** A store without data that has never joined a cluster has no owner, so a misconfigured new node can be corrected. */
+function ownerOf(recovered: RecoveredState | undefined): StoreOwner {
+  const { account = "", clusterIdentity = "" } = recovered?.info ?? {};
+  const channels = [...recovered?.channels.keys() ?? []];
+  return {
+    account: channels.length > 0 || clusterIdentity !== "" ? account : "",
+    hasStreams: channels.some((name) => name.startsWith(APART)),
+  };
 }
 
 function systemOf(system: System, part: StandingPart | undefined): System {

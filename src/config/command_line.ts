@@ -17,6 +17,7 @@ import { givenValue, type ParsedFlags, parseFlags } from "./flags.ts";
 import { hiddenCharacters } from "./hidden_characters.ts";
 import { replacedBlocks } from "./replaced_blocks.ts";
 import type { Options } from "./options.ts";
+import { ignoredSecurityKeys } from "./security_keys.ts";
 import { settingOf } from "./rows/mod.ts";
 import { parseSignalRequest, type SignalRequest } from "./signal_request.ts";
 import { tlsUsage, usage } from "./usage.ts";
@@ -71,7 +72,7 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
     const options = effectiveOptions(gathered.options, io.env);
     const refusal = checkBeforeLogging(options, io.stores);
     // What was ignored may be the reason.
-    const ignored = gathered.warnings.map((warning) => `${warning}\n`).join("");
+    const ignored = [...gathered.warnings, ...options.process.securityErrors ?? []].map((line) => `${line}\n`).join("");
     if (refusal !== undefined) return refuse(1, `${refusal}\n`, ignored);
     const unused = [...unusedFolder(options, io.stores), ...unusedKey(options, io.env, io.stores)];
     const warnings = [...gathered.warnings, ...unused];
@@ -84,7 +85,7 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
 
 /** Keys that differ from node to node, and say neither where servers are nor who may ask them. */
 const OF_ONE_NODE = new Set([
-  ...["node_id", "peers", "secret", "dir", "encryption_key", "syslog_name"],
+  ...["node_id", "peers", "secret", "dir", "encryption_key", "key", "ek", "syslog_name"],
   ...["server_name", "server_tags", "routes", "advertise", "client_advertise", "cluster_advertise"],
 ]);
 
@@ -146,7 +147,7 @@ export function gatherOptions(flags: ParsedFlags, io: CommandLineIo, into: Gathe
   let tree: ConfigMap | undefined;
   if (configFile !== "") {
     tree = parseFile(configFile, io);
-    into.warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
+    checkFile(tree, into);
     readNatsPart(tree, into, configFile, strict, io);
     applyPlainFlags(options, flags);
   }
@@ -154,12 +155,37 @@ export function gatherOptions(flags: ParsedFlags, io: CommandLineIo, into: Gathe
   applyOverridableFlags(options, flags);
   if (streamingConfigFile !== "") {
     tree = readStreamingFile(into, io);
-    into.warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
+    checkFile(tree, into);
   }
   if (tree !== undefined) bindStreaming(tree, options, into.warnings, io.stores);
   applyPlainFlags(options, flags);
   applyClusterFlag(options, flags);
   applyLastFlags(options, flags, io);
+  applyJetStreamKey(options);
+}
+
+/** Channels and streams share one store, so the key of the jetstream block is the key of that store. */
+function applyJetStreamKey({ nats, streaming }: Options): void {
+  const { jetstreamEncryption: given } = nats;
+  delete nats.jetstreamEncryption;
+  if (given === undefined || !nats.jetstream || streaming.natsServer !== "") return;
+  if ((streaming.encryptionKey || given.key) !== given.key) {
+    throw new ConfigError(
+      '"key" of "jetstream" differs from the streaming "encryption_key": channels and streams share one store, so set one key',
+    );
+  }
+  streaming.encrypt = true;
+  streaming.encryptionKey = given.key;
+  streaming.encryptionCipher ||= given.cipher;
+}
+
+/** Collects the mistakes that the binders accept. With `-t`, throws for an ignored security setting. */
+function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, lenient }: Gathered): void {
+  warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
+  const errors = ignoredSecurityKeys(tree);
+  if (errors.length === 0) return;
+  if (settings.strict && lenient !== true) throw new ConfigError(errors.join("\n"));
+  settings.securityErrors = [...new Set([...settings.securityErrors ?? [], ...errors])];
 }
 
 /** Binds the NATS part. Throws when there are errors, or warnings that count as such. */

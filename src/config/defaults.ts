@@ -21,6 +21,7 @@ export function defaultOptions(): Options {
       password: "",
       token: "",
       nkeySeedFile: "",
+      previousAccount: "",
       secure: false,
       tls: { clientCert: "", clientKey: "", clientCa: "", serverName: "", insecure: false },
       heartbeatInterval: 30 * SECOND,

@@ -9,6 +9,8 @@ import type { Options } from "./options.ts";
 /** The environment variable that holds the encryption key. It beats flag and file, but does not switch encryption on. */
 export const ENCRYPTION_KEY_VARIABLE = "NATS_STREAMING_ENCRYPTION_KEY";
 
+type Environment = (name: string) => string | undefined;
+
 const SECOND = 1_000;
 /** Values of the NATS block that stand for "not set" and what they become. */
 export const NATS_FILLED_IN = {
@@ -33,7 +35,7 @@ const DEFAULT_TLS_TIMEOUT = 2;
 const DEFAULT_AUTH_TIMEOUT = 2;
 
 /** A copy of `options` with every value that a part can use as it stands. `env` answers a variable of the environment. */
-export function effectiveOptions(options: Options, env: (name: string) => string | undefined): Options {
+export function effectiveOptions(options: Options, env: Environment): Options {
   const effective = structuredClone(options);
   becomeLeaf(effective);
   fillNats(effective.nats);
@@ -85,37 +87,57 @@ function fillNats(nats: NatsOptions): void {
   if (nats.httpHost === "") nats.httpHost = nats.host;
 }
 
-function fillStreaming(options: Options, env: (name: string) => string | undefined): void {
+function fillStreaming(options: Options, env: Environment): void {
   const { streaming } = options;
   const { cluster } = streaming;
-  if (streaming.store === "") chooseStore(options);
+  if (streaming.store === "") chooseStore(options, env);
   const key = streaming.encrypt ? variableOf(env, ENCRYPTION_KEY_VARIABLE) : undefined;
   if (key !== undefined && key !== "") streaming.encryptionKey = key;
   if (cluster.peers !== null) cluster.peers = cluster.peers.filter((peer) => peer !== cluster.nodeId);
 }
 
 /**
- * NATS servers that have names, routes and a folder for JetStream are a cluster of it: so are these, unless streaming has
- * settings of its own. Streaming servers with different ids are no cluster, though their NATS servers are one.
+ * Whether the options are those of a node of a JetStream cluster: a name, a cluster name and routes, and no streaming mode
+ * of its own. Streaming servers with different IDs are not a cluster, even if their NATS servers are.
  */
-function becomeCluster({ streaming, nats }: Options): void {
+function isJetStreamNode({ streaming, nats }: Options): boolean {
   const { cluster, ftGroup, partitioning, clusterId } = streaming;
-  const others = new Set(nats.routes).size;
-  const isMeant = nats.serverName !== "" && nats.cluster.name !== "" && nats.cluster.port !== 0 && others > 0;
-  const isOwn = cluster.clustered || ftGroup !== "" || partitioning || clusterId !== DEFAULT_CLUSTER_ID;
-  if (!isMeant || isOwn) return;
-  cluster.clustered = true;
-  cluster.nodeId ||= nats.serverName;
-  // With or without this one among the routes these are more than half.
-  cluster.leastNodes = Math.max(2, others);
+  const hasRoutes = nats.cluster.port !== 0 && (nats.routes ?? []).length > 0;
+  const hasOwnMode = cluster.clustered || ftGroup !== "" || partitioning || clusterId !== DEFAULT_CLUSTER_ID;
+  return nats.serverName !== "" && nats.cluster.name !== "" && hasRoutes && !hasOwnMode;
 }
 
-/** Whoever names a folder for JetStream expects streams to be there after a restart. */
-function chooseStore(options: Options): void {
+/**
+ * JetStream selects the file store if it has a directory. A cluster node needs one, so it falls back to the temporary
+ * directory, as nats-server does. A standalone server without a directory stays in memory: it may have no writable disk,
+ * share the machine with others, or be expected to start empty.
+ */
+function chooseStore(options: Options, env: Environment): void {
   const { streaming, nats } = options;
-  const isInFolder = nats.jetstream && nats.storeDir !== "" && streaming.natsServer === "";
-  streaming.store = isInFolder ? "FILE" : "MEMORY";
-  if (!isInFolder) return;
-  if (streaming.dir === "") streaming.dir = `${nats.storeDir}/streaming`;
-  becomeCluster(options);
+  const isNode = isJetStreamNode(options);
+  const isOnDisk = nats.jetstream && streaming.natsServer === "" && (nats.storeDir !== "" || isNode);
+  streaming.store = isOnDisk ? "FILE" : "MEMORY";
+  if (!isOnDisk) return;
+  if (streaming.dir === "" && nats.storeDir !== "") streaming.dir = `${nats.storeDir}/streaming`;
+  if (streaming.dir === "") {
+    const node = [nats.cluster.name, nats.serverName].map(pathSegment).join("/");
+    streaming.dir = `${defaultStoreDir(env)}/streaming/${node}`;
+    streaming.isDirTemporary = true;
+  }
+  if (!isNode) return;
+  streaming.cluster.clustered = true;
+  streaming.cluster.nodeId ||= nats.serverName;
+  // This is a majority whether or not the routes include this server.
+  streaming.cluster.leastNodes = Math.max(2, new Set(nats.routes).size);
+}
+
+/** Returns the `store_dir` that nats-server uses when it is given none. */
+export function defaultStoreDir(env: Environment): string {
+  const named = ["TMPDIR", "TMP", "TEMP"].map((name) => variableOf(env, name)).find((path) => (path ?? "") !== "");
+  return `${(named ?? "/tmp").replace(/[\\/]+$/, "")}/nats`;
+}
+
+/** Escapes a name so that it is one path segment, and different names give different segments. */
+function pathSegment(name: string): string {
+  return name.replaceAll(/[^\w-]/gu, (character) => `%${character.codePointAt(0)!.toString(16)}%`);
 }

@@ -25,7 +25,6 @@ Deno.test("what makes NATS servers a cluster of JetStream makes these one, and n
   const less = [
     { name: "" },
     { jetstream: "" },
-    { jetstream: "jetstream: enabled" },
     { cluster: "" },
     { cluster: withOne.replace("name: c, ", "") },
     { cluster: 'cluster { name: c, listen: "127.0.0.1:6222" }' },
@@ -36,4 +35,19 @@ Deno.test("what makes NATS servers a cluster of JetStream makes these one, and n
   }
   const told = clusterOf(`${text({})}\nstreaming { cluster { node_id: a, peers: [b] } }`);
   assert.deepEqual(told, { clustered: true, nodeId: "a", leastNodes: 0 });
+});
+
+Deno.test("a cluster node without a directory gets one of its own in the temporary directory", () => {
+  const streamingOf = (args: string, env: Record<string, string> = {}) => {
+    const parsed = parseCommandLine(args.split(" "), { read: () => "", env: (name) => env[name] });
+    assert.ok(parsed.kind === "run");
+    const { store, dir, isDirTemporary = false, cluster } = parsed.options.streaming;
+    return [store, dir, isDirTemporary, cluster.clustered];
+  };
+  const node = "-js -cluster_name C -cluster nats://0.0.0.0:6222 -routes nats://b:6222";
+  assert.deepEqual(streamingOf(`${node} -n n1`), ["FILE", "/tmp/nats/streaming/C/n1", true, true]);
+  assert.equal(streamingOf(`${node} -n ../x`, { TMPDIR: "/t/" })[1], "/t/nats/streaming/C/%2e%%2e%%2f%x");
+  assert.deepEqual(streamingOf(`${node} -n n1 -dir own`), ["FILE", "own", false, true]);
+  assert.deepEqual(streamingOf(`${node} -n n1 -store memory`), ["MEMORY", "", false, false]);
+  assert.deepEqual(streamingOf("-js"), ["MEMORY", "", false, false]);
 });

@@ -68,6 +68,10 @@ export interface NatsOptions {
   /** Subject mappings of the global account. */
   mappings: SubjectMapping[];
   storeDir: string;
+  /** `max_file_store` and `max_memory_store` in bytes. Absent or negative: no limit. */
+  jetstreamLimits?: { file?: number; memory?: number };
+  /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */
+  jetstreamEncryption?: { key: string; cipher: string };
   /** Whether JetStream clients are served. */
   jetstream: boolean;
   /** Under which name clients may ask for it as well; empty: none. */

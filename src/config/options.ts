@@ -17,6 +17,8 @@ export interface ProcessOptions {
   streamingConfigFile: string;
   /** `-t`: warnings of the configuration are errors. The server starts all the same. */
   strict: boolean;
+  /** Security settings of the files that are ignored because a key is misspelled or misplaced. Absent: none. */
+  securityErrors?: readonly string[];
 }
 
 export interface StreamingOptions {
@@ -26,6 +28,8 @@ export interface StreamingOptions {
   store: string;
   /** Root folder of a file store; empty when not set. */
   dir: string;
+  /** Nobody named a directory, so `dir` is in the system's temporary directory. */
+  isDirTemporary?: true;
   debug: boolean;
   trace: boolean;
   /** External NATS servers, comma separated; empty means the embedded server. */
@@ -36,6 +40,8 @@ export interface StreamingOptions {
   password: string;
   token: string;
   nkeySeedFile: string;
+  /** The account that has owned the store so far and gives it up to the account of the login. */
+  previousAccount: string;
   secure: boolean;
   tls: ClientTlsOptions;
   heartbeatInterval: Millis;

@@ -68,9 +68,18 @@ export function reloadOptions(args: readonly string[], before: Options, io: Comm
     return { kind: "refused", line: `STREAM: Reload: ${cause.message.trimEnd()}` };
   }
   const after = effectiveOptions(gathered.options, io.env);
+  const typo = newSecurityError(before, after);
+  if (typo !== undefined) return { kind: "refused", line: `STREAM: Reload: ${typo}` };
   const refusal = checkValues({ ...before, nats: after.nats }, io.stores);
   if (refusal === undefined) return diffForReload(before, after);
   return { kind: "refused", line: `STREAM: Reload: ${refusal.hint ?? refusal.line}` };
+}
+
+/** A typo must not open a running server. An error that the server started with does not block reloads. */
+function newSecurityError({ process: before }: Options, { process: after }: Options): string | undefined {
+  const withoutPlace = (line: string) => line.replace(/:\d+:\d+: /, "");
+  const known = new Set(before.securityErrors?.map(withoutPlace));
+  return after.securityErrors?.find((line) => !known.has(withoutPlace(line)));
 }
 
 /** Compares effective options. `after` may come from a file with any content that parses. */
@@ -95,16 +104,17 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   const changed = new Set<ReloadGroup>(["users", ...changes.map(({ group }) => group)]);
   return {
     kind: "applied",
-    options: { ...before, streaming: { ...before.streaming, ...credentials(after) }, nats: after.nats },
+    options: { ...after, streaming: { ...before.streaming, ...credentials(after) } },
     changed: [...changed],
     lines,
-    warnings: streamingWarnings(before, after),
+    warnings: [...streamingWarnings(before, after), ...jetStreamWarnings(before.nats, after.nats)],
   };
 }
 
 /** Our own connections must be able to log in with what is configured now. */
-function credentials({ streaming }: Options): Pick<Options["streaming"], "username" | "password" | "token"> {
-  return { username: streaming.username, password: streaming.password, token: streaming.token };
+function credentials({ streaming }: Options): Partial<Options["streaming"]> {
+  const { username, password, token, previousAccount } = streaming;
+  return { username, password, token, previousAccount };
 }
 
 function refused(name: string, old: unknown, now: unknown): ReloadRefused {
@@ -208,8 +218,16 @@ function streamingWarnings(before: Options, after: Options): string[] {
   const names = Object.keys(before.streaming) as (keyof Options["streaming"])[];
   return names.flatMap((name) => {
     if (same(before.streaming[name], after.streaming[name]) || name in credentials(after)) return [];
+    // The store erases the key from the options in use.
+    if (name === "encryptionKey" && before.streaming.encrypt) return [];
     return [`STREAM: Reload: the change of the streaming options (${name}) takes effect with the next start`];
   });
+}
+
+function jetStreamWarnings(before: NatsOptions, after: NatsOptions): string[] {
+  return same(before.jetstreamLimits, after.jetstreamLimits)
+    ? []
+    : ["STREAM: Reload: the change of max_file_store or max_memory_store takes effect with the next start"];
 }
 
 function shown(value: unknown): string {

@@ -156,6 +156,11 @@ const NESTED_GROUPS = new Map<string, { readonly group: KeyGroup; readonly name:
   ["cluster", { group: "streaming.cluster", name: "cluster" }],
 ]);
 
+/** Returns the group that a key of the streaming block opens. */
+export function nestedGroupOf(key: string): KeyGroup | undefined {
+  return NESTED_GROUPS.get(key.toLowerCase())?.group;
+}
+
 /** Those whose keys are sometimes put beside the streaming block. */
 const GROUPS: readonly KeyGroup[] = ["streaming", ...[...NESTED_GROUPS.values()].map(({ group }) => group)];
 

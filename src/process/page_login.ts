@@ -3,6 +3,7 @@
  * the user's permissions.
  */
 import type { Options } from "../config/mod.ts";
+import { parseClientJson } from "../protocol/client_json.ts";
 import { connectAsUser, type System, type UserLogin } from "../compose/mod.ts";
 import { sleep } from "../ports/clock.ts";
 import { type Order, ORDERS } from "../protocol/administration.ts";
@@ -170,7 +171,7 @@ function cookieOf({ header }: HttpRequest): string {
 
 function objectIn(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
   try {
-    const value: unknown = JSON.parse(text ?? "");
+    const value: unknown = parseClientJson(text ?? "");
     return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;
   } catch {
     return undefined;

@@ -3,6 +3,8 @@ import {
   BUILD,
   checkFiles,
   checkStart,
+  ConfigError,
+  defaultStoreDir,
   type Options,
   type ReloadResult,
   type StartRefusal,
@@ -21,6 +23,7 @@ import { Nuid } from "../protocol/nuid.ts";
 import { type RunningServer, serve, STORES } from "../compose/mod.ts";
 import { identityLines } from "../server/mod.ts";
 import {
+  environment,
   keepWithin,
   memoryLimit,
   nameProcess,
@@ -73,7 +76,8 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
       void running.lameDuck().then(() => ended.resolve(ExitCode.interrupted));
     }
   });
-  serve(options, hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) })).then(
+  const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
+  serve(options, { ...host, defaultStoreDir: natsServerDirectory(options) }).then(
     (server) => {
       running = server;
       if (options.streaming.cluster.forceMembers.length > 0) return ended.resolve(ExitCode.interrupted);
@@ -95,6 +99,17 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   return code;
 }
 
+/** Returns where a nats-server with these options would store streams by default; empty if that is of no interest. */
+function natsServerDirectory({ nats }: Options): string {
+  try {
+    return nats.jetstream && nats.storeDir === "" ? defaultStoreDir(environment) : "";
+  } catch (error) {
+    // The process may lack the permission to read the environment.
+    if (error instanceof ConfigError) return "";
+    throw error;
+  }
+}
+
 /** Fewer open files than this are used up by a thousand clients and the files of their channels. */
 const FEW_FILES = 4_096;
 
@@ -113,6 +128,7 @@ async function refuse({ line, hint }: StartRefusal, options: Options, log: Serve
   const serverId = new Nuid(systemRandom()).next();
   const identity = { clusterId, version: VERSION, serverId, runtime: runtimeVersion, build: BUILD };
   for (const line of identityLines(identity)) log.streaming.notice(line);
+  for (const error of options.process.securityErrors ?? []) log.streaming.error(error);
   if (hint !== undefined) log.streaming.warn(hint);
   log.nats.fatal(line);
   await log.close();

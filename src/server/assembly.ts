@@ -34,6 +34,7 @@ import { LeaderRole } from "./leader_role.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { ServerParts } from "./server_parts.ts";
 import { type Place, TroubleWatch } from "./troubles.ts";
+import { UserBus } from "./user_bus.ts";
 
 /** What exists before the rest is put together. */
 export interface Core {
@@ -67,12 +68,14 @@ export interface Assembled {
 }
 
 export function assemble(parts: ServerParts, core: Core): Assembled {
-  const { store, bus, clock, log, settings, partitions } = parts;
+  const { store, clock, log, settings, partitions } = parts;
+  const refusals = new LimitedLog(log, clock, "refused requests");
+  // Only the admin endpoint gets the bus itself: every other part acts for users.
+  const bus = new UserBus(parts.bus, { refusals });
   const { clustered } = settings;
   const { machine, recorder, journal, timers, info, nuid } = core;
   const earlyRequests = partitions === undefined ? undefined : new EarlyRequests(clock);
   const outbound = new Outbound({ bus, journal, recorder, timers, clock, log });
-  const refusals = new LimitedLog(log, clock, "refused requests");
   const reader = new MessageReader({ machine, recorder, journal, losses: core.losses, clock, log });
   const common = {
     ...{ machine, recorder, reader, journal, outbound, bus },
@@ -103,10 +106,18 @@ export function assemble(parts: ServerParts, core: Core): Assembled {
     deliverer,
   };
   const administration = parts.administration &&
-    new AdminDoor(bus, settings.clusterId, parts.administration, orders);
+    new AdminDoor(parts.bus, settings.clusterId, parts.administration, orders);
   const { limits } = settings;
   const clusterLimits = clustered ? new ClusterLimits({ machine, journal, log, configured: limits }) : undefined;
-  const jetstream = parts.jetstream?.({ ...common, publisher, deliverer, timers, nuid, keep: buffers?.keepPublish });
+  const jetstream = parts.jetstream?.({
+    ...common,
+    bus: new UserBus(parts.bus, { refusals, isJetStreamClient: true }),
+    publisher,
+    deliverer,
+    timers,
+    nuid,
+    keep: buffers?.keepPublish,
+  });
   const leaderRole = new LeaderRole({
     ...common,
     jetstream,

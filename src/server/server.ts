@@ -3,7 +3,7 @@
  */
 import type { Journal } from "../ports/journal.ts";
 import type { LimitedLog } from "../ports/limited_log.ts";
-import type { RecoveredState } from "../ports/store.ts";
+import { type RecoveredState, StoreFailed } from "../ports/store.ts";
 import type { Histogram } from "../protocol/histogram.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
@@ -69,16 +69,17 @@ export class StreamingServer {
     const nuid = new Nuid(parts.random);
     parts.log.notice("Recovering the state...");
     const { recovered: found, info } = await readStore(parts.store, parts.settings, parts.log);
+    const account = await parts.claimStore?.(found) ?? info.account ?? "";
     const recovered = found && await finishCopies(found);
     const journal = await parts.journal(recovered, nuid);
     // Alone, a node of a cluster keeps its name: it may go back.
     const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
     const mode = parts.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
-    const complete = { ...info, nodeId, mode };
+    const complete = { ...info, nodeId, mode, account };
     const before = recovered?.info;
     if (before?.nodeId !== nodeId || before.subClose === "" || before.mode !== mode) {
       await parts.store.init(complete);
-    }
+    } else if ((before.account ?? "") !== account) await recordAccount(parts, complete);
     return new StreamingServer(parts, { serverId, startTime, nuid, info: complete, journal, recovered });
   }
 
@@ -158,6 +159,11 @@ export class StreamingServer {
   /** Identity and subjects, as they are stored. */
   get info(): ServerInfo {
     return this.#info;
+  }
+
+  /** Records that the store has passed to another account while this server runs. */
+  async setAccount(account: string): Promise<void> {
+    if (this.#info.account !== account) await recordAccount(this.#parts, this.#info = { ...this.#info, account });
   }
 
   /** Who leads, as far as this server knows; one that cannot reach the others does not know. */
@@ -267,5 +273,15 @@ export class StreamingServer {
       }
       if (this.#stopped === undefined) this.#maintainLater();
     });
+  }
+}
+
+/** A full disk must not stop a server that could otherwise start and be purged. The next start tries again. */
+async function recordAccount({ store, log }: ServerParts, info: ServerInfo): Promise<void> {
+  try {
+    await store.init(info);
+  } catch (error) {
+    if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
+    log.warn(`Unable to record that the store belongs to account ${JSON.stringify(info.account)}: ${error.message}`);
   }
 }

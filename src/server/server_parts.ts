@@ -36,7 +36,12 @@ export interface ServerParts {
   /** Loads what carries out the orders of operators; absent: there is none of it. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   /** What serves JetStream clients; absent: they are not served. */
-  readonly jetstream?: ((parts: Omit<JetStreamParts, "domain" | "clusterName">) => JetStream) | undefined;
+  readonly jetstream?: ((parts: Omit<JetStreamParts, "domain" | "clusterName">) => JetStream | undefined) | undefined;
+  /**
+   * Called once the store is read, before anything is served. Returns the NATS account that owns the data from now on, or
+   * `undefined` if that is unknown. Rejects with StartFailed if the data would reach another account.
+   */
+  readonly claimStore?: (recovered: RecoveredState | undefined) => Promise<string | undefined>;
   /** Where stores are shared: throws StoreFailed when the store is no longer this server's. */
   readonly fence?: () => void;
   /** Where messages are kept in files, and how much room there is at a path; absent: in no files. */

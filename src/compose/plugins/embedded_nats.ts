@@ -12,12 +12,13 @@ import type { MessageBus } from "../../ports/message_bus.ts";
 import { NetworkFailed } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import type { BusPlugin, Nats, NatsPage, System } from "../registry.ts";
+import type { BusPlugin, Nats, NatsPage, StoreOwner, System } from "../registry.ts";
 import { certificateWarnings } from "./certificate_warnings.ts";
 import { embeddedOptions } from "./embedded_options.ts";
 import { leafNodesOf } from "./leaf_nodes.ts";
 import { announceNats, introduceNats } from "./nats_banner.ts";
 import { ownLogin } from "./own_login.ts";
+import { foreignStoreText, logInAsOwner } from "./store_owner.ts";
 import { listenFailure } from "./texts.ts";
 import { ineffectiveNats, obstacleToJetStream } from "./unsupported_nats.ts";
 
@@ -56,7 +57,7 @@ export const embeddedNats: BusPlugin = {
       }
       throw new StartFailed("nats: Authorization Violation");
     }
-    warnIfUnreachable(server, options, system);
+    const streaming = new StreamingLogin(server, options, system);
     const { address: routes } = server.routes;
     return {
       url: server.url,
@@ -69,10 +70,14 @@ export const embeddedNats: BusPlugin = {
       },
       greetClients: () => opening.resolve(),
       connect: (role) => openBus(server, options.streaming.clusterId, role),
+      connectUnlisted: () => server.openBus(`_NSS-${options.streaming.clusterId}-probe`),
       get account() {
         return account(server);
       },
-      obstacleToJetStream: obstacleToJetStream(options.nats, account(server)),
+      get obstacleToJetStream() {
+        return obstacleToJetStream(options.nats, account(server));
+      },
+      serveOwner: (owner) => streaming.serveOwner(owner),
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       reload: async (changed) => {
@@ -80,15 +85,68 @@ export const embeddedNats: BusPlugin = {
         for (const name of server.reload(await optionsOf(changed, system))) {
           log.warn(`Reload: the change of ${name} takes effect with the next start`);
         }
-        if (isNatsAlone(changed)) return;
-        if (await server.logIn(await ownLogin(changed, system))) warnIfUnreachable(server, changed, system);
-        else system.log.error(`Reload: nats: Authorization Violation: streaming stays in account "${account(server)}"`);
+        await streaming.reload(changed);
       },
       lameDuck: () => server.lameDuck(),
       close: () => server.close(),
     };
   },
 };
+
+/** The login of the streaming part, after the first one at start-up. */
+class StreamingLogin {
+  readonly #server: NatsServer;
+  readonly #system: System;
+  #options: Options;
+  /** Absent until the store has been read. */
+  #owner: StoreOwner | undefined;
+
+  constructor(server: NatsServer, options: Options, system: System) {
+    this.#server = server;
+    this.#options = options;
+    this.#system = system;
+    warnIfUnreachable(server, options, system);
+  }
+
+  async serveOwner(owner: StoreOwner): Promise<void> {
+    const configured = account(this.#server);
+    if (owner.account !== "" && owner.account !== configured && !isNatsAlone(this.#options)) {
+      if (!await this.#logIn(owner)) throw new StartFailed(foreignStoreText(owner.account));
+      if (account(this.#server) !== configured) {
+        const name = JSON.stringify(owner.account);
+        this.#system.log.warn(
+          `Streaming serves account ${name}, which owns the store, instead of ${JSON.stringify(configured)}; ` +
+            `"previous_account: ${name}" in the streaming block would hand the data over`,
+        );
+      }
+    }
+    this.#owner = { ...owner, account: account(this.#server) };
+  }
+
+  async reload(options: Options): Promise<void> {
+    this.#options = options;
+    if (isNatsAlone(options)) return;
+    const owner = this.#owner ?? { account: "", hasStreams: false };
+    if (await this.#logIn(owner)) {
+      this.#owner &&= { ...owner, account: account(this.#server) };
+      return warnIfUnreachable(this.#server, options, this.#system);
+    }
+    const isGuarded = owner.account !== "" && (owner.hasStreams || options.nats.jetstream);
+    const reason = isGuarded ? `; if the login is correct, ${foreignStoreText(owner.account)}` : "";
+    this.#system.log.error(
+      `Reload: nats: Authorization Violation: streaming stays in account "${account(this.#server)}"${reason}`,
+    );
+  }
+
+  async #logIn(owner: StoreOwner): Promise<boolean> {
+    const isIn = await logInAsOwner(this.#server, await ownLogin(this.#options, this.#system), this.#options, owner);
+    const now = account(this.#server);
+    if (owner.account !== "" && now !== owner.account) {
+      this.#system.log.warn(`The store passes from account ${JSON.stringify(owner.account)} to ${JSON.stringify(now)}`);
+    }
+    return isIn;
+  }
+}
 
 async function optionsOf(options: Options, system: System): Promise<EmbeddedNatsOptions> {
   const leafNodes = await leafNodesOf(options.nats, system);

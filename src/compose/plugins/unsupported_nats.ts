@@ -25,10 +25,7 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
   warnings.push(...[...unused].map((key) => `"${key}" of "leafnodes" has no effect`));
   warnings.push(...cluster.unused.map((key) => `"${key}" of "cluster" has no effect`));
   if (profPort !== 0) warnings.push('"prof_port" has no effect: this server has no profiling port');
-  warnings.push(...jetstreamUnused.map((key) => {
-    const remedy = /^max_(mem|file)/i.test(key) ? ': limit each stream by its own "max_bytes"' : "";
-    return `"${key}" of "jetstream" has no effect${remedy}`;
-  }));
+  warnings.push(...jetstreamUnused.map((key) => `"${key}" of "jetstream" has no effect`));
   return warnings;
 }
 

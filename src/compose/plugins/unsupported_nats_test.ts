@@ -26,16 +26,15 @@ Deno.test("JetStream is a switch or a map, of which some keys mean nothing here 
   for (const on of ["enabled", "true", "{ }"]) assert.deepEqual(of(`jetstream: ${on}\n`), [true, "", []]);
   assert.deepEqual(of("jetstream: disabled\n"), [false, "", []]);
   assert.deepEqual(of("jetstream { enabled: false }\n"), [false, "", []]);
-  assert.deepEqual(of("jetstream { domain: d, store_dir: x, max_mem: 1G }\n"), [true, "d", ["max_mem"]]);
-  const refused = parseCommandLine(["-c", "x"], { read: () => "jetstream { key: secret }", env: () => undefined });
-  assert.match(JSON.stringify(refused), /\\"key\\" of \\"jetstream\\" is not supported by this server/);
+  assert.deepEqual(of("jetstream { domain: d, store_dir: x, unique_tag: t }\n"), [true, "d", ["unique_tag"]]);
+  const refused = parseCommandLine(["-c", "x"], { read: () => "jetstream { prev_key: secret }", env: () => undefined });
+  assert.match(JSON.stringify(refused), /\\"prev_key\\" of \\"jetstream\\" is not supported by this server/);
 });
 
 Deno.test("settings without effect are named in a warning", () => {
   assert.deepEqual(ineffectiveNats(natsOf("port: 4222\n")), []);
   assert.equal(ineffectiveNats(natsOf("prof_port: 7\n")).length, 1);
   assert.deepEqual(ineffectiveNats(natsOf("jetstream { max_file: 1G, sync_interval: 1s }\n")), [
-    '"max_file" of "jetstream" has no effect: limit each stream by its own "max_bytes"',
     '"sync_interval" of "jetstream" has no effect',
   ]);
   assert.deepEqual(ineffectiveNats(natsOf('cluster { name: a, pool_size: 3, compression: "s2_auto" }\n')), [

@@ -4,8 +4,8 @@ import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import type { NatsProblems } from "./problems.ts";
 
-/** Without them messages would not be as safe as the file says. */
-const REFUSED: ReadonlySet<string> = new Set(["encryption_key", "cipher"]);
+/** nats-server's cipher names, and this server's. */
+const CIPHERS: ReadonlyMap<string, string> = new Map([["aes", "AES"], ["chacha", "CHACHA"], ["chachapoly", "CHACHA"]]);
 
 /** The top-level key: a switch, or a map that switches it on. */
 export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {
@@ -15,17 +15,43 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
   }
   nats.jetstream = true;
   nats.jetstreamUnused = [];
+  const encryption = { key: "", cipher: "" };
   for (const part of entry.value.entries.values()) {
     const key = canonicalKey("nats.jetstream", part.key);
     if (key === undefined) problems.unknownField(part);
     else if (key === "enabled") nats.jetstream = problems.boolean(part) ?? nats.jetstream;
     else if (key === "domain") nats.jetstreamDomain = problems.string(part) ?? "";
     else if (key === "store_dir") nats.storeDir = problems.string(part) ?? nats.storeDir;
-    else if (REFUSED.has(key)) {
-      const remedy = 'the store is encrypted by "encrypt" of "streaming"';
-      problems.error(part, `"${part.key}" of "jetstream" is not supported by this server: ${remedy}`);
+    else if (key === "max_file_store") (nats.jetstreamLimits ??= {}).file = readStorageSize(part, problems);
+    else if (key === "max_memory_store") (nats.jetstreamLimits ??= {}).memory = readStorageSize(part, problems);
+    else if (key === "encryption_key") encryption.key = problems.string(part) ?? "";
+    else if (key === "cipher") encryption.cipher = readCipher(part, problems);
+    else if (key === "prev_encryption_key" || key === "tpm") {
+      problems.error(part, `"${part.key}" of "jetstream" is not supported by this server: ${KEY_CHANGE}`);
     } else nats.jetstreamUnused.push(part.key);
   }
+  if (encryption.key !== "") nats.jetstreamEncryption = encryption;
+}
+
+/** A number of bytes, or a string such as "10G" or "10Gi" whose unit is a power of 1024. Returns -1 for no limit. */
+function readStorageSize(entry: Entry, problems: NatsProblems): number {
+  const { value } = entry;
+  if (typeof value === "bigint") return Number(value);
+  const match = typeof value === "string" ? /^(-?\d+(?:\.\d+)?) ?(?:([kmgt])i?)?b?$/i.exec(value) : null;
+  if (match !== null) return Math.floor(Number(match[1]) * 1024 ** " kmgt".indexOf(match[2]?.toLowerCase() ?? " "));
+  if (value !== "") problems.error(entry, `${entry.key} must be a size, such as 10GB`);
+  return -1;
+}
+
+const KEY_CHANGE = 'set "key" alone; to change the key, back up the store and restore it into a new one';
+
+function readCipher(entry: Entry, problems: NatsProblems): string {
+  const name = problems.string(entry);
+  const cipher = CIPHERS.get(name?.toLowerCase() ?? "");
+  if (name !== undefined && cipher === undefined) {
+    problems.error(entry, `Unknown cipher type: "${name}"; use aes or chacha`);
+  }
+  return cipher ?? "";
 }
 
 /** Whether an account has it; there are no limits for accounts. */

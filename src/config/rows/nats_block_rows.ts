@@ -102,10 +102,17 @@ const jetstreamRows: readonly OptionRow[] = [
   {
     ...JETSTREAM,
     keys: ["max_file_store", "max_file"],
-    help: "Without effect: `store_limits` hold, and a stream's own limits",
+    help: "Maximum total size of all streams with `storage: file`",
+    more: "`store_limits` apply to channels, not to streams.",
+    defaultText: "unlimited",
   },
-  { ...JETSTREAM, keys: ["max_memory_store", "max_mem_store", "max_mem"], help: "The same" },
-  { ...JETSTREAM, keys: ["limits"], help: "The same" },
+  {
+    ...JETSTREAM,
+    keys: ["max_memory_store", "max_mem_store", "max_mem"],
+    help: "Maximum total size of all streams with `storage: memory`",
+    defaultText: "unlimited",
+  },
+  { ...JETSTREAM, keys: ["limits"], help: "Without effect" },
   { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "Without effect" },
   { ...JETSTREAM, keys: ["extension_hint"], help: "Without effect" },
   { ...JETSTREAM, keys: ["unique_tag"], help: "Without effect" },
@@ -115,8 +122,23 @@ const jetstreamRows: readonly OptionRow[] = [
   { ...JETSTREAM, keys: ["request_queue_limit", "info_queue_limit"], help: "Without effect" },
   { ...JETSTREAM, keys: ["meta_compact", "meta_compact_size", "meta_compact_sync"], help: "Without effect" },
   { ...JETSTREAM, field: "nats.jetstreamDomain", keys: ["domain"], help: "Clients may ask under this name as well" },
-  { ...JETSTREAM, keys: ["encryption_key", "key", "ek"], help: "Refused: `encrypt` is for all that is stored" },
-  { ...JETSTREAM, keys: ["cipher"], help: "Refused, as `encryption_key` is" },
+  {
+    ...JETSTREAM,
+    keys: ["encryption_key", "key", "ek"],
+    help: "Encrypts the whole store with this key, as the streaming `encryption_key` does",
+  },
+  {
+    ...JETSTREAM,
+    keys: ["cipher"],
+    help: "`aes` or `chacha`; the streaming `encryption_cipher` takes precedence",
+    defaultText: "aes",
+  },
+  {
+    ...JETSTREAM,
+    keys: ["prev_encryption_key", "prev_key", "prev_ek"],
+    help: "Refused: keys cannot be rotated in place",
+  },
+  { ...JETSTREAM, keys: ["tpm"], help: "Refused" },
 ];
 
 const tlsRows: readonly OptionRow[] = [

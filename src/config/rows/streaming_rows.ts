@@ -45,6 +45,15 @@ const identityRows: readonly OptionRow[] = [
   },
   {
     ...KEY_ONLY,
+    field: "streaming.previousAccount",
+    kind: "string",
+    keys: ["previous_account"],
+    help: "Hand the store over from this account to the account of the streaming login",
+    more:
+      "The store records its account, and a server does not serve streams to another one. Remove the key afterwards.",
+  },
+  {
+    ...KEY_ONLY,
     field: "streaming.partitioning",
     kind: "bool",
     keys: ["partitioning"],

@@ -1,0 +1,117 @@
+/** Whom a store is served to after the configuration has changed, and what a start says about the store's directory. */
+import assert from "node:assert/strict";
+import { jetstreamManager } from "@nats-io/jetstream";
+import { connect } from "@nats-io/transport-node";
+import { serve } from "../../src/compose/mod.ts";
+import { type Options, parseCommandLine } from "../../src/config/mod.ts";
+import { systemWith } from "../../src/process/mod.ts";
+import { systemFiles } from "../../src/system/mod.ts";
+import { RecordingLog } from "../support/recording_log.ts";
+import { type Scenario, scenario } from "../support/scenario.ts";
+
+const account = (name: string) => `${name}: { jetstream: enabled, users: [{ user: ${name}, password: p }] }`;
+const accounts = (...names: string[]) => `accounts {\n${names.map(account).join("\n")}\n}\n`;
+
+/** Starts a server in this process, on the scenario's one store. */
+async function start(world: Scenario, text: string, store = "data") {
+  const optionsOf = (text: string): Options => {
+    const args = ["-js", "-sd", `${world.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
+    const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
+    assert.ok(parsed.kind === "run");
+    return parsed.options;
+  };
+  const log = new RecordingLog();
+  const system = { ...systemWith(systemFiles()), log };
+  world.finally(() => system.passwords.close());
+  const server = await serve(optionsOf(text), {
+    system,
+    runtime: "",
+    openFiles: () => ({ open: 0, max: 0 }),
+    monitor: () => Promise.resolve(undefined),
+    onFatal() {},
+  });
+  world.finally(() => server.stop());
+  const asUser = async <T>(
+    user: string,
+    use: (manager: Awaited<ReturnType<typeof jetstreamManager>>) => Promise<T>,
+  ) => {
+    const connection = await connect({ servers: server.url, user, pass: "p" });
+    return await use(await jetstreamManager(connection, { checkAPI: false })).finally(() => connection.close());
+  };
+  return {
+    server,
+    log,
+    reload: (text: string) => server.reload(optionsOf(text)),
+    addStream: (user: string) => asUser(user, (manager) => manager.streams.add({ name: "PAY", subjects: ["pay.*"] })),
+    async whoSees(...users: string[]) {
+      const sees = (user: string) =>
+        asUser(user, (manager) => manager.streams.info("PAY")).then(() => [user], () => []);
+      return (await Promise.all(users.map(sees))).flat();
+    },
+    async problems(): Promise<string> {
+      const page = await server.page("/streaming/statusz", new URLSearchParams());
+      return JSON.stringify(JSON.parse(page!.body).startup_problems);
+    },
+  };
+}
+
+scenario("streams stay with their account across restarts and reloads until it is released", async (world) => {
+  const first = await start(world, accounts("A", "B"));
+  await first.addStream("A");
+  await first.reload(accounts("B", "A"));
+  assert.deepEqual(await first.whoSees("A", "B"), ["A"]);
+  await first.reload(accounts("B"));
+  assert.deepEqual(await first.whoSees("B"), []);
+  await first.reload("port: -1");
+  assert.deepEqual(await first.whoSees("anyone"), []);
+  await first.reload(accounts("B", "A"));
+  assert.deepEqual(await first.whoSees("A", "B"), ["A"]);
+  await first.server.stop();
+
+  const swapped = await start(world, `${accounts("B", "A")}no_auth_user: B`);
+  assert.deepEqual(await swapped.whoSees("A", "B"), ["A"]);
+  await swapped.server.stop();
+
+  const asB = "streaming { username: B, password: p }";
+  for (const text of [accounts("B"), "port: -1", accounts("A", "B") + asB]) {
+    await assert.rejects(start(world, text), /the store belongs to account "A".*previous_account/);
+  }
+
+  const released = await start(world, accounts("A", "B") + asB.replace("}", ", previous_account: A }"));
+  assert.deepEqual(await released.whoSees("A", "B"), ["B"]);
+  await released.server.stop();
+  assert.deepEqual(await (await start(world, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
+});
+
+scenario("a server that gets its first accounts takes its streams along, if their owner is clear", async (world) => {
+  const open = await start(world, "port: -1");
+  await open.addStream("anyone");
+  await open.server.stop();
+  await assert.rejects(start(world, accounts("A", "B")), /the store belongs to account "\$G"/);
+  const secured = await start(world, accounts("B"));
+  assert.deepEqual(await secured.whoSees("B"), ["B"]);
+  await secured.server.stop();
+  assert.deepEqual(await (await start(world, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
+});
+
+scenario("the log, the status page and inspect name a nats-server's streams in the store_dir", async (world) => {
+  Deno.mkdirSync(`${world.folder}/data/jetstream/$G/streams/ORDERS`, { recursive: true });
+  const named = /data\/jetstream holds 1 stream of a nats-server \(ORDERS\)/;
+  const { server, log, problems } = await start(world, "authorisation { token: t }");
+  assert.match(log.lines.join("\n"), named);
+  assert.match(await problems(), named);
+  assert.match(await problems(), /"level":"error","text":"[^}]*did you mean/);
+  await server.stop();
+  const inspect = world.launch(["inspect", "data"]);
+  assert.equal(await inspect.exit(), 0);
+  assert.match(await inspect.output, named);
+});
+
+scenario("standalone servers that both serve JetStream across a route say so", async (world) => {
+  const first = await start(world, 'streaming { id: a }\ncluster { name: c, listen: "127.0.0.1:-1" }');
+  const cluster = `cluster { name: c, listen: "127.0.0.1:-1", routes: ["${first.server.routeUrl}"] }`;
+  const second = await start(world, `streaming { id: b }\n${cluster}`, "other");
+  await first.log.untilLines(/also served by another server/);
+  assert.match(await first.problems(), /also served by another server/);
+  await second.server.stop();
+});
