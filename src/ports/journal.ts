@@ -4,6 +4,7 @@
  */
 import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
+import type { RequestKey } from "../protocol/request_keys.ts";
 import type { Awaitable, Millis, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
 import { type Damage, type MessageVisitor, StoreFailed } from "./store.ts";
@@ -253,6 +254,16 @@ export interface ReportedSubscription {
 /** What the leader has done for a subscription just now; see {@link DeliveryFact}. */
 export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliveries" | "delivered">;
 
+/** Learns from the replicated log which client requests have been decided. */
+export interface DecisionObserver {
+  /** Called after an entry is applied. `isRecovered` is true if the entry was created before this process started. */
+  applied(operations: readonly Operation[], outcomes: readonly Outcome[], isRecovered: boolean): void;
+  /** Another leader committed these keys with `commitReplies`. */
+  replied(keys: readonly RequestKey[]): void;
+  /** Called repeatedly while this node's disk is full. The leader may then refuse requests without committing their keys. */
+  mayMissReplies(): void;
+}
+
 export interface Journal {
   /**
    * Brings this node up: recovers the log, joins the others, and from then on calls the replica. Rejects with a StartFailed
@@ -265,6 +276,15 @@ export interface Journal {
    * or rejects (or throws) with NotAgreed. May answer at once, when there is no other node to wait for.
    */
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]>;
+
+  /**
+   * Resolves once no later leader can replay the requests with these keys; rejects with NotAgreed otherwise. Absent on a
+   * standalone server.
+   */
+  commitReplies?(keys: readonly RequestKey[]): Promise<void>;
+
+  /** Sets the observer, before {@link start}. Absent on a standalone server. */
+  observe?(observer: DecisionObserver): void;
 
   /** How many commits may usefully be under way at a time; while they are, callers gather larger batches. */
   readonly commitsAtOnce: number;
@@ -291,7 +311,13 @@ export interface Journal {
    */
   readonly clocksAgree?: boolean;
 
-  /** Members that were heard to be of an earlier release, which does not know all operations. Absent alone. */
+  /**
+   * The lowest operations version among the members. A member that has announced none since this process started counts
+   * as JETSTREAM_VERSION. Absent on a standalone server.
+   */
+  readonly operationsVersion?: number;
+
+  /** The members that announced a release without JetStream. Absent on a standalone server. */
   readonly outdatedMembers?: readonly string[];
 
   /**

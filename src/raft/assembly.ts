@@ -1,7 +1,14 @@
 /** Puts one node's parts together: each knows the others only through what it is given here. */
-import type { Recalled, Replica } from "../ports/journal.ts";
+import type { DecisionObserver, Recalled, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
-import { foundersMembership, type LogSummary, type MembershipAt, type RoleChange, votersOf } from "./core/mod.ts";
+import {
+  type Entry,
+  foundersMembership,
+  type LogSummary,
+  type MembershipAt,
+  type RoleChange,
+  votersOf,
+} from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import { drawIdentity, MembershipService, type Presence } from "./members/mod.ts";
 import { EntryApplier, fullStoreText, type Proposals, RaftNode, Snapshotter, StateDigests } from "./node/mod.ts";
@@ -30,6 +37,7 @@ export interface AssemblyContext {
   readonly links: Links;
   readonly roster: Roster;
   readonly replica: Replica;
+  readonly observer: DecisionObserver | undefined;
   readonly proposals: Proposals;
   readonly notices: Notices;
   readonly inheritance: Inheritance;
@@ -90,8 +98,10 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const { member, snapshots } = directory;
   const { clusterId } = options;
   const identity = () => directory.member.identity;
+  const recoveredEnd = { index: directory.wal.lastIndex, term: directory.wal.lastTerm };
   const node = makeNode(context, summary, (from, mark) => snapshotter.install(from, mark));
   const digests = new StateDigests(replica.digestScheme ?? 0);
+  const isRecovered = ({ index, term }: Entry) => index <= recoveredEnd.index && term <= recoveredEnd.term;
   const applier: EntryApplier = new EntryApplier(
     replica,
     context.proposals,
@@ -105,6 +115,8 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);
         else snapshotter.applied(entry, count, bytes);
       },
+      decided: (entry, operations, outcomes) => context.observer?.applied(operations, outcomes, isRecovered(entry)),
+      replied: (entry, keys) => isRecovered(entry) ? undefined : context.observer?.replied(keys),
       deleting: (index) => node.noteCommitted(index),
       inherit: (payload) => context.inheritance.apply(payload, replica, snapshotter.ownSource),
       full(reason) {
@@ -167,13 +179,16 @@ function leads({ raft }: RaftNode, { stopped }: NodeEnd): boolean {
 
 function makeNode(context: AssemblyContext, summary: LogSummary, install: Snapshotter["install"]): RaftNode {
   const { options, directory, links: { transport }, ports: { clock, random, log }, events } = context;
-  return new RaftNode({
+  const node: RaftNode = new RaftNode({
     ...{ options, directory, summary, transport, clock, random, log },
     founders: directory.member.founders,
     newIdentity: drawIdentity(Number(clock.wall() / 1_000_000n), (bytes) => random.fill(bytes)),
     events: {
       role: (change) => events.roleChange(change),
-      turned: (leading) => events.turned(leading),
+      turned(leading) {
+        if (node.isDiskFull) context.observer?.mayMissReplies();
+        events.turned(leading);
+      },
       membership: (membership) => events.membershipChange(membership),
       identity: (identity) => events.identity(identity),
       install,
@@ -181,6 +196,7 @@ function makeNode(context: AssemblyContext, summary: LogSummary, install: Snapsh
       failed: (error) => context.end.failed(error),
     },
   });
+  return node;
 }
 
 function makeBulkClient(context: AssemblyContext, node: RaftNode): BulkClient {

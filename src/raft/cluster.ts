@@ -3,10 +3,10 @@
  */
 import { sleep } from "../ports/clock.ts";
 import { FileFailed } from "../ports/files.ts";
-import type { Journal, MemberChange, Recalled, Replica, Role } from "../ports/journal.ts";
+import type { DecisionObserver, Journal, MemberChange, Recalled, Replica, Role } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
-import { OPERATIONS_VERSION } from "../protocol/operations.ts";
+import { JETSTREAM_VERSION, OPERATIONS_VERSION } from "../protocol/operations.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
@@ -48,6 +48,7 @@ export class Cluster {
   readonly #network: Network;
   readonly #inheritance: Inheritance;
   readonly leadership: Leadership;
+  observer: DecisionObserver | undefined;
   #replica: Replica | undefined;
   #running: Assembly | undefined;
   readonly #roster: Roster;
@@ -58,8 +59,8 @@ export class Cluster {
   #elections = 0;
   /** Of the other members, as they say themselves. */
   readonly #statusPages = new Map<string, string>();
-  /** Members that do not know all operations, as they say themselves. */
-  readonly #outdated = new Set<string>();
+  /** The operations version that each other member has announced. */
+  readonly #versions = new Map<string, number>();
   #seenTerm = 0;
 
   constructor(
@@ -158,9 +159,22 @@ export class Cluster {
     return !this.#stopped;
   }
 
+  /** Whether this node holds the lease and every other voter currently reports a full disk. */
+  get areAllDisksFull(): boolean {
+    return this.leadership.mayServe && this.#running!.node.arePeerDisksFull;
+  }
+
   get outdatedMembers(): readonly string[] {
     const { members } = this.#roster.newest.membership;
-    return members.filter(({ id }) => this.#outdated.has(id)).map(({ id }) => id);
+    return members.filter(({ id }) => this.#versionOf(id) < JETSTREAM_VERSION).map(({ id }) => id);
+  }
+
+  get operationsVersion(): number {
+    return Math.min(OPERATIONS_VERSION, ...this.#roster.newest.membership.members.map(({ id }) => this.#versionOf(id)));
+  }
+
+  #versionOf(id: string): number {
+    return id === this.#directory.member.nodeId ? OPERATIONS_VERSION : this.#versions.get(id) ?? JETSTREAM_VERSION;
   }
 
   status(): Omit<RaftJournalStatus, "role" | "nodeId"> {
@@ -327,6 +341,7 @@ export class Cluster {
     const running = assemble({
       ...{ options: this.#options, ports: this.#ports, directory, links, roster: this.#roster, replica },
       ...{ proposals: this.#proposals, notices: this.#notices, inheritance: this.#inheritance, boot: this.#boot },
+      observer: this.observer,
       end: {
         stopped: () => this.#stopped,
         failed: (error) => this.#failed(error),
@@ -370,8 +385,7 @@ export class Cluster {
     this.#notices.heard(other, isAnswer);
     if (this.#roster.has(other.nodeId, other.incarnation)) {
       this.#statusPages.set(other.nodeId, other.statusPage);
-      if (other.operations < OPERATIONS_VERSION) this.#outdated.add(other.nodeId);
-      else this.#outdated.delete(other.nodeId);
+      this.#versions.set(other.nodeId, other.operations);
     }
     if (!this.#stopped) this.#running?.heard(other);
   }

@@ -5,6 +5,7 @@
 import type { Files } from "../ports/files.ts";
 import {
   type ClusterPage,
+  type DecisionObserver,
   type DeliveryNews,
   type Journal,
   type MemberChange,
@@ -18,10 +19,11 @@ import { Text } from "../protocol/errors.ts";
 import { encodeFacts, encodeOperations } from "../protocol/operation_codec.ts";
 import { type DeliveryFact, MARKS, type Operation, type Publish } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
+import type { RequestKey } from "../protocol/request_keys.ts";
 import type { Millis } from "../protocol/units.ts";
 import { DEFAULT_LIMITS, type ProposalRefusal } from "./core/mod.ts";
 import { RaftDirectory } from "./disk/mod.ts";
-import { CommitAnswer, Proposals } from "./node/mod.ts";
+import { CommitAnswer, encodeReplies, Proposals } from "./node/mod.ts";
 import { Cluster } from "./cluster.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
 import { type CheckedOptions, checkOptions, type RaftOptions } from "./raft_options.ts";
@@ -93,6 +95,22 @@ export class RaftJournal implements Journal {
     return answer.promise;
   }
 
+  async commitReplies(keys: readonly RequestKey[]): Promise<void> {
+    const result = this.#cluster.propose("facts", [encodeReplies(keys)]);
+    if (result.kind === "refused") {
+      // A node with a full disk replays no request, so no record is needed if that holds for every possible successor.
+      if (result.reason === "disk full" && this.#cluster.areAllDisksFull) return;
+      throw refusal(result.reason);
+    }
+    const answer = new CommitAnswer(1);
+    this.#proposals.add(result.first, result.term, [], answer);
+    await answer.promise;
+  }
+
+  observe(observer: DecisionObserver): void {
+    this.#cluster.observer = observer;
+  }
+
   report(subscription: ReportedSubscription, news: DeliveryNews): void {
     this.#reports.add(subscription, news);
   }
@@ -128,6 +146,10 @@ export class RaftJournal implements Journal {
 
   get outdatedMembers(): readonly string[] {
     return this.#cluster.outdatedMembers;
+  }
+
+  get operationsVersion(): number {
+    return this.#cluster.operationsVersion;
   }
 
   standsStill(since: Millis): void {

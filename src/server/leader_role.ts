@@ -43,6 +43,7 @@ export class LeaderRole implements ReplicaListener {
 
   constructor(parts: LeaderRoleParts) {
     this.#parts = parts;
+    if (parts.buffers !== undefined) parts.journal.observe?.(parts.buffers.observer);
   }
 
   /** These publishes are acknowledged once more as soon as clients are served. */
@@ -74,7 +75,7 @@ export class LeaderRole implements ReplicaListener {
     outbound.perform(machine.takeEffects());
     // NATS hears of the acknowledgement inboxes before it gets what is acknowledged there: clients need not wait for the
     // confirmation.
-    const answered = buffers?.lead();
+    const answered = buffers?.lead(unfinished);
     this.#parts.administration?.open();
     this.#parts.jetstream?.lead();
     await router.open(this.#parts.info(), this.#publishPatterns()).catch(() =>

@@ -18,13 +18,10 @@ export class PublishKeys {
   /** How many keys there are. */
   size = 0;
 
-  /** Adds those of some messages whose publishers wait for an acknowledgement. */
+  /** Adds the keys of the STAN publishes among these messages. */
   add({ count, bytes, bounds }: PackedMessages): void {
     for (let i = 0; i < count * MARKS; i += MARKS) {
-      if (bounds[i + 2] === bounds[i + 3]) continue;
-      // JetStream clients have neither client id nor guid: each waits for its answer under a subject of its own.
-      const own = bounds[i + 3] === bounds[i + 4] ? i + 2 : i + 1;
-      this.#add(bytes, bounds[i + 3]!, bounds[i + 4]!, bounds[own]!, bounds[own + 1]!);
+      if (isStanPublish(bounds, i)) this.#add(bytes, bounds[i + 3]!, bounds[i + 4]!, bounds[i + 1]!, bounds[i + 2]!);
     }
   }
 
@@ -97,6 +94,11 @@ export class PublishKeys {
     this.#slots = new Int32Array(2 * this.#slots.length);
     for (let key = 0; key < this.size; key++) this.#place(key, this.#fields[key * FIELDS + 3]!);
   }
+}
+
+/** Whether the packed message at `mark` has a guid and a client. */
+export function isStanPublish(bounds: Int32Array, mark: number): boolean {
+  return bounds[mark + 2]! > bounds[mark + 1]! && bounds[mark + 4]! > bounds[mark + 3]!;
 }
 
 function grown<T extends Uint8Array | Int32Array>(from: T, to: T): T {

@@ -12,7 +12,7 @@ function message(client: Uint8Array, guid: Uint8Array): PackedMessages {
 
 Deno.test("PublishKeys knows just what was added, by client and guid, as a set of texts would", () => {
   const part = (minLength: number) => fc.uint8Array({ minLength, maxLength: 3, max: 3 });
-  fc.assert(fc.property(fc.array(fc.tuple(part(1), part(0), fc.boolean()), { maxLength: 300 }), (steps) => {
+  fc.assert(fc.property(fc.array(fc.tuple(part(1), part(1), fc.boolean()), { maxLength: 300 }), (steps) => {
     const keys = new PublishKeys();
     const model = new Set<string>();
     for (const [client, guid, adds] of steps) {
@@ -25,12 +25,11 @@ Deno.test("PublishKeys knows just what was added, by client and guid, as a set o
   }));
 });
 
-Deno.test("publishes without a client are told apart by where their answers go", () => {
+Deno.test("publishes without a client have no key", () => {
   const keys = new PublishKeys();
   const none = new Uint8Array(0);
   keys.add(message(none, none));
-  assert.ok(keys.has(none, 0, 0, Uint8Array.of(1), 0, 1));
-  assert.ok(!keys.has(none, 0, 0, Uint8Array.of(2), 0, 1));
+  assert.equal(keys.size, 0);
 });
 
 Deno.test("PublishKeys grows, and takes its bytes from within others", () => {

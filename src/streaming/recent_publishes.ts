@@ -5,11 +5,9 @@
  * Kept by each node for itself, in slabs that are filled one after the other and reused: nothing is made per message.
  */
 import { MARKS, type PackedMessages } from "../protocol/operations.ts";
-import { copyBytes, writeDecimal } from "../protocol/bytes.ts";
-import type { Outcome } from "../protocol/outcomes.ts";
-import { PublishOutcomes } from "../protocol/publish_outcomes.ts";
+import { copyBytes } from "../protocol/bytes.ts";
 import type { Millis } from "../protocol/units.ts";
-import { PublishKeys } from "./publish_keys.ts";
+import { isStanPublish, PublishKeys } from "./publish_keys.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SLAB_MESSAGES = 4096;
@@ -50,35 +48,6 @@ export interface KnownPublishes {
   readonly until: Millis;
 }
 
-/** What became of a channel's publish. */
-export interface Published {
-  readonly channel: string;
-  readonly outcome: Outcome;
-}
-
-/** What JetStream clients are told about the messages of a publish: `<sequence> <channel>`. Asked for in their order. */
-class Answers {
-  readonly text: Uint8Array;
-  readonly #channel: Uint8Array;
-  readonly #outcomes: PublishOutcomes;
-  /** The message whose outcome comes next. */
-  #next = 0;
-
-  constructor({ channel, outcome }: Published) {
-    this.#channel = new TextEncoder().encode(` ${channel}`);
-    this.text = new Uint8Array(20 + this.#channel.length);
-    this.#outcomes = new PublishOutcomes(outcome);
-  }
-
-  /** Writes that of message `i` into {@link text}, and answers its length; 0: it was refused. */
-  write(i: number): number {
-    while (this.#next++ < i) this.#outcomes.next();
-    const what = this.#outcomes.next();
-    if (!("sequence" in what)) return 0;
-    return copyBytes(this.#channel, 0, this.#channel.length, this.text, writeDecimal(what.sequence, this.text, 0));
-  }
-}
-
 export class RecentPublishes {
   readonly #span: Millis;
   readonly #slabs: Slab[] = [];
@@ -92,27 +61,16 @@ export class RecentPublishes {
     this.#span = span;
   }
 
-  /**
-   * Notes guid, reply subject and client of each message. `published`: what became of them; without it they come from a
-   * snapshot. JetStream clients, who have no guid, are told the sequence: that is noted in its place, with the channel.
-   */
-  add({ count, bytes, bounds }: PackedMessages, now: Millis, published?: Published): void {
+  /** Remembers the guid, reply subject and client of each STAN publish. */
+  add({ count, bytes, bounds }: PackedMessages, now: Millis, _published?: unknown): void {
     if (this.#span <= 0) return;
     if (this.#told !== undefined) this.#tell({ count, bytes, bounds }, now);
-    let answers: Answers | undefined;
     let slab = this.#slabs[this.#slabs.length - 1];
     for (let i = 0; i < count; i++) {
       const from = i * MARKS;
       const start = bounds[from + 1]!;
       const size = bounds[from + 4]! - start;
-      if (size > SLAB_BYTES || bounds[from + 2] === bounds[from + 3]) continue;
-      if (published !== undefined && bounds[from + 3] === bounds[from + 4]) {
-        answers ??= new Answers(published);
-        const end = answers.write(i);
-        if (end === 0) continue;
-        slab = this.#addAnswer(slab, answers.text, end, bytes, bounds[from + 2]!, bounds[from + 3]!, now);
-        continue;
-      }
+      if (size > SLAB_BYTES || !isStanPublish(bounds, from)) continue;
       if (slab === undefined || slab.count === SLAB_MESSAGES || slab.used + size > SLAB_BYTES) {
         slab = this.#nextSlab(now);
       }
@@ -122,27 +80,6 @@ export class RecentPublishes {
       slab.used = copyBytes(bytes, start, start + size, slab.bytes, slab.used);
       slab.newest = now;
     }
-  }
-
-  /** Adds a message of a JetStream client: `text[0, end)` in place of a guid, and `bytes[start, replyEnd)` as reply. */
-  #addAnswer(
-    slab: Slab | undefined,
-    text: Uint8Array,
-    end: number,
-    bytes: Uint8Array,
-    start: number,
-    replyEnd: number,
-    now: Millis,
-  ): Slab {
-    const size = end + replyEnd - start;
-    if (slab === undefined || slab.count === SLAB_MESSAGES || slab.used + size > SLAB_BYTES) slab = this.#nextSlab(now);
-    const to = slab.count++ * MARKS;
-    slab.bounds[to] = slab.bounds[to + 1] = slab.used;
-    slab.bounds[to + 2] = copyBytes(text, 0, end, slab.bytes, slab.used);
-    slab.used = copyBytes(bytes, start, replyEnd, slab.bytes, slab.bounds[to + 2]!);
-    slab.bounds[to + 3] = slab.bounds[to + 4] = slab.used;
-    slab.newest = now;
-    return slab;
   }
 
   /** Whether nothing is remembered. */

@@ -32,11 +32,11 @@ function texts(packed: readonly PackedMessages[]): string[] {
   );
 }
 
-Deno.test("guid, reply and client of recent publishes are remembered, in order, without those nobody waits for", () => {
+Deno.test("guid, reply and client of recent publishes are remembered, in order", () => {
   const recent = new RecentPublishes(1_000);
   recent.add(messages("a", "b-", "c"), 0);
   recent.add(messages("d"), 500);
-  assert.deepEqual(texts(recent.all(600)), ["a>reply.a>me", "c>reply.c>me", "d>reply.d>me"]);
+  assert.deepEqual(texts(recent.all(600)), ["a>reply.a>me", "b->>me", "c>reply.c>me", "d>reply.d>me"]);
 });
 
 Deno.test("nothing is remembered longer than the span after the newest, or with a span of 0", () => {
@@ -113,7 +113,7 @@ Deno.test("a snapshot takes along what was published lately: who has the state b
   other.takeEffects();
   other.lead(200, 1n, () => 0n);
   const again = other.takeEffects().flatMap((each) => each.kind === "acknowledge" ? texts([each.messages]) : []);
-  const news = ["a>reply.a>me", "c>reply.c>me", "d>reply.d>me"];
+  const news = ["a>reply.a>me", "b->>me", "c>reply.c>me", "d>reply.d>me"];
   assert.deepEqual(again.filter((each) => !each.startsWith("old")), ["own>reply.own>me", ...news]);
   const { keys } = other.knownPublishes(200);
   const known = () => [..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1));

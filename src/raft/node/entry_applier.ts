@@ -5,14 +5,20 @@ import { StoreFailed } from "../../ports/store.ts";
 import { decodeFacts, decodeOperations } from "../../protocol/operation_codec.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
+import type { RequestKey } from "../../protocol/request_keys.ts";
 import { isLater, type Millis } from "../../protocol/units.ts";
 import { type Entry, entryBytes, type MembershipAt, type SnapshotMark } from "../core/mod.ts";
 import type { Proposals } from "./proposals.ts";
+import { decodeReplies } from "./reply_records.ts";
 import { ROUND_ENTRIES } from "./state_digests.ts";
 
 export interface ApplierEvents {
   /** Everything up to this entry is applied: `count` more entries, which hold `bytes`. */
   applied(entry: Entry, count: number, bytes: number): void;
+  /** Reports the outcomes of an entry's operations, before their proposer gets them. */
+  decided?(entry: Entry, operations: readonly Operation[], outcomes: readonly Outcome[]): void;
+  /** Reports an entry that lists answered requests. */
+  replied?(entry: Entry, keys: readonly RequestKey[]): void;
   /** The store is about to remove what this entry deletes: no node can fetch it from here any more. */
   deleting(index: number): void;
   /** The state of a predecessor's cluster is this one's from here on. Answers `false` when this server stops first. */
@@ -227,9 +233,12 @@ export class EntryApplier {
     switch (entry.kind) {
       case "operations":
         return this.#applyOperations(run);
-      case "facts":
-        if (!this.#proposals.isOwnReport(entry.index, entry.term)) this.#replica.learn(decodeFacts(entry.payload));
+      case "facts": {
+        const keys = decodeReplies(entry.payload);
+        if (keys !== undefined) this.#events.replied?.(entry, keys);
+        else if (!this.#proposals.isOwnReport(entry.index, entry.term)) this.#replica.learn(decodeFacts(entry.payload));
         break;
+      }
       case "inheritance":
         return this.#inherit(entry.payload, entry.index, entry.term);
       case "membership":
@@ -276,6 +285,7 @@ export class EntryApplier {
     for (const { entry, operations } of run) {
       const own = run.length === 1 ? outcomes : outcomes.slice(at, at + operations.length);
       at += operations.length;
+      this.#events.decided?.(entry, operations, own);
       this.#proposals.applied(entry.index, entry.term, own);
     }
   }

@@ -5,6 +5,7 @@
  */
 export { EntryApplier, fullStoreText } from "./entry_applier.ts";
 export { CommitAnswer, leadershipLost, Proposals } from "./proposals.ts";
+export { encodeReplies } from "./reply_records.ts";
 export { RaftNode } from "./raft_node.ts";
 export { Snapshotter } from "./snapshotter.ts";
 export { NO_MARKS, StateDigests } from "./state_digests.ts";

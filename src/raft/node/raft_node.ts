@@ -201,6 +201,13 @@ export class RaftNode {
     return this.#disks.log === "full" || this.#disks.store === "full";
   }
 
+  /** On a leader, whether every other voter has reported a full disk within the lease timeout. */
+  get arePeerDisksFull(): boolean {
+    const leaseTicks = this.#parts.options.leaseTimeout / TICK_INTERVAL;
+    const voters = this.raft.status().peers.filter(({ voter }) => voter);
+    return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
+  }
+
   /** How the disk below the log or the store does. */
   setDisk(which: "log" | "store", state: DiskState): void {
     this.#disks[which] = state;

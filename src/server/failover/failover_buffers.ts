@@ -1,34 +1,43 @@
 /**
- * The requests of a cluster's clients. Every node hears them: the leader carries them out, the others keep those of the
- * last moments, so that the next leader carries out what fell into the gap between two leaders. Publishes are many: once
- * the next leader is settled, the others are spared them.
+ * Receives the requests of a cluster's clients. The leader executes them. Followers buffer the most recent ones, so that
+ * the next leader can execute those that its predecessor did not decide. Once the leader has named a preferred
+ * successor, only that follower buffers publishes.
  */
 import type { Clock } from "../../ports/clock.ts";
+import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
-import type { Awaitable } from "../../protocol/units.ts";
+import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
-import type { RecentRequests } from "../replica/mod.ts";
-import { clientRequests, type RequestHandlers } from "../requests/mod.ts";
+import { doInSlices, type RecentRequests } from "../replica/mod.ts";
+import { ARRIVAL_SKEW, clientRequests, type RequestHandlers, type RequestLedger } from "../requests/mod.ts";
+import { DecisionTracker } from "./decision_tracker.ts";
 import { PublishBuffer, type TakeLate } from "./publish_buffer.ts";
+import { CLIENT_TIMEOUT } from "./recent_replies.ts";
 import { RequestBuffer } from "./request_buffer.ts";
+
+/** A leader that transferred its leadership has sent the replies to publishes that are older than this. */
+const TRANSFER_REPLY_WINDOW: Millis = 1_000;
 
 export class FailoverBuffers {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #handlers: RequestHandlers;
   readonly #machine: Machine;
+  readonly #ledger: RequestLedger;
+  readonly #decisions: DecisionTracker;
   readonly #publishes: PublishBuffer;
   readonly #requests: RequestBuffer;
+  readonly #startedAt: Millis;
   #leading = false;
   /** Whether another server has led since this one was started. */
   #hasFollowed = false;
   #subscriptions: BusSubscription[] = [];
-  /** To what clients publish; absent while another node hears that for this one. */
+  /** The subscription to STAN publishes; absent while only the preferred successor buffers them. */
   #publishing: BusSubscription | undefined;
-  #hear: () => BusSubscription | undefined = () => undefined;
+  #subscribeToPublishes: () => BusSubscription | undefined = () => undefined;
 
-  /** `keptBytes`: of publishes, at most. */
+  /** `keptBytes` limits the buffer of publishes. */
   constructor(
     parts: {
       bus: MessageBus;
@@ -40,89 +49,123 @@ export class FailoverBuffers {
     },
   ) {
     const { bus, clock, handlers, machine, recent } = parts;
+    const { publisher } = handlers;
+    const { ledger } = publisher.replies;
     this.#bus = bus;
     this.#clock = clock;
     this.#handlers = handlers;
     this.#machine = machine;
-    this.#publishes = new PublishBuffer({ clock, publisher: handlers.publisher, machine, maxBytes: parts.keptBytes });
+    this.#ledger = ledger;
+    this.#startedAt = clock.now();
+    this.#decisions = new DecisionTracker(ledger, clock);
+    this.#publishes = new PublishBuffer({ clock, publisher, machine, ledger, maxBytes: parts.keptBytes });
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
-    this.#requests = new RequestBuffer({ clock, recent, connectionOf });
+    this.#requests = new RequestBuffer({ clock, recent, ledger, connectionOf });
   }
 
-  /** Listens from now on, also while another server leads. */
+  /** The journal must report every applied entry to this observer. */
+  get observer(): DecisionObserver {
+    return this.#decisions;
+  }
+
+  /** Subscribes to client requests, whichever server leads. */
   listen(info: ServerInfo): void {
     const { publisher } = this.#handlers;
-    this.#hear = () =>
+    this.#subscribeToPublishes = () =>
       this.#bus.subscribe(`${info.publish}.>`, (message) => {
         if (this.#leading) publisher.handle(message);
         else this.#publishes.keep(message);
       });
-    this.#publishing = this.#hear();
-    const others = clientRequests(this.#handlers, info).map((request) =>
+    this.#publishing = this.#subscribeToPublishes();
+    this.#subscriptions = clientRequests(this.#handlers, info).map((request) =>
       this.#bus.subscribe(request.subject, (message) => {
-        if (this.#leading) request.handle(message);
-        else this.#requests.keep(request, message);
+        if (!this.#leading) this.#requests.keep(request, message);
+        else if (!this.#requests.takeRefused(message)) request.handle(message);
       })
     );
-    this.#subscriptions = others;
   }
 
-  /** Keeps a message that was published to a stream while another server leads. */
-  readonly keepPublish = (message: Inbound, take: TakeLate): void => this.#publishes.keep(message, take);
+  /** Buffers a JetStream publish while another server leads. */
+  readonly keepPublish = (message: Inbound, stream: TakeLate): void => this.#publishes.keep(message, stream);
 
-  /** `true`: another node hears for this one what clients publish, until `false`. */
+  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
   spare(spared: boolean): void {
-    if (!spared) this.#publishing ??= this.#hear();
+    this.#decisions.receivesPublishes = !spared;
+    if (!spared) this.#publishing ??= this.#subscribeToPublishes();
     else {
       this.#publishing?.unsubscribe();
       this.#publishing = undefined;
       this.#publishes.clear();
+      this.#ledger.forgetStreamPublishes();
     }
   }
 
-  /** Called now and then. */
+  /** Called about once per second. */
   maintain(): void {
+    const now = this.#clock.now();
     this.#publishes.maintain();
+    this.#ledger.maintain(now);
+    this.#decisions.replies.maintain(now);
   }
 
   stop(): void {
     for (const subscription of this.#subscriptions.splice(0)) subscription.unsubscribe();
-    this.#hear = () => undefined;
+    this.#subscribeToPublishes = () => undefined;
     this.#publishing?.unsubscribe();
     this.#publishes.clear();
     this.#requests.clear();
   }
 
   /**
-   * Carries out what was kept, in the order of its arrival, and from now on everything at once. Done when the publishes
-   * among it are answered.
+   * Executes the undecided requests in arrival order, and later ones as they arrive. Resolves when the buffered publishes
+   * have their replies. `unfinished` is true unless the previous leader transferred its leadership.
    */
-  lead(): Awaitable<void> {
-    this.#leading = true;
+  lead(unfinished = true): Awaitable<void> {
+    this.#leading = this.#decisions.isLeading = true;
+    const { total } = this.#decisions.replies;
+    const since = this.#clock.now() - (unfinished ? CLIENT_TIMEOUT : TRANSFER_REPLY_WINDOW);
     const answered = this.#publishes.release(!this.#hasFollowed);
     this.#requests.release();
+    if (total > 0) void this.#repeatStreamReplies(total, since, answered);
     return answered;
   }
 
   follow(): void {
-    this.#leading = false;
+    this.#leading = this.#decisions.isLeading = false;
     this.#handlers.publisher.expectAgain(undefined);
   }
 
-  /** This server's role, or the leader, changes. `false`: what comes in is only kept, and may come late. */
+  /** The role or the leader has changed. Unless `attentive`, requests are only buffered and may be read late. */
   attend(attentive: boolean): void {
     this.#machine.keepPublishes(this.#clock.now());
     this.#hasFollowed ||= !attentive;
     this.#bus.relax?.(!attentive);
   }
 
-  /** The state is now another node's, or that of an earlier time: what was kept may be in it. */
+  /** A snapshot has replaced the state. The entries that it covers may have decided buffered requests. */
   replaced(): void {
+    this.#requests.replaced();
+    const time = this.#clock.now() - (this.#hasFollowed ? 0 : this.#ageOfNewestMessage());
+    if (time + ARRIVAL_SKEW > this.#startedAt) this.#ledger.missedDecisions(time);
+  }
+
+  #ageOfNewestMessage(): Millis {
     let newest = 0n;
     for (const { lastTimestamp } of this.#machine.state.channels.values()) {
       if (lastTimestamp > newest) newest = lastTimestamp;
     }
-    this.#requests.replaced();
-    this.#publishes.replaced(Number((this.#clock.wall() - newest) / 1_000_000n));
+    return Math.max(0, Number((this.#clock.wall() - newest) / 1_000_000n));
+  }
+
+  /** Waits for the replayed publishes, because they may use the same reply subjects. */
+  async #repeatStreamReplies(total: number, since: Millis, answered: Awaitable<void>): Promise<void> {
+    await answered;
+    const replies = this.#decisions.replies.repeatable(total, since);
+    await doInSlices(() => {
+      // The newest publishes come first: their clients are the most likely to wait.
+      const reply = this.#leading ? replies.pop() : undefined;
+      if (reply !== undefined) this.#handlers.publisher.replyAgain(reply.channel, reply.subject, reply.outcome);
+      return reply !== undefined;
+    }, this.#clock);
   }
 }

@@ -7,6 +7,7 @@ import { CloseRequest } from "../../protocol/client_messages.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { Machine } from "../../streaming/mod.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
+import { RequestLedger } from "../requests/request_ledger.ts";
 import { FailoverBuffers } from "./failover_buffers.ts";
 
 const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
@@ -24,7 +25,14 @@ class World {
     const note = (what: string) => ({ buffer, payloadStart, payloadEnd }: Inbound) => {
       this.#told.push(`${what} ${new TextDecoder().decode(buffer.subarray(payloadStart + 2, payloadEnd))}`);
     };
-    const publisher = { handle: note("publish"), handleLate: note("late publish"), expectAgain() {}, flush() {} };
+    const replies = { ledger: new RequestLedger() };
+    const publisher = {
+      replies,
+      handle: note("publish"),
+      handleLate: note("late publish"),
+      expectAgain() {},
+      flush() {},
+    };
     const handlers = { publisher, sessions: { close: note("close") }, subscriptions: {} } as never;
     const { clock, machine } = this;
     const bus = this.net.connect("node");

@@ -1,41 +1,39 @@
-/**
- * Publish requests of the last few seconds, as long as this server does not lead: when it does it takes in those that
- * its predecessor did not, and acknowledges what was stored but not acknowledged.
- */
+/** The publishes that a follower received in the last seconds. When it becomes leader, it replays the undecided ones. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import type { RequestKey } from "../../protocol/request_keys.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { KnownPublishes, Machine } from "../../streaming/mod.ts";
-import type { Publisher } from "../requests/mod.ts";
+import { ARRIVAL_SKEW, type Publisher, type RequestLedger } from "../requests/mod.ts";
 
-/** How old a request may be when it is taken in late. Clients wait longer for their acknowledgement. */
-const AGE_MAX: Millis = 5_000;
-/** How much later than at the leader a request may arrive here. */
-const ARRIVAL_SPREAD: Millis = 1_000;
+/** Older publishes are not replayed. Clients wait at least this long for an ack. */
+const MAX_AGE: Millis = 5_000;
 const SLAB_BYTES = 64 * 1024;
-/** A slab is closed at this age, so that none is much older than its newest request. */
+/** A slab is closed at this age, so that the time of its first request stands for all of them. */
 const SLAB_SPAN: Millis = 100;
-
-/** Takes in a message that was held back, unless it is among those that are known to be stored. */
-export type TakeLate = (message: Inbound, known: KnownPublishes) => void;
-
-/** How many marks a request has, and how many requests fit in a slab. */
-const MARKS = 7;
 const SLAB_REQUESTS = 512;
+/** Offsets per request. */
+const MARKS = 7;
 
-/** Requests one after the other: what they had in the buffer from subject to payload, or from the reply subject on. */
+/** The stream that a buffered JetStream publish belongs to. */
+export interface TakeLate {
+  keyOf(message: Inbound): RequestKey;
+  /** Executes a publish that no earlier leader decided. */
+  replay(message: Inbound): void;
+}
+
+/** Consecutive requests. A JetStream publish is copied from its subject on, a STAN publish from its reply subject on. */
 interface Slab {
   readonly bytes: Uint8Array;
-  /**
-   * Of each: where subject and reply begin and end, where headers and payload begin, and where that ends. They stand
-   * outside of the engine's heap, which would copy them again and again.
-   */
+  /** Per request, the offsets of an {@link Inbound}. Typed arrays spare the garbage collector from copying them. */
   readonly marks: Uint32Array;
-  /** Of each: who takes it in, if it was published to a stream. */
-  readonly takers: (TakeLate | undefined)[];
+  /** Per JetStream publish. */
+  readonly keys: Float64Array;
+  /** Per request; `undefined` for a STAN publish. */
+  readonly streams: (TakeLate | undefined)[];
   used: number;
-  /** When its first request arrived. */
+  /** The arrival time of the first request. */
   oldest: Millis;
 }
 
@@ -43,131 +41,137 @@ export class PublishBuffer {
   readonly #clock: Clock;
   readonly #publisher: Publisher;
   readonly #machine: Machine;
+  readonly #ledger: RequestLedger;
   readonly #maxBytes: number;
   #slabs: Slab[] = [];
   #bytes = 0;
-  /** Requests that arrived earlier are not taken in. */
-  #since: Millis = -Infinity;
-  /**
-   * The clock is read once for all requests that were received together: those that stand one behind the other in a
-   * buffer.
-   */
+  /** The clock is read once for consecutive requests in one receive buffer. */
   #now: Millis = 0;
   #lastBuffer: Uint8Array | undefined;
   #lastStart = 0;
 
-  constructor(parts: { clock: Clock; publisher: Publisher; machine: Machine; maxBytes?: number | undefined }) {
+  constructor(
+    parts: {
+      clock: Clock;
+      publisher: Publisher;
+      machine: Machine;
+      ledger: RequestLedger;
+      maxBytes?: number | undefined;
+    },
+  ) {
     this.#clock = parts.clock;
     this.#publisher = parts.publisher;
     this.#machine = parts.machine;
+    this.#ledger = parts.ledger;
     this.#maxBytes = parts.maxBytes ?? bufferSizes().keptPublishes;
   }
 
   /**
-   * Hands over what was kept, in the order of its arrival. Done when that is answered. `isFirst`: no other server has led
-   * before as far as this server knows.
+   * Replays the undecided publishes in arrival order, and resolves when they have their replies. `isFirst` is true if
+   * this server knows of no earlier leader.
    */
   release(isFirst: boolean): Awaitable<void> {
     const now = this.#clock.now();
     const slabs = this.#slabs;
     this.clear();
-    // No publisher has waited in vain, so none sends again: there is no need to compare what comes.
+    // No publisher has missed an ack, so none retries, and new publishes need no duplicate check.
     if (isFirst && slabs.length === 0 && !this.#machine.hasKnownPublishes(now)) return;
     const known = this.#machine.knownPublishes(now);
     this.#publisher.expectAgain(known);
     if (slabs.length === 0) return;
-    // What may have been applied before anything is known of it must not be taken in: it could be stored twice.
-    const oldest = Math.max(now - AGE_MAX, this.#since, known.since + ARRIVAL_SPREAD);
-    for (const slab of slabs) if (slab.oldest >= oldest) this.#takeIn(slab, known);
+    // A publish whose decision may have been forgotten could be stored twice.
+    const oldest = Math.max(now - MAX_AGE, this.#ledger.since, known.since + ARRIVAL_SKEW);
+    const recent = slabs.filter((slab) => slab.oldest >= oldest);
+    // The leader decided identical publishes in arrival order, so the undecided ones are the newest.
+    const selected = recent.toReversed().map((slab) => this.#select(slab));
+    for (const slab of recent) for (const i of selected.pop()!) this.#replay(slab, i, known);
     return this.#publisher.flush();
   }
 
-  /**
-   * The state is now another node's, or that of an earlier time: which requests it holds is not known for those up to
-   * its newest message, which was published `age` ago. They may not be taken in.
-   */
-  replaced(age: Millis): void {
-    this.#since = Math.max(this.#since, this.#clock.now() - Math.max(0, age) + ARRIVAL_SPREAD);
-  }
-
-  #takeIn({ bytes, marks, takers }: Slab, known: KnownPublishes): void {
-    for (const [i, take] of takers.entries()) {
-      const at = i * MARKS;
-      const message: Inbound = {
-        buffer: bytes,
-        subjectStart: marks[at]!,
-        subjectEnd: marks[at + 1]!,
-        replyStart: marks[at + 2]!,
-        replyEnd: marks[at + 3]!,
-        headersStart: marks[at + 4]!,
-        payloadStart: marks[at + 5]!,
-        payloadEnd: marks[at + 6]!,
-        noResponders: false,
-      };
-      if (take === undefined) this.#publisher.handleLate(message, known);
-      else take(message, known);
+  /** Returns the positions of the undecided JetStream publishes and of all STAN publishes, which the publisher checks. */
+  #select({ streams, keys }: Slab): number[] {
+    const positions: number[] = [];
+    for (let i = streams.length - 1; i >= 0; i--) {
+      if (streams[i] === undefined || this.#ledger.takeUndecided(keys[i]!)) positions.push(i);
     }
+    return positions.reverse();
   }
 
-  /** `take`: takes in a message that was published to a stream. */
-  keep(message: Inbound, take?: TakeLate): void {
+  #replay({ bytes, marks, streams }: Slab, i: number, known: KnownPublishes): void {
+    const at = i * MARKS;
+    const message: Inbound = {
+      buffer: bytes,
+      subjectStart: marks[at]!,
+      subjectEnd: marks[at + 1]!,
+      replyStart: marks[at + 2]!,
+      replyEnd: marks[at + 3]!,
+      headersStart: marks[at + 4]!,
+      payloadStart: marks[at + 5]!,
+      payloadEnd: marks[at + 6]!,
+      noResponders: false,
+    };
+    const stream = streams[i];
+    if (stream === undefined) this.#publisher.handleLate(message, known);
+    else stream.replay(message);
+  }
+
+  /** `stream` is absent for a STAN publish. */
+  keep(message: Inbound, stream?: TakeLate): void {
     const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
-    // Nobody waits for an answer.
-    if (replyEnd === replyStart) return;
     if (buffer !== this.#lastBuffer || payloadStart <= this.#lastStart) this.#now = this.#clock.now();
     this.#lastBuffer = buffer;
     this.#lastStart = payloadStart;
-    // Only a stream has to know the subject. What lies between the parts is a few digits: one copy is cheaper than three.
-    const start = take === undefined ? replyStart : subjectStart;
-    const slab = this.#room(payloadEnd - start);
-    const { marks, takers, used } = slab;
+    const key = stream === undefined ? 0 : stream.keyOf(message);
+    if (stream !== undefined && !this.#ledger.received(key, this.#now)) return;
+    const hasReply = replyEnd > replyStart;
+    // Only a few digits lie between the parts, so one copy is cheaper than three.
+    const start = stream !== undefined ? subjectStart : hasReply ? replyStart : headersStart;
+    const slab = this.#slabFor(payloadEnd - start);
+    const { marks, streams, used } = slab;
     const shift = used - start;
     slab.bytes.set(buffer.subarray(start, payloadEnd), used);
     slab.used = shift + payloadEnd;
-    const at = takers.length * MARKS;
-    takers.push(take);
+    const at = streams.length * MARKS;
+    slab.keys[streams.length] = key;
+    streams.push(stream);
     marks[at] = used;
-    marks[at + 1] = take === undefined ? used : shift + subjectEnd;
-    marks[at + 2] = shift + replyStart;
-    marks[at + 3] = shift + replyEnd;
+    marks[at + 1] = stream === undefined ? used : shift + subjectEnd;
+    marks[at + 2] = hasReply ? shift + replyStart : used;
+    marks[at + 3] = hasReply ? shift + replyEnd : used;
     marks[at + 4] = shift + headersStart;
     marks[at + 5] = shift + payloadStart;
     marks[at + 6] = slab.used;
   }
 
-  /** The slab to write to. Old ones are dropped, or used again, when a new one begins. */
-  #room(length: number): Slab {
+  /** Returns the slab to write to. Starting a new slab drops or reuses old ones. */
+  #slabFor(length: number): Slab {
     const now = this.#now;
     const slab = this.#slabs[this.#slabs.length - 1];
-    const hasRoom = slab !== undefined && slab.used + length <= slab.bytes.length && slab.takers.length < SLAB_REQUESTS;
-    if (hasRoom && slab.oldest >= now - SLAB_SPAN) return slab;
-    const spare = this.#dropSurplus(now);
-    const next = length > SLAB_BYTES || spare === undefined ? newSlab(Math.max(SLAB_BYTES, length)) : spare;
-    next.used = next.takers.length = 0;
+    const fits = slab !== undefined && slab.used + length <= slab.bytes.length && slab.streams.length < SLAB_REQUESTS;
+    if (fits && slab.oldest >= now - SLAB_SPAN) return slab;
+    const reusable = this.#evict(now);
+    const next = length > SLAB_BYTES || reusable === undefined ? newSlab(Math.max(SLAB_BYTES, length)) : reusable;
+    next.used = next.streams.length = 0;
     next.oldest = now;
     this.#slabs.push(next);
     this.#bytes += next.bytes.length;
     return next;
   }
 
-  /** Requests that are too old to be taken in need no room either, though none follow them. */
+  /** Frees expired slabs while no publishes arrive. */
   maintain(): void {
-    this.#dropSurplus(this.#clock.now());
+    this.#evict(this.#clock.now());
   }
 
-  /** Answers one that can be used again. */
-  #dropSurplus(now: Millis): Slab | undefined {
-    let spare: Slab | undefined;
-    while (this.#slabs.length > 0 && this.#isSurplus(this.#slabs[0]!, now)) {
+  /** Drops the slabs that are too old or exceed the limit. Returns one that can be reused. */
+  #evict(now: Millis): Slab | undefined {
+    let reusable: Slab | undefined;
+    while (this.#slabs.length > 0 && (this.#slabs[0]!.oldest < now - MAX_AGE || this.#bytes > this.#maxBytes)) {
       const dropped = this.#slabs.shift()!;
       this.#bytes -= dropped.bytes.length;
-      if (dropped.bytes.length === SLAB_BYTES) spare = dropped;
+      if (dropped.bytes.length === SLAB_BYTES) reusable = dropped;
     }
-    return spare;
-  }
-
-  #isSurplus(slab: Slab, now: Millis): boolean {
-    return slab.oldest < now - AGE_MAX || this.#bytes > this.#maxBytes;
+    return reusable;
   }
 
   clear(): void {
@@ -179,5 +183,6 @@ export class PublishBuffer {
 
 function newSlab(length: number): Slab {
   const marks = new Uint32Array(SLAB_REQUESTS * MARKS);
-  return { bytes: new Uint8Array(length), marks, takers: [], used: 0, oldest: 0 };
+  const keys = new Float64Array(SLAB_REQUESTS);
+  return { bytes: new Uint8Array(length), marks, keys, streams: [], used: 0, oldest: 0 };
 }

@@ -4,6 +4,7 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import type { KnownPublishes } from "../../streaming/mod.ts";
+import { RequestLedger } from "../requests/request_ledger.ts";
 import { PublishBuffer } from "./publish_buffer.ts";
 
 const encoder = new TextEncoder();
@@ -22,11 +23,13 @@ class World {
   remembers = false;
   /** When the publisher has answered what it was told. */
   readonly answered = Promise.resolve();
+  readonly ledger = new RequestLedger();
   readonly buffer: PublishBuffer;
 
   constructor() {
     this.buffer = new PublishBuffer({
       clock: this.clock,
+      ledger: this.ledger,
       publisher: {
         handleLate: (message: Inbound, known: KnownPublishes) => {
           assert.equal(known, this.known);
@@ -79,13 +82,18 @@ Deno.test("who takes in what was published to a stream is told its subject, also
   const taken: string[] = [];
   const text = ({ buffer }: Inbound, start: number, end: number) =>
     new TextDecoder().decode(buffer.subarray(start, end));
-  world.net.connect("node").subscribe("orders.>", (message) =>
-    world.buffer.keep(message, (late, known) => {
-      assert.equal(known, world.known);
-      const { subjectStart, subjectEnd, replyStart, replyEnd, payloadStart, payloadEnd } = late;
-      const parts = [[subjectStart, subjectEnd], [replyStart, replyEnd], [payloadStart, payloadEnd]] as const;
-      taken.push(parts.map(([start, end]) => text(late, start, end)).join(" "));
-    }));
+  world.net.connect("node").subscribe(
+    "orders.>",
+    (message) =>
+      world.buffer.keep(message, {
+        keyOf: () => 4,
+        replay(late) {
+          const { subjectStart, subjectEnd, replyStart, replyEnd, payloadStart, payloadEnd } = late;
+          const parts = [[subjectStart, subjectEnd], [replyStart, replyEnd], [payloadStart, payloadEnd]] as const;
+          taken.push(parts.map(([start, end]) => text(late, start, end)).join(" "));
+        },
+      }),
+  );
   const numbers = Array.from({ length: 1_100 }, (_, i) => i);
   for (const i of numbers) {
     world.client.publishRequest(encoder.encode(`orders.${i}`), encoder.encode(`r${i}`), encoder.encode(`${i}`));
@@ -95,13 +103,13 @@ Deno.test("who takes in what was published to a stream is told its subject, also
   assert.deepEqual(taken, numbers.map((i) => `orders.${i} r${i} ${i}`));
 });
 
-Deno.test("requests that nobody waits for any more, or that have no reply, are not taken in", async () => {
+Deno.test("expired publishes are not replayed, publishes without a reply subject are", async () => {
   const world = new World();
   await world.publish("old");
-  await world.publish("silent", "");
   await world.clock.advance(5_001);
+  await world.publish("silent", "");
   await world.publish("young");
-  assert.deepEqual(world.release(), ["young r", "flush"]);
+  assert.deepEqual(world.release(), ["silent ", "young r", "flush"]);
 });
 
 Deno.test("requests that are too old give their room back while nothing follows them", async () => {
@@ -127,7 +135,7 @@ Deno.test("what may have been applied before anything is known of it is not take
 Deno.test("after the state was replaced by a recent one, what arrived before and just after is forgotten", async () => {
   const world = new World();
   await world.publish("before");
-  world.buffer.replaced(0);
+  world.ledger.missedDecisions(world.clock.now());
   await world.publish("just after");
   await world.clock.advance(1_001);
   await world.publish("later");
@@ -138,20 +146,9 @@ Deno.test("after the state was replaced by an older one, only what that may hold
   const world = new World();
   await world.publish("may be in it");
   await world.clock.advance(500);
-  world.buffer.replaced(2_000);
+  world.ledger.missedDecisions(world.clock.now() - 2_000);
   await world.publish("after it");
   assert.deepEqual(world.release(), ["may be in it r", "after it r", "flush"]);
-});
-
-Deno.test("after the state was replaced by one with a message of the future, a second is forgotten as if it were of now", async () => {
-  const world = new World();
-  await world.publish("in it");
-  world.buffer.replaced(-50);
-  await world.clock.advance(900);
-  await world.publish("perhaps");
-  await world.clock.advance(101);
-  await world.publish("later");
-  assert.deepEqual(world.release(), ["later r", "flush"]);
 });
 
 Deno.test("large requests and many of them come back whole", async () => {

@@ -4,16 +4,15 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
+import { stanKey } from "../../protocol/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { RecentRequests } from "../replica/mod.ts";
-import { type ClientRequest, copyOf } from "../requests/mod.ts";
+import { ARRIVAL_SKEW, type ClientRequest, copyOf, type RequestLedger } from "../requests/mod.ts";
 
 /** How old a request may be when it is carried out late. Clients wait for two seconds, and an answer takes its time. */
 const AGE_MAX: Millis = 1_500;
 const REQUESTS_MAX = 10_000;
 const BYTES_MAX = 8 * 1024 * 1024;
-/** How much later than at the leader a request may arrive here. */
-const ARRIVAL_SPREAD: Millis = 1_000;
 
 interface Held {
   readonly request: ClientRequest;
@@ -27,6 +26,7 @@ interface Held {
 export class RequestBuffer {
   readonly #clock: Clock;
   readonly #recent: RecentRequests;
+  readonly #ledger: RequestLedger;
   /** A client's present connection; `undefined`: none. */
   readonly #connectionOf: (clientId: string) => unknown;
   #held: Held[] = [];
@@ -36,20 +36,22 @@ export class RequestBuffer {
     parts: {
       clock: Clock;
       recent: RecentRequests;
+      ledger: RequestLedger;
       connectionOf(clientId: string): unknown;
     },
   ) {
     this.#clock = parts.clock;
     this.#recent = parts.recent;
+    this.#ledger = parts.ledger;
     this.#connectionOf = parts.connectionOf;
   }
 
   /** Carries out what was kept, in the order of its arrival. */
   release(): void {
-    const held = this.#held;
+    const held = this.#held.filter(({ message }) => !this.takeRefused(message));
     this.clear();
     // What may have been carried out before anything is known of it must not be carried out again.
-    const oldest = Math.max(this.#clock.now() - AGE_MAX, this.#recent.since + ARRIVAL_SPREAD);
+    const oldest = Math.max(this.#clock.now() - AGE_MAX, this.#recent.since + ARRIVAL_SKEW, this.#ledger.since);
     const candidates = held.filter((each) => each.at >= oldest && !this.#isOfEarlier(each)).map((each) => {
       const { request, known } = each;
       return { ...each, isDone: known !== undefined && this.#isDone(request, known.key) };
@@ -69,6 +71,11 @@ export class RequestBuffer {
       else if (known === undefined) request.handle(message);
       else if (i >= (done.get(known.clientId) ?? 0) && i >= (asked.get(known.key) ?? 0)) request.handle(message);
     });
+  }
+
+  /** Returns whether an earlier leader refused this request. */
+  takeRefused({ buffer, replyStart, replyEnd }: Inbound): boolean {
+    return this.#ledger.takeDecided(stanKey(buffer, replyStart, replyEnd), this.#clock.now());
   }
 
   /**

@@ -6,6 +6,7 @@ import type { Inbound } from "../../ports/message_bus.ts";
 import { CloseRequest, ConnectRequest } from "../../protocol/client_messages.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { RecentRequests } from "../replica/recent_requests.ts";
+import { RequestLedger } from "../requests/request_ledger.ts";
 import { clientRequests } from "../requests/router.ts";
 import { RequestBuffer } from "./request_buffer.ts";
 
@@ -39,7 +40,12 @@ class World {
     const handlers = { sessions, subscriptions } as never;
     const node = this.client.connect("node");
     const connectionOf = (clientId: string) => this.connections.get(clientId);
-    this.buffer = new RequestBuffer({ clock: this.clock, recent: this.recent, connectionOf });
+    this.buffer = new RequestBuffer({
+      clock: this.clock,
+      recent: this.recent,
+      ledger: new RequestLedger(),
+      connectionOf,
+    });
     for (const request of clientRequests(handlers, serverInfo("cid", "_STAN.discover", ""))) {
       node.subscribe(request.subject, (message) => this.buffer.keep(request, message));
     }

@@ -1,16 +1,22 @@
 /**
- * What JetStream clients asked while another server led, or before one alone had read its streams. When this one leads it
- * carries out what may have fallen into the gap between the two, and goes on with requests for messages: their clients notice
- * nothing.
+ * The JetStream API requests that arrived while another server led, or before a standalone server had read its streams.
+ * When this server becomes leader, it executes the requests that may be unanswered and resumes the pull requests.
  */
+import type { Clock } from "../../ports/clock.ts";
+import { apiKey, type RequestKey } from "../../protocol/request_keys.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { ReplyLog } from "../requests/mod.ts";
 import type { ApiOperation, ApiRequest } from "./api.ts";
 
-/** Clients wait for five seconds as they come, and for an answer that takes its time. */
-const AGE_MAX: Millis = 4_000;
-/** After this they are told that nobody leads: another server would have answered. */
-const PATIENCE: Millis = 3_000;
-const REQUESTS_MAX = 10_000;
+/** Clients wait five seconds by default, and the reply takes time too. */
+const MAX_AGE: Millis = 4_000;
+/** After this time a follower that knows no leader replies with an error. */
+const NO_LEADER_TIMEOUT: Millis = 3_000;
+/** A write must not be replayed once another follower may have sent that error. */
+const MAX_WRITE_AGE: Millis = 2_500;
+const MAX_REQUESTS = 10_000;
+/** The reply types of the repeatable operations that change state. */
+const WRITE_REPLY = /_(create|update|pause)_response$/;
 
 export interface HeldRequest {
   readonly operation: ApiOperation;
@@ -18,65 +24,101 @@ export interface HeldRequest {
   readonly at: Millis;
 }
 
-/** A request for messages; how far its consumer had come when it was heard. */
 export interface HeldPull extends HeldRequest {
+  /** The consumer's position when the request arrived. */
   readonly position: Sequence;
 }
 
 export class HeldRequests {
-  /** By the subject that messages go to: a client has given up what it asked there before. */
+  readonly #cluster: { readonly replies: ReplyLog; readonly clock: Clock } | undefined;
+  /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();
   #others: HeldRequest[] = [];
-  /** All that want one answer, of the last seconds. */
-  #asked: HeldRequest[] = [];
+  /** All recent requests that expect a single reply. */
+  #awaitingReply: HeldRequest[] = [];
+
+  /** `cluster` is absent on a standalone server. */
+  constructor(cluster?: { readonly replies: ReplyLog; readonly clock: Clock }) {
+    this.#cluster = cluster;
+  }
 
   keepPull(inbox: string, pull: HeldPull): void {
     this.#pulls.delete(inbox);
     this.#pulls.set(inbox, pull);
-    if (this.#pulls.size > REQUESTS_MAX) this.#pulls.delete(this.#pulls.keys().next().value!);
+    if (this.#pulls.size > MAX_REQUESTS) this.#pulls.delete(this.#pulls.keys().next().value!);
   }
 
-  /** Keeps a request that nobody else has heard: it is never too late for it, unless it is for messages. */
+  /** Holds a request that no other server received. Only pull requests expire. */
   keepOnly(held: HeldRequest): void {
     const at = held.operation.lasting === undefined ? Infinity : held.at;
-    if (this.#others.length < REQUESTS_MAX) this.#others.push({ ...held, at });
+    if (this.#others.length < MAX_REQUESTS) this.#others.push({ ...held, at });
   }
 
-  /** Keeps it if it does no harm to carry it out once more. What was asked of the same stream before is not repeated otherwise. */
+  /** Holds a repeatable request. Any other request cancels the held requests for its stream, which it may have undone. */
   keep(held: HeldRequest): void {
-    if (this.#asked.length < REQUESTS_MAX) this.#asked.push(held);
-    const [stream] = held.request.names;
-    if (held.operation.isRepeatable === true) this.#others.push(held);
-    else this.#others = this.#others.filter(({ request }) => request.names[0] !== stream);
-    const surplus = this.#others.findIndex(({ at }) => at >= held.at - AGE_MAX);
-    if (surplus > 0 || this.#others.length > REQUESTS_MAX) this.#others = this.#others.slice(Math.max(1, surplus));
+    const { operation, request, at } = held;
+    if (isWrite(operation) && this.#cluster?.replies.ledger.received(keyOf(held), at) === false) return;
+    if (this.#awaitingReply.length < MAX_REQUESTS) this.#awaitingReply.push(held);
+    if (operation.isRepeatable === true) this.#others.push(held);
+    else this.#others = this.#others.filter((other) => other.request.names[0] !== request.names[0]);
+    const expired = this.#others.findIndex((other) => other.at >= at - MAX_AGE);
+    if (expired > 0 || this.#others.length > MAX_REQUESTS) this.#others = this.#others.slice(Math.max(1, expired));
   }
 
-  /** Takes out what has waited for so long that a leader would have answered it; called about once a second. */
+  /** On the leader, returns whether an earlier leader has answered a request that arrives only now. */
+  takeAnswered(operation: ApiOperation, request: ApiRequest): boolean {
+    if (this.#cluster === undefined || !isWrite(operation)) return false;
+    return this.#cluster.replies.ledger.takeDecided(keyOf({ operation, request }), this.#cluster.clock.now());
+  }
+
+  /**
+   * On the leader, calls `send` and keeps followers from replaying the request. A refused write waits for that guarantee.
+   * A successful write does not, because repeating it before any later write is harmless.
+   */
+  reply(operation: ApiOperation, request: ApiRequest, isRefusal: boolean, send: () => void): void {
+    if (this.#cluster === undefined || !isWrite(operation)) return send();
+    this.#cluster.replies.record(keyOf({ operation, request }), isRefusal ? send : undefined);
+    if (!isRefusal) send();
+  }
+
+  /** Removes and returns the requests that a leader would have answered by now. Called about once per second. */
   overdue(now: Millis): readonly HeldRequest[] {
-    const isOverdue = ({ at }: HeldRequest) => at <= now - PATIENCE;
-    const overdue = this.#asked.filter(isOverdue);
-    if (overdue.length > 0) this.#asked = this.#asked.filter((held) => !isOverdue(held));
+    const isOverdue = ({ at }: HeldRequest) => at <= now - NO_LEADER_TIMEOUT;
+    const overdue = this.#awaitingReply.filter(isOverdue);
+    if (overdue.length > 0) this.#awaitingReply = this.#awaitingReply.filter((held) => !isOverdue(held));
     return overdue;
   }
 
-  /** Their clients have been answered. */
+  /** Forgets requests that have been answered. */
   drop(answered: readonly HeldRequest[]): void {
     const dropped = new Set(answered);
     this.#others = this.#others.filter((held) => !dropped.has(held));
   }
 
-  /** Answers what was kept, in the order of its arrival, and forgets it. */
+  /** Removes and returns the requests to execute, in arrival order. */
   take(now: Millis): { readonly others: readonly HeldRequest[]; readonly pulls: readonly HeldPull[] } {
     const pulls = [...this.#pulls.values()];
-    const others = this.#others.filter(({ at }) => at >= now - AGE_MAX);
+    const others = this.#others.toReversed().filter((held) => this.#mayReplay(held, now)).reverse();
     this.clear();
     return { others, pulls };
+  }
+
+  #mayReplay(held: HeldRequest, now: Millis): boolean {
+    if (this.#cluster === undefined || !isWrite(held.operation)) return held.at >= now - MAX_AGE;
+    return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(keyOf(held));
   }
 
   clear(): void {
     this.#pulls = new Map();
     this.#others = [];
-    this.#asked = [];
+    this.#awaitingReply = [];
   }
+}
+
+function isWrite({ isRepeatable, answer }: ApiOperation): boolean {
+  return isRepeatable === true && WRITE_REPLY.test(answer);
+}
+
+function keyOf({ operation, request }: Omit<HeldRequest, "at">): RequestKey {
+  return apiKey(request.reply, `${operation.answer} ${request.names.join(".")} ${request.text}`);
 }

@@ -1,17 +1,18 @@
 /** Messages that are published to streams' own subjects, and what their publishers hear of them. */
+import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { writeDecimal } from "../../protocol/bytes.ts";
 import { type ApiError, ApiErrors, notStored } from "../../protocol/jetstream/mod.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
-import type { Channel, KnownPublishes, Machine, Stream } from "../../streaming/mod.ts";
+import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
+import type { Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { isPlain, type PlainAnswers, type PublishBatch, type Publisher } from "../requests/mod.ts";
 
 const encoder = new TextEncoder();
-const NONE = new Uint8Array(0);
 /** What stands in headers that say when a message may be stored. */
 const CONDITION = encoder.encode("Nats-");
 const DUPLICATE = encoder.encode(', "duplicate": true}');
@@ -23,6 +24,7 @@ const END = 0x7d;
 export interface PublishParts {
   readonly machine: Machine;
   readonly bus: MessageBus;
+  readonly clock: Clock;
   readonly publisher: Publisher;
   readonly domain: string;
   /** Keeps what is published while another server leads; absent alone. */
@@ -40,6 +42,10 @@ interface Door {
   /** An answer up to the sequence. */
   readonly answer: Uint8Array;
   readonly takeLate: TakeLate;
+  /** The seed of the request keys. */
+  readonly seed: number;
+  /** The subject transform in JSON. */
+  readonly transformRule: string | undefined;
   /** Under which subjects messages are stored. */
   readonly transform: SubjectRewriting | undefined;
   readonly republished: Republishing | undefined;
@@ -67,16 +73,27 @@ export class StreamPublishes implements PlainAnswers {
     const isKept = present !== undefined && (present.name === undefined) === (index !== undefined);
     const rules = JSON.stringify([subjects, transform, republish]);
     if (isKept && present.rules === rules) return;
+    const { publisher, clock } = this.#parts;
+    const transformRule = JSON.stringify(transform);
+    // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
+    if (present !== undefined && present.transformRule !== transformRule) {
+      publisher.replies.ledger.missedDecisions(clock.now());
+    }
     const hear = (message: Inbound) => {
-      if (this.#isLeading) this.#take(channel, message);
-      else this.#parts.keep?.(message, this.#doors.get(channel)!.takeLate);
+      if (!this.#isLeading) this.#parts.keep?.(message, this.#doors.get(channel)!.takeLate);
+      else if (!this.#takeDecided(channel, message)) this.#take(channel, message);
     };
     this.#doors.set(channel, {
       subscriptions: subjects.map((subject) => this.#parts.bus.subscribe(subject, hear)),
       rules,
       name: index === undefined ? encoder.encode(channel) : undefined,
       answer: this.#answerOf(config.name),
-      takeLate: (message, known) => this.#takeLate(channel, message, known),
+      takeLate: {
+        keyOf: (message) => keyOf(this.#doors.get(channel)!, message),
+        replay: (message) => this.#take(channel, message),
+      },
+      seed: streamSeed(channel),
+      transformRule,
       transform: transform && new SubjectRewriting(transform),
       republished: republish && new Republishing(this.#parts.bus, config.name, republish),
     });
@@ -116,10 +133,10 @@ export class StreamPublishes implements PlainAnswers {
     this.#doors.delete(channel);
   }
 
-  /** Held back since before this server led: it may have been stored, and answered, by the one that did. */
-  #takeLate(channel: string, message: Inbound, { keys }: KnownPublishes): void {
-    const { buffer, replyStart, replyEnd } = message;
-    if (!keys.has(NONE, 0, 0, buffer, replyStart, replyEnd)) this.#take(channel, message);
+  /** Returns whether an earlier leader stored or refused this publish, which reached that leader sooner. */
+  #takeDecided(channel: string, message: Inbound): boolean {
+    const { publisher: { replies: { ledger } }, clock } = this.#parts;
+    return !ledger.isEmpty && ledger.takeDecided(keyOf(this.#doors.get(channel)!, message), clock.now());
   }
 
   #take(channel: string, message: Inbound): void {
@@ -128,14 +145,12 @@ export class StreamPublishes implements PlainAnswers {
     const door = this.#doors.get(channel);
     if (known?.stream === undefined || door === undefined) return;
     const refusal = this.#refusalOf(known.stream, message);
-    if (refusal !== undefined) return this.#refuse(known, message, refusal);
-    const { buffer, subjectStart, subjectEnd, headersStart, payloadStart } = message;
+    if (refusal !== undefined) return this.#refuse(known.stream, door, message, refusal);
+    const { buffer, headersStart, payloadStart } = message;
     const isConditional = door.name === undefined ||
       (payloadStart > headersStart && hasCondition(buffer, headersStart, payloadStart));
-    const given = door.name ?? buffer.subarray(subjectStart, subjectEnd);
-    const subject = door.transform?.apply(given) ?? given;
-    if (publisher.handlePlain(channel, subject, message, isConditional)) return;
-    this.#refuse(known, message, notStored("too many publishes are waiting"));
+    if (publisher.handlePlain(channel, storedSubject(door, message), message, isConditional)) return;
+    this.#refuse(known.stream, door, message, notStored("too many publishes are waiting"));
   }
 
   #refusalOf({ config, index }: Stream, message: Inbound): ApiError | undefined {
@@ -161,26 +176,26 @@ export class StreamPublishes implements PlainAnswers {
       const what = walks[place]!.next();
       if (!isPlain(messages.bounds, i * MARKS)) continue;
       const channel = batch.channels[place]!;
-      this.#tell(channel, replyOf(messages, i), what);
+      this.reply(channel, replyOf(messages, i), what);
       if ("sequence" in what && !what.isDuplicate) {
         this.#doors.get(channel)?.republished?.send(messages, i, what);
       }
     }
   }
 
-  again(messages: PackedMessages): void {
-    const { bytes, bounds, count } = messages;
-    for (let i = 0; i < count; i++) {
-      const mark = i * MARKS;
-      if (!isPlain(bounds, mark)) continue;
-      const text = new TextDecoder().decode(bytes.subarray(bounds[mark + 1]!, bounds[mark + 2]!));
-      const end = text.indexOf(" ");
-      const what = { sequence: Number(text.slice(0, end)), isDuplicate: false };
-      this.#tell(text.slice(end + 1), replyOf(messages, i), what);
+  failed(batch: PublishBatch, text: string): void {
+    const messages = batch.packed();
+    const error = notStored(text);
+    for (let i = 0; i < messages.count; i++) {
+      if (!isPlain(messages.bounds, i * MARKS)) continue;
+      const channel = batch.channels[batch.placeOf(i)]!;
+      const reply = replyOf(messages, i).slice();
+      const key = packedStreamPublishKey(streamSeed(channel), messages, i);
+      this.#parts.publisher.replies.record(key, () => this.reply(channel, reply, error));
     }
   }
 
-  #tell(channel: string, reply: Uint8Array, what: Stored | ApiError): void {
+  reply(channel: string, reply: Uint8Array, what: Stored | ApiError): void {
     const stream = this.#parts.machine.state.channels.get(channel)?.stream;
     if (reply.length === 0 || stream?.config.no_ack === true) return;
     if (!("sequence" in what)) return this.#tellError(reply, stream?.config.name ?? "", what);
@@ -204,14 +219,25 @@ export class StreamPublishes implements PlainAnswers {
     return encoder.encode(`{"stream":${JSON.stringify(stream)}${more}, "seq":`);
   }
 
-  #refuse({ stream }: Channel, { buffer, replyStart, replyEnd }: Inbound, error: ApiError): void {
-    const { name, no_ack: isSilent } = stream!.config;
-    if (replyEnd > replyStart && isSilent !== true) this.#tellError(buffer.slice(replyStart, replyEnd), name, error);
+  #refuse({ config }: Stream, door: Door, message: Inbound, error: ApiError): void {
+    const reply = message.buffer.slice(message.replyStart, message.replyEnd);
+    this.#parts.publisher.replies.record(keyOf(door, message), () => {
+      if (reply.length > 0 && config.no_ack !== true) this.#tellError(reply, config.name, error);
+    });
   }
 
   #tellError(reply: Uint8Array, stream: string, error: ApiError): void {
     this.#parts.bus.publish(reply, encoder.encode(JSON.stringify({ error, stream, seq: 0 })));
   }
+}
+
+function storedSubject({ name, transform }: Door, { buffer, subjectStart, subjectEnd }: Inbound): Uint8Array {
+  const given = name ?? buffer.subarray(subjectStart, subjectEnd);
+  return transform?.apply(given) ?? given;
+}
+
+function keyOf(door: Door, message: Inbound): RequestKey {
+  return streamPublishKey(door.seed, storedSubject(door, message), message);
 }
 
 /** Where a message's publisher waits for its answer. */

@@ -14,6 +14,8 @@ export { isPlain, type PlainAnswers } from "./publish_answers.ts";
 export type { PublishBatch } from "./publish_batch.ts";
 export { Publisher } from "./publisher.ts";
 export type { RefusalCounts, RefusedPublishes } from "./refused_publishes.ts";
+export { ReplyLog } from "./reply_log.ts";
+export { ARRIVAL_SKEW, isStreamPublish, RequestLedger } from "./request_ledger.ts";
 export { type ClientRequest, clientRequests, type RequestHandlers, Router } from "./router.ts";
 export { Sessions } from "./sessions.ts";
 export { Subscriptions } from "./subscriptions.ts";

@@ -10,20 +10,26 @@ import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { MsgProto, PubAck } from "../../protocol/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
+import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { FIELD_OVERHEAD, type PubMsgOffsets, writeField } from "../../protocol/publish_request.ts";
+import { packedStanKey, stanKey } from "../../protocol/request_keys.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { PublishBatch } from "./publish_batch.ts";
 import { invalidPublish, type RefusedMessage, refusedPublish } from "./refusal_lines.ts";
 import { type RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
+import { ReplyLog } from "./reply_log.ts";
 
 /** Answers messages that were published to streams' own subjects. */
 export interface PlainAnswers {
   /** Each channel's outcome, by its place in the batch. */
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void;
-  /** Answers those of these messages that may have been stored without an answer: what stands for a guid tells it. */
-  again(messages: PackedMessages): void;
+  /** Refuses the JetStream publishes of a batch that was not committed. */
+  failed(batch: PublishBatch, text: string): void;
+  /** Sends the reply to one publish. */
+  reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void;
 }
 
 export interface PublishAnswersParts {
@@ -42,6 +48,7 @@ export class PublishAnswers {
   readonly #log: Log;
   readonly #refusals: LimitedLog;
   readonly #info: () => ServerInfo;
+  readonly replies: ReplyLog;
   readonly refused = new RefusedPublishes();
   /** Answers those who published to streams' own subjects. */
   plain: PlainAnswers | undefined;
@@ -56,27 +63,27 @@ export class PublishAnswers {
     this.#log = log;
     this.#refusals = refusals;
     this.#info = info;
+    this.replies = new ReplyLog(journal, clock);
   }
 
   /** Answers a batch that was committed; `outcomes`: of its operations. */
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const results = batch.channels.map((_, place) => batch.outcomeAt(place, outcomes));
     if (batch.plainCount > 0) this.plain?.settled(batch, results);
-    if (results.some(isRefusal)) this.#refuseBatch(batch, (place) => results[place]!);
+    if (results.some(isRefusal)) this.#refuseBatch(batch, (place) => results[place]!, true);
     this.#acknowledge(batch.packed(), (i) => isRefusal(results[batch.placeOf(i)]!));
   }
 
   /** Refuses a whole batch, which could not be agreed upon. */
   failed(batch: PublishBatch, error: NotAgreed): void {
     const refusal = { kind: "refused", text: error.message, byStore: error.code === "store" } as const;
-    if (batch.plainCount > 0) this.plain?.settled(batch, batch.channels.map(() => refusal));
-    this.#refuseBatch(batch, () => refusal, "busy");
+    if (batch.plainCount > 0) this.plain?.failed(batch, error.message);
+    this.#refuseBatch(batch, () => refusal, false);
   }
 
   /** Acknowledges messages whose publishers may have waited in vain: whose leader is gone. */
   again(messages: PackedMessages): void {
     this.#acknowledge(messages, () => false);
-    this.plain?.again(messages);
   }
 
   #acknowledge(messages: PackedMessages, isRefused: (i: number) => boolean): void {
@@ -99,12 +106,9 @@ export class PublishAnswers {
     }
   }
 
-  /** Answers the messages whose channel's outcome is a refusal; `reason`: where it is not the store's. */
-  #refuseBatch(
-    batch: PublishBatch,
-    outcomeAt: (place: number) => Outcome,
-    reason: RefusalReason = "limit",
-  ): void {
+  /** Refuses the STAN publishes whose channel's outcome is a refusal. `isCommitted` is true if the log holds the batch. */
+  #refuseBatch(batch: PublishBatch, outcomeAt: (place: number) => Outcome, isCommitted: boolean): void {
+    const reason = isCommitted ? "limit" : "busy";
     const packed = batch.packed();
     const { count, bytes, bounds } = packed;
     for (let i = 0; i < count; i++) {
@@ -114,10 +118,10 @@ export class PublishAnswers {
       this.refused.note(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
       if (isPlain(bounds, mark)) continue;
       this.#refusals.error(() => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish));
-      if (bounds[mark + 3] === bounds[mark + 2]) continue;
-      const { guid } = packedMessage(packed, mark);
-      const subject = bytes.subarray(bounds[mark + 2]!, bounds[mark + 3]!);
-      this.#bus.publish(subject, PubAck.encode({ guid, error: outcome.text }));
+      const subject = bytes.slice(bounds[mark + 2]!, bounds[mark + 3]!);
+      const send = this.#ackSender(subject, packedMessage(packed, mark).guid, outcome.text);
+      if (isCommitted) send();
+      else this.replies.record(packedStanKey(packed, i), send);
     }
   }
 
@@ -125,7 +129,8 @@ export class PublishAnswers {
   refuseMalformed(message: Inbound, request: PubMsgOffsets): void {
     this.#refusals.error(() => "Unable to unmarshal PubMsg: malformed");
     this.refused.note("invalid", Text.invalidPublishRequest, this.#clock.now());
-    this.answer(message, request, Text.invalidPublishRequest);
+    // Every leader refuses it, so the refusal needs no record.
+    if (this.#journal.mayServe) this.#replySender(message, request, Text.invalidPublishRequest)();
   }
 
   /** Refuses a request that does not join a batch; `request`: where its fields are. */
@@ -136,19 +141,32 @@ export class PublishAnswers {
       const isInvalid = error === Text.invalidPublishRequest;
       return isInvalid ? invalidPublish(refused) : refusedPublish(refused, error, this.#info().publish);
     });
-    this.answer(message, request, error);
+    this.replies.record(keyOf(message, request), this.#replySender(message, request, error));
   }
 
-  /** Answers one request that does not join a batch: with an error, or empty when it is stored already. */
-  answer(message: Inbound, { guidStart, guidEnd }: PubMsgOffsets, error: string): void {
-    if (message.replyEnd === message.replyStart) return;
-    // Without a lease another server may lead, which knows better.
-    if (error !== "" && !this.#journal.mayServe) return;
-    const guid = textAt(message.buffer, guidStart, guidEnd);
-    this.#bus.publish(
-      message.buffer.slice(message.replyStart, message.replyEnd),
-      PubAck.encode({ guid, error }),
+  /** Acknowledges a retry of a publish that is already stored. */
+  acknowledgeStored(message: Inbound, request: PubMsgOffsets): void {
+    this.#replySender(message, request, "")();
+  }
+
+  /** Returns whether an earlier leader refused this publish. */
+  takeRefused(message: Inbound, request: PubMsgOffsets): boolean {
+    const { ledger } = this.replies;
+    return !ledger.isEmpty && ledger.takeDecided(keyOf(message, request), this.#clock.now());
+  }
+
+  #replySender({ buffer, replyStart, replyEnd }: Inbound, request: PubMsgOffsets, error: string): () => void {
+    return this.#ackSender(
+      buffer.slice(replyStart, replyEnd),
+      textAt(buffer, request.guidStart, request.guidEnd),
+      error,
     );
+  }
+
+  #ackSender(subject: Uint8Array, guid: string, error: string): () => void {
+    return () => {
+      if (subject.length > 0) this.#bus.publish(subject, PubAck.encode({ guid, error }));
+    };
   }
 
   #trace(messages: PackedMessages, mark: number): void {
@@ -171,6 +189,10 @@ export class PublishAnswers {
 /** Whether a message was published to a stream's own subject: it has no client. */
 export function isPlain(bounds: Int32Array, mark: number): boolean {
   return bounds[mark + 4] === bounds[mark + 3];
+}
+
+function keyOf({ buffer, replyStart, replyEnd }: Inbound, { guidStart, guidEnd }: PubMsgOffsets): number {
+  return stanKey(buffer, replyStart, replyEnd, guidStart, guidEnd);
 }
 
 function textAt(buffer: Uint8Array, start: number, end: number): string {

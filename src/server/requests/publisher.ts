@@ -11,9 +11,11 @@ import { bufferSizes, type PublishRoom } from "../../protocol/buffer_sizes.ts";
 import type { Recorder } from "../replica/mod.ts";
 import { Text, tooLargeToDeliver } from "../../protocol/errors.ts";
 import { Histogram } from "../../protocol/histogram.ts";
+import type { ApiError } from "../../protocol/jetstream/mod.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import type { CorrectTime, CreateChannel, PackedMessages } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
+import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
 import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.ts";
@@ -23,6 +25,7 @@ import { type PlainAnswers, PublishAnswers, type PublishAnswersParts, requestedM
 import type { PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
+import type { ReplyLog } from "./reply_log.ts";
 
 /** A batch is closed at this size whatever its count, so that no entry of a replicated log grows large. */
 const BATCH_BYTES = 512 * 1024;
@@ -101,6 +104,11 @@ export class Publisher {
     return this.#answers.refused;
   }
 
+  /** Makes the refusals of all kinds of request final. */
+  get replies(): ReplyLog {
+    return this.#answers.replies;
+  }
+
   /** Takes in one publish request. */
   handle(message: Inbound): void {
     const { buffer } = message;
@@ -109,6 +117,7 @@ export class Publisher {
       if (this.#isControl(message)) return;
       return this.#answers.refuseMalformed(message, offsets);
     }
+    if (this.#answers.takeRefused(message, offsets)) return;
     if (offsets.guidEnd === offsets.guidStart) return this.#refuse(message, Text.invalidPublishRequest);
     const channel = this.#names.channelAt(buffer, offsets.subjectStart, offsets.subjectEnd);
     if (channel === undefined) {
@@ -117,7 +126,7 @@ export class Publisher {
     if (this.#log.tracing) this.#traceReceived(buffer);
     const client = this.#names.clientOf(buffer, this.#offsets);
     if (this.#known !== undefined && this.#isStored(buffer, client, this.#known)) {
-      return this.#answers.answer(message, offsets, "");
+      return this.#answers.acknowledgeStored(message, offsets);
     }
     if (client === undefined) return this.#unknown(message);
     const size = offsets.dataEnd - offsets.dataStart + offsets.subjectEnd - offsets.subjectStart +
@@ -294,6 +303,11 @@ export class Publisher {
   /** Acknowledges messages whose publishers may have waited in vain: whose leader is gone. */
   acknowledgeAgain(messages: PackedMessages): void {
     this.#answers.again(messages);
+  }
+
+  /** Repeats the reply to a JetStream publish that an earlier leader committed. */
+  replyAgain(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
+    this.#answers.plain?.reply(channel, subject, outcome);
   }
 
   #failed(batch: PublishBatch, error: unknown): void {

@@ -1,0 +1,66 @@
+/** Follows the applied log entries and notes which client requests they decide. */
+import type { Clock } from "../../ports/clock.ts";
+import type { DecisionObserver } from "../../ports/journal.ts";
+import { MARKS, type Operation, type Publish } from "../../protocol/operations.ts";
+import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
+import { packedStanKey, packedStreamPublishKey, type RequestKey, streamSeed } from "../../protocol/request_keys.ts";
+import { isPlain, isStreamPublish, type RequestLedger } from "../requests/mod.ts";
+import { RecentReplies } from "./recent_replies.ts";
+
+export class DecisionTracker implements DecisionObserver {
+  readonly #ledger: RequestLedger;
+  readonly #clock: Clock;
+  readonly replies = new RecentReplies();
+  /** The leader counts neither the requests that it receives nor its own decisions. */
+  isLeading = false;
+  /** False while only the preferred successor receives publishes. */
+  receivesPublishes = true;
+
+  constructor(ledger: RequestLedger, clock: Clock) {
+    this.#ledger = ledger;
+    this.#clock = clock;
+  }
+
+  applied(operations: readonly Operation[], outcomes: readonly Outcome[], isRecovered: boolean): void {
+    for (let i = 0; i < operations.length; i++) {
+      const operation = operations[i]!;
+      if (operation.kind === "publish") this.#published(operation, outcomes[i]!, isRecovered);
+    }
+  }
+
+  replied(keys: readonly RequestKey[]): void {
+    if (this.isLeading) return;
+    const now = this.#clock.now();
+    for (const key of keys) if (this.receivesPublishes || !isStreamPublish(key)) this.#ledger.decided(key, now);
+  }
+
+  mayMissReplies(): void {
+    this.#ledger.missedDecisions(this.#clock.now());
+  }
+
+  #published({ channel, messages, time }: Publish, outcome: Outcome, isRecovered: boolean): void {
+    const { count, bytes, bounds } = messages;
+    const clock = this.#clock;
+    const now = clock.now();
+    // This process cannot receive a request that was in its log before it started.
+    const isCounted = !this.isLeading && this.receivesPublishes && !isRecovered;
+    const decidedAt = isRecovered ? now - Math.max(0, Number((clock.wall() - time) / 1_000_000n)) : now;
+    const seed = streamSeed(channel);
+    const isRefused = isRefusal(outcome);
+    const outcomes = new PublishOutcomes(outcome);
+    for (let i = 0; i < count; i++) {
+      const mark = i * MARKS;
+      const result = outcomes.next();
+      if (!isPlain(bounds, mark)) {
+        // The machine remembers the STAN publishes that it stores.
+        if (isRefused && isCounted) this.#ledger.decided(packedStanKey(messages, i), now);
+        continue;
+      }
+      // A message with a guid and no client comes from a mirror or source, not from a request.
+      if (bounds[mark + 2]! > bounds[mark + 1]!) continue;
+      if (isCounted) this.#ledger.decided(packedStreamPublishKey(seed, messages, i), now);
+      this.replies.add(channel, bytes, bounds[mark + 2]!, bounds[mark + 3]!, result, decidedAt);
+    }
+  }
+}
