@@ -1,5 +1,5 @@
 /** Runs every check of the project and says at the end which failed. Usage: `deno task check`. */
-import { circleViolations } from "./check_circles.ts";
+import { cycleViolations } from "./check_cycles.ts";
 import { longPlaces } from "./check_sizes.ts";
 import { doorViolations, mapViolations } from "./check_doors.ts";
 import { wordViolations } from "./check_words.ts";
@@ -24,7 +24,7 @@ async function main(): Promise<void> {
   const files = await trackedFiles();
   const checks: readonly [name: string, complaints: string[]][] = [
     ["doors", doorViolations(files)],
-    ["circles", circleViolations(files)],
+    ["import cycles", cycleViolations(files)],
     ["maps", mapViolations(files)],
     ["words", wordViolations(files)],
     ["types of the library's options", flagTypesComplaints(files.get(flagTypesPath))],
