@@ -1,0 +1,151 @@
+/**
+ * The smoke test of a binary: `deno task smoke <binary> [--no-client-certificates]`. It runs on every release platform,
+ * so it uses no shell, no signal but SIGKILL and only relative paths in configuration files.
+ *
+ * `--no-client-certificates` is for a binary whose runtime cannot verify them, which TLS routes require. The binary must
+ * then refuse TLS routes, and the cluster runs without TLS.
+ */
+import assert from "node:assert/strict";
+import { parseArgs } from "node:util";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { connect, type NatsConnection, wsconnect } from "@nats-io/transport-node";
+import { eventually } from "../support/deadline.ts";
+import { freePorts } from "../support/ports.ts";
+import { type Scenario, scenario } from "../support/scenario.ts";
+import type { ServerProcess } from "../support/server_process.ts";
+
+const { values, positionals } = parseArgs({
+  args: Deno.args,
+  allowPositionals: true,
+  options: { "no-client-certificates": { type: "boolean" } },
+});
+if (positionals.length !== 1) throw new Error("usage: deno task smoke <binary> [--no-client-certificates]");
+const launch = { command: [Deno.realPathSync(positionals[0]!)] };
+const verifiesClients = values["no-client-certificates"] !== true;
+
+const TIMEOUT = 60_000;
+const NODES = ["a", "b", "c"];
+const ROUTE_TLS = 'tls { cert_file: "server.pem", key_file: "server.key", ca_file: "authority.pem", timeout: 30 }';
+
+scenario("the binary prints its version", async (test) => {
+  const process = test.launch(["-v"], launch);
+  assert.equal(await process.exit(), 0);
+  assert.match(await process.output, /^nats-streaming-server version 0\.25\.6/);
+});
+
+scenario("a standalone server keeps STAN and JetStream messages across a kill and a restart", async (test) => {
+  const args = ["-js", "-store", "file", "-dir", "data", "-m", "-1"];
+  const first = await test.server(args, launch);
+  const publisher = await test.client(first.url, "publisher");
+  await publisher.publishMany("foo", 3);
+  publisher.abandon();
+  const before = await open(test, first.url);
+  await createStream(before, 1);
+  await publish(before, ["one", "two"]);
+  await first.server.kill();
+
+  const second = await test.server(args, launch);
+  const subscription = await (await test.client(second.url, "reader")).subscribe("foo", { start: "first" });
+  assert.deepEqual((await subscription.take(3)).map(({ text }) => text), ["1", "2", "3"]);
+  assert.deepEqual(await consume(await open(test, second.url), 2), ["one", "two"]);
+  const page = await (await fetch(`${await second.server.monitorUrl()}/streaming/serverz`)).json();
+  assert.equal(page.total_msgs, 5);
+});
+
+scenario("a WebSocket client publishes and consumes", async (test) => {
+  const [port] = freePorts(1);
+  Deno.writeTextFileSync(`${test.folder}/ws.conf`, `websocket { listen: "127.0.0.1:${port}", no_tls: true }`);
+  await test.server(["-js", "-c", "ws.conf"], launch);
+  const connection = await wsconnect({ servers: `ws://127.0.0.1:${port}`, reconnect: false, timeout: TIMEOUT });
+  test.finally(() => connection.close());
+  const texts = ["small", "large".repeat(100_000)];
+  await createStream(connection, 1);
+  await publish(connection, texts);
+  assert.deepEqual(await consume(connection, 2), texts);
+});
+
+scenario(`three nodes with ${verifiesClients ? "TLS" : "plain"} routes survive the leader's kill`, async (test) => {
+  configureCluster(test, verifiesClients ? ROUTE_TLS : "");
+  const start = (name: string) => test.launch(["-js", "-c", `${name}.conf`], launch);
+  const nodes = new Map(NODES.map((name) => [name, start(name)]));
+  const leader = await Promise.any([...nodes].map(([name, node]) => node.leads().then(() => name)));
+  const follower = nodes.get(NODES.find((name) => name !== leader)!)!;
+  const connection = await open(test, await follower.natsUrl());
+  await eventually(() => createStream(connection, 3).then(() => true, () => undefined), "the stream's creation");
+  await publish(connection, ["before"]);
+
+  await nodes.get(leader)!.kill();
+  await publish(connection, ["after"]);
+
+  const restarted = start(leader);
+  await eventually(async () => await messageCount(restarted) === 2 || undefined, "the restarted node's catch-up");
+  assert.deepEqual(await consume(connection, 2), ["before", "after"]);
+});
+
+if (!verifiesClients) {
+  scenario("TLS routes are refused with the reason", async (test) => {
+    configureCluster(test, ROUTE_TLS);
+    const node = test.launch(["-c", "a.conf"], launch);
+    assert.equal(await node.exit(), 1);
+    assert.match(node.tail(), /needs Deno 2\.9 or later/);
+  });
+}
+
+function configureCluster({ folder }: Scenario, tls: string): void {
+  for (const file of ["server.pem", "server.key", "authority.pem"]) {
+    Deno.copyFileSync(new URL(`../support/certificates/${file}`, import.meta.url), `${folder}/${file}`);
+  }
+  const ports = freePorts(NODES.length);
+  const routes = ports.map((port) => `nats://127.0.0.1:${port}`);
+  for (const [i, name] of NODES.entries()) {
+    Deno.writeTextFileSync(
+      `${folder}/${name}.conf`,
+      `listen: "127.0.0.1:-1"
+      http: "127.0.0.1:${freePorts(1)[0]}"
+      cluster {
+        name: smoke, listen: "127.0.0.1:${ports[i]}", routes: ${JSON.stringify(routes.toSpliced(i, 1))}
+        ${tls}
+      }
+      streaming {
+        store: file, dir: "${name}-store"
+        cluster { node_id: ${name}, peers: ${JSON.stringify(NODES.toSpliced(i, 1))}, log_path: "${name}-log" }
+      }`,
+    );
+  }
+}
+
+async function open(test: Scenario, url: string): Promise<NatsConnection> {
+  const connection = await connect({ servers: url, reconnect: false, timeout: TIMEOUT });
+  test.finally(() => connection.close());
+  return connection;
+}
+
+async function createStream(connection: NatsConnection, replicas: number): Promise<void> {
+  const manager = await jetstreamManager(connection, { timeout: TIMEOUT });
+  await manager.streams.add({ name: "SMOKE", subjects: ["smoke.*"], num_replicas: replicas });
+  await manager.consumers.add("SMOKE", { durable_name: "reader", ack_policy: "explicit" });
+}
+
+/** Retries with a message ID, as an application does during a fail-over. */
+async function publish(connection: NatsConnection, texts: readonly string[]): Promise<void> {
+  for (const text of texts) {
+    const options = { msgID: crypto.randomUUID() };
+    await eventually(() => jetstream(connection).publish("smoke.x", text, options).catch(() => undefined), "a publish");
+  }
+}
+
+async function consume(connection: NatsConnection, count: number): Promise<string[]> {
+  const consumer = await jetstream(connection, { timeout: TIMEOUT }).consumers.get("SMOKE", "reader");
+  const texts: string[] = [];
+  for await (const message of await consumer.fetch({ max_messages: count, expires: TIMEOUT })) {
+    texts.push(message.string());
+    assert.ok(await message.ackAck({ timeout: TIMEOUT }));
+  }
+  return texts;
+}
+
+async function messageCount(node: ServerProcess): Promise<number | undefined> {
+  const response = await fetch(`${await node.monitorUrl()}/streaming/serverz`);
+  const text = await response.text();
+  return response.ok ? JSON.parse(text).total_msgs : undefined;
+}
