@@ -1,6 +1,6 @@
 /**
- * Runs the measurements one after another, each in a process of its own. Usage: `deno task bench [part of a name]`; each
- * can be run alone too, with arguments that its first lines describe.
+ * Runs the benchmarks one after another, each in its own process. Usage: `deno task bench [part of a name]`. A
+ * benchmark can also be run directly, with the arguments that its first comment describes.
  */
 import { RUNTIME_ENVIRONMENT } from "./engine_flags.ts";
 
@@ -11,14 +11,14 @@ async function main(): Promise<void> {
   const names = [...Deno.readDirSync(`${root}tests/bench`)].map(({ name }) => name)
     .filter((name) => name.endsWith("_bench.ts") && name.includes(part)).sort();
   if (names.length === 0) {
-    console.error(`no measurement's name contains "${part}"`);
+    console.error(`no benchmark's name contains "${part}"`);
     Deno.exit(1);
   }
   let failed = false;
   for (const name of names) {
     console.log(`\n=== ${name}`);
     const args = ["run", "--quiet", "-A", "--no-check", `tests/bench/${name}`];
-    // The servers that it starts have it, too.
+    // The servers that a benchmark starts inherit this environment.
     const options = { args, cwd: root, env: RUNTIME_ENVIRONMENT, stdin: "null" } as const;
     const { success } = await new Deno.Command(Deno.execPath(), options).spawn().status;
     failed ||= !success;

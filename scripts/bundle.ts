@@ -1,25 +1,25 @@
 /**
- * Makes JavaScript of the sources, for packages and binaries: a server starts from it in half the time. All that is made
- * belongs together in one folder, and needs nothing else, no package either. Usage: `deno task bundle` (`dist/bundle`).
+ * Bundles the sources into JavaScript for packages and binaries, which halves a server's start-up time. The output
+ * folder is self-contained and needs no packages. Usage: `deno task bundle` (`dist/bundle`).
  *
- * - `cli.js` the command. It wants `--unstable-net` for a local syslog, and ENGINE_FLAGS.
+ * - `cli.js` the command. It needs `--unstable-net` for a local syslog, and ENGINE_FLAGS.
  * - `mod.js` the library.
- * - `bcrypt_worker.js` a thread that the command starts, `…_driver.js` what it loads for a database, and
- *   for WebSocket: it finds them by their names, so whoever packs all must be told of them.
- * - The other files are parts of the first two, loaded when they are needed.
+ * - `bcrypt_worker.js` a worker thread, and `…_driver.js` the drivers for databases and WebSocket. They are loaded by
+ *   name at run time, so a packager must include them explicitly.
+ * - The other files are chunks of the first two, loaded on demand.
  */
 import type { Build } from "../src/config/version.ts";
 
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
-/** Modules that run on threads of their own: the others start them by name. */
+/** Worker entry points, which the bundles start by file name. */
 export const THREADS = ["bcrypt_worker.js"] as const;
-/** Modules that few servers need: the others load them by name. */
+/** Drivers that few servers need, which the bundles load by file name. */
 export const DRIVERS = ["postgres_driver.js", "mysql_driver.js", "web_socket_driver.js"] as const;
 
 /**
- * Of the drivers: parts in C that are not there, and data that older bundlers cannot take in: tables of character sets that
- * nobody asks for, and a package's description.
+ * Left out of the drivers: optional native add-ons, and JSON files (unused character set tables and package.json),
+ * which older bundlers cannot import.
  */
 const LEFT_OUT = ["pg-native", "bufferutil", "utf-8-validate", "*.json"].map((name) => `--external=${name}`);
 
@@ -27,7 +27,7 @@ const OPTIONS = [
   "--quiet",
   "--platform=deno",
   "--minify",
-  // The configuration leaves imports for later, whose modules older bundlers then miss.
+  // deno.json enables lazy dynamic imports, whose modules older bundlers then miss.
   "--no-config",
   "--lock=deno.lock",
   "--frozen-lockfile",
@@ -35,9 +35,9 @@ const OPTIONS = [
   "--unstable-raw-imports",
 ] as const;
 
-/** Writes the bundles into a folder, which is made where it is missing. */
+/** Writes the bundles into a folder, creating it if necessary. */
 export async function makeBundles(folder: string): Promise<void> {
-  const build = await presentBuild();
+  const build = await currentBuild();
   await Deno.mkdir(folder, { recursive: true });
   await bundle("--code-splitting", `--outdir=${folder}`, "cli.ts", "mod.ts");
   for (const name of THREADS) await bundle(`--output=${folder}/${name}`, `src/system/${asSource(name)}`);
@@ -48,7 +48,7 @@ export async function makeBundles(folder: string): Promise<void> {
   }
 }
 
-/** Packages of the older kind ask for Node's modules with it. */
+/** CommonJS packages load Node's modules through `require`. */
 const REQUIRE = 'import { createRequire } from "node:module";const require = createRequire(import.meta.url);\n';
 
 async function makeDriver(name: string, path: string): Promise<void> {
@@ -56,17 +56,17 @@ async function makeDriver(name: string, path: string): Promise<void> {
   const source = `${folder}/${asSource(name)}`;
   await bundle(...LEFT_OUT, `--output=${path}`, source);
   const [, version] = /"npm:[^@]+@([\d.]+)/.exec(await Deno.readTextFile(root + source))!;
-  // All that is read of the description.
+  // The drivers read only the version from their package.json.
   const code = (await Deno.readTextFile(path)).replace(/[\w$]+\("\.\.\/package\.json"\)/, `{version:"${version}"}`);
   await Deno.writeTextFile(path, REQUIRE + code);
 }
 
-async function bundle(...wanted: string[]): Promise<void> {
-  const { success, stderr } = await bundler([...OPTIONS, ...await namesOption(), ...wanted]);
-  if (!success) throw new Error(`${wanted.join(" ")} cannot be bundled: ${new TextDecoder().decode(stderr)}`);
+async function bundle(...args: string[]): Promise<void> {
+  const { success, stderr } = await bundler([...OPTIONS, ...await namesOption(), ...args]);
+  if (!success) throw new Error(`${args.join(" ")} cannot be bundled: ${new TextDecoder().decode(stderr)}`);
 }
 
-/** Names of functions stay where the bundler can leave them, so that the trace of an error can be read. */
+/** Keeps function names if the bundler supports it, so that stack traces stay readable. */
 async function namesOption(): Promise<string[]> {
   const { stdout } = await bundler(["--help"]);
   return new TextDecoder().decode(stdout).includes("--keep-names") ? ["--keep-names"] : [];
@@ -77,12 +77,12 @@ function bundler(args: readonly string[]): Promise<Deno.CommandOutput> {
     args: ["bundle", ...args],
     cwd: root,
     stdin: "null",
-    // Fetches its own program, also where the machine has authorities of its own.
+    // The bundler downloads esbuild, which must also work behind a private certificate authority.
     env: { DENO_TLS_CA_STORE: Deno.env.get("DENO_TLS_CA_STORE") ?? "system,mozilla" },
   }).output();
 }
 
-/** Sources start and load others by the names of sources. */
+/** Rewrites references to workers and drivers from their source names to their bundle names. */
 function withBundledNames(code: string): string {
   return [...THREADS, ...DRIVERS].reduce((text, name) => text.replaceAll(`./${asSource(name)}`, `./${name}`), code);
 }
@@ -91,8 +91,8 @@ function asSource(name: string): string {
   return name.replace(/\.js$/, ".ts");
 }
 
-/** The commit that is checked out, with a plus where files differ from it; the present time, or the one of a reproducible build. */
-async function presentBuild(): Promise<Build> {
+/** Returns the current commit, with a plus if there are local changes, and the current time or SOURCE_DATE_EPOCH. */
+async function currentBuild(): Promise<Build> {
   const git = async (...args: string[]) => {
     const command = new Deno.Command("git", { args, cwd: root, stdin: "null", stderr: "null" });
     const { success, stdout } = await command.output().catch(() => ({ success: false, stdout: new Uint8Array() }));
@@ -105,14 +105,14 @@ async function presentBuild(): Promise<Build> {
   return { commit: (commit || "unknown") + (changes === "" ? "" : "+"), date: date.toISOString().slice(0, 19) + "Z" };
 }
 
-/** Puts the build in where `src/config/version.ts` expects it. */
+/** Fills in the placeholders of `src/config/version.ts`. */
 function stamped(code: string, { commit, date }: Build): string {
   return code.replace("stamped commit:", `stamped commit:${commit}`).replace("stamped date:", `stamped date:${date}`);
 }
 
 if (import.meta.main) {
   const folder = `${root}dist/bundle`;
-  // What an earlier one left would be taken for a part of this one.
+  // Stale chunks of an earlier bundle would be packaged with this one.
   await Deno.remove(folder, { recursive: true }).catch(() => {});
   await makeBundles(folder);
   const files = [...Deno.readDirSync(folder)].map(({ name }) => Deno.statSync(`${folder}/${name}`).size);

@@ -1,10 +1,10 @@
-/** Runs every check of the project and says at the end which failed. Usage: `deno task check`. */
+/** Runs every static check and lists the failed ones at the end. Usage: `deno task check`. */
 import { cycleViolations } from "./check_cycles.ts";
-import { longPlaces } from "./check_sizes.ts";
-import { doorViolations, mapViolations } from "./check_doors.ts";
+import { oversized } from "./check_sizes.ts";
+import { entryPointViolations, mapViolations } from "./check_entry_points.ts";
 import { wordViolations } from "./check_words.ts";
-import { flagTypesComplaints, flagTypesPath } from "./flag_types.ts";
-import { configurationDocComplaints, configurationDocPath } from "./configuration_doc.ts";
+import { flagTypesPath, flagTypesViolations } from "./flag_types.ts";
+import { configurationDocPath, configurationDocViolations } from "./configuration_doc.ts";
 
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
@@ -20,22 +20,22 @@ async function main(): Promise<void> {
     const { success } = await new Deno.Command(Deno.execPath(), { args, cwd: root, stdin: "null" }).spawn().status;
     report(name, success, failed);
   }
-  report("types of a program elsewhere", await isUsableElsewhere(), failed);
+  report("types under Deno's default options", await checksWithDefaultOptions(), failed);
   const files = await trackedFiles();
-  const checks: readonly [name: string, complaints: string[]][] = [
-    ["doors", doorViolations(files)],
+  const checks: readonly [name: string, violations: string[]][] = [
+    ["entry points", entryPointViolations(files)],
     ["import cycles", cycleViolations(files)],
     ["maps", mapViolations(files)],
     ["words", wordViolations(files)],
-    ["types of the library's options", flagTypesComplaints(files.get(flagTypesPath))],
-    ["configuration document", configurationDocComplaints(files.get(configurationDocPath))],
+    ["types of the library's options", flagTypesViolations(files.get(flagTypesPath))],
+    ["configuration document", configurationDocViolations(files.get(configurationDocPath))],
   ];
-  for (const [name, complaints] of checks) {
-    for (const complaint of complaints) console.error(complaint);
-    report(name, complaints.length === 0, failed);
+  for (const [name, violations] of checks) {
+    for (const violation of violations) console.error(violation);
+    report(name, violations.length === 0, failed);
   }
-  const long = await longPlaces(root);
-  for (const place of long) console.warn(`${place}: split it by what it does, or say why not: // long: …`);
+  const long = await oversized(root);
+  for (const place of long) console.warn(`${place}: split it by responsibility, or give the reason: // long: …`);
   console.log(`${long.length === 0 ? "ok    " : "note  "} sizes`);
   if (failed.length > 0) {
     console.error(`check failed: ${failed.join("; ")}`);
@@ -43,8 +43,8 @@ async function main(): Promise<void> {
   }
 }
 
-/** A program that imports the library by its path is checked by its own rules, which are less strict, and others. */
-async function isUsableElsewhere(): Promise<boolean> {
+/** A program that imports the library by path type-checks it with its own compiler options, not with ours. */
+async function checksWithDefaultOptions(): Promise<boolean> {
   const folder = await Deno.makeTempDir();
   try {
     await Deno.writeTextFile(`${folder}/program.ts`, `export * from "${new URL("../mod.ts", import.meta.url)}";\n`);
@@ -63,7 +63,7 @@ function report(name: string, success: boolean, failed: string[]): void {
 const folders = ["src", "scripts", "tests", "docs", ".ci"];
 const skipped = ["tests/golden/", "node_modules/"];
 
-/** Texts by their path from the root. Walks the folders instead of asking git, because a copy may have none. */
+/** Returns file contents by path from the root. Walks the folders because a source archive has no git metadata. */
 async function trackedFiles(): Promise<Map<string, string>> {
   const files = new Map<string, string>();
   const walk = async (folder: string): Promise<void> => {

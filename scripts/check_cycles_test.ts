@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { cycleViolations } from "./check_cycles.ts";
 
-function complaints(files: Record<string, string>, tolerated: string[] = []): string[] {
+function violations(files: Record<string, string>, tolerated: string[] = []): string[] {
   return cycleViolations(new Map(Object.entries(files)), tolerated);
 }
 
 Deno.test("a cycle across folders is reported, even through mod.ts and with only types", () => {
-  const found = complaints({
+  const found = violations({
     "src/a/mod.ts": 'export { x } from "./x.ts";\n',
     "src/a/x.ts": 'import {\n  type Y,\n  y,\n} from "../b/mod.ts";\n',
     "src/b/mod.ts": 'export type { Y } from "./y.ts";\n',
@@ -19,7 +19,7 @@ Deno.test("a cycle across folders is reported, even through mod.ts and with only
 
 Deno.test("a type-only cycle inside a folder, an import by a test and a diamond are accepted", () => {
   assert.deepEqual(
-    complaints({
+    violations({
       "src/a/x.ts": 'import type { Y } from "./y.ts";\nimport { z } from "../z.ts";\n',
       "src/a/y.ts": 'import { x } from "./x.ts";\nimport { z } from "../z.ts";\n',
       "src/z.ts": "export const z = 1;\n",
@@ -31,7 +31,7 @@ Deno.test("a type-only cycle inside a folder, an import by a test and a diamond 
 
 Deno.test("inside a folder, only an import that survives compilation closes a cycle", () => {
   const closesCycle = (statement: string) =>
-    complaints({ "src/a/x.ts": `${statement}\n`, "src/a/y.ts": 'import { x } from "./x.ts";\n' }).length > 0;
+    violations({ "src/a/x.ts": `${statement}\n`, "src/a/y.ts": 'import { x } from "./x.ts";\n' }).length > 0;
   for (const clause of ["{ y }", "{ type Y, y }", "{\n  y,\n  type Y,\n}", "* as y", "{ typed }", "y, { type Y }"]) {
     assert.ok(closesCycle(`import ${clause} from "./y.ts";`), clause);
   }
@@ -46,9 +46,9 @@ Deno.test("inside a folder, only an import that survives compilation closes a cy
 Deno.test("a tolerated cycle is reported once another file joins it", () => {
   const tolerated = ["src/a/x.ts", "src/a/y.ts"];
   const files = { "src/a/x.ts": 'import "./y.ts";\nimport "./z.ts";\n', "src/a/y.ts": 'import "./x.ts";\n' };
-  assert.deepEqual(complaints(files, tolerated), []);
+  assert.deepEqual(violations(files, tolerated), []);
   assert.match(
-    complaints({ ...files, "src/a/z.ts": 'import "./x.ts";\n' }, tolerated)[0]!,
+    violations({ ...files, "src/a/z.ts": 'import "./x.ts";\n' }, tolerated)[0]!,
     /z\.ts import each other at run/,
   );
 });

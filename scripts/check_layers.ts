@@ -9,11 +9,11 @@ interface Layer {
 }
 
 const throughPorts = "talk through an interface in src/ports and let a plugin in src/compose/plugins/ connect the two";
-const machines = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/standstill/", "src/system/"];
+const infrastructure = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/standstill/", "src/system/"];
 
 const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
-/** The rooms of the server from low to high; those that may import no other stand beside them. */
-const serverRooms = [
+/** Each folder of the server, followed by the lower folders that it may import. */
+const serverLayers = [
   ["replica"],
   ["requests", "replica"],
   ["failover", "requests", "replica"],
@@ -21,27 +21,27 @@ const serverRooms = [
   ["jetstream", "failover", "requests", "replica"],
   ["modes"],
   ["monitoring"],
-].map(([room, ...lower]) => ({
-  place: `src/server/${room}/`,
+].map(([folder, ...lower]) => ({
+  place: `src/server/${folder}/`,
   mayImport: [...belowServer, ...lower.map((name) => `src/server/${name}/mod.ts`)],
-  remedy: "rooms of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
+  remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
 }));
 
-/** The first place that contains a file says what it may import; its own folder is always allowed. */
+/** The first entry that contains a file decides what it may import. Its own folder is always allowed. */
 const layers: readonly Layer[] = [
   { place: "src/protocol/", mayImport: [], remedy: "pass what it needs as an argument" },
   { place: "src/raft/core/", mayImport: [], remedy: "pass what it needs as an argument, bytes and numbers only" },
   { place: "src/config/", mayImport: ["src/protocol/"], remedy: "pass what it needs as an argument" },
-  { place: "src/ports/", mayImport: ["src/protocol/"], remedy: "ports know words of the protocol only" },
+  { place: "src/ports/", mayImport: ["src/protocol/"], remedy: "ports may use only the protocol's types" },
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
-  ...machines.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
+  ...infrastructure.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
   ...["src/jetstream/", "src/migrate/"].map((place) => ({
     place,
     mayImport: ["src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
   })),
-  ...serverRooms,
+  ...serverLayers,
   { place: "src/server/", mayImport: belowServer, remedy: throughPorts },
   {
     place: "src/compose/registry.ts",
@@ -52,7 +52,7 @@ const layers: readonly Layer[] = [
     place: "src/compose/plugins/",
     mayImport: [
       "src/compose/registry.ts",
-      ...machines.filter((place) => place !== "src/system/"),
+      ...infrastructure.filter((place) => place !== "src/system/"),
       "src/server/solo_journal.ts",
       "src/ports/",
       "src/protocol/",
@@ -133,10 +133,10 @@ const layers: readonly Layer[] = [
   },
 ];
 
-/** Modules of the runtime that are sockets, files, timers or processes: only src/system/ touches the machine. */
+/** Runtime modules without I/O. All others may be imported only by src/system/. */
 const harmlessModules = ["node:zlib", "node:crypto"];
 
-/** Says why `importer` must not import `specifier`; `undefined` when it may. Paths from the repository's root. */
+/** Returns why `importer` must not import `specifier`, or `undefined` if it may. Paths are relative to the root. */
 export function layerViolation(importer: string, specifier: string): string | undefined {
   if (isTest(importer)) return undefined;
   const layer = layers.find(({ place }) => contains(place, importer));
@@ -151,7 +151,7 @@ export function layerViolation(importer: string, specifier: string): string | un
 }
 
 function moduleViolation(importer: string, specifier: string): string | undefined {
-  // Buffers are bytes and texts, nothing else.
+  // node:buffer has no I/O, so even pure files may use it.
   if (specifier === "node:buffer") return undefined;
   if (isPure(importer)) return `a pure file imports no package; pass what ${specifier} gives as an argument`;
   if (!specifier.startsWith("node:") || harmlessModules.includes(specifier)) return undefined;

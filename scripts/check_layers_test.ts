@@ -13,7 +13,7 @@ const planted: readonly [importer: string, specifier: string, remedy: RegExp][] 
   ],
   ["src/raft/core/a.ts", "../../protocol/units.ts", /must not import src\/protocol\/units\.ts; pass/],
   ["src/config/a.ts", "../ports/clock.ts", /must not import/],
-  ["src/ports/a.ts", "../server/server.ts", /ports know words of the protocol only/],
+  ["src/ports/a.ts", "../server/server.ts", /ports may use only the protocol's types/],
   ["src/streaming/a.ts", "../ports/clock.ts", /return an effect/],
   ["src/store/a.ts", "../nats/mod.ts", /an interface in src\/ports/],
   ["src/store/file/a.ts", "../../system/files.ts", /an interface in src\/ports/],

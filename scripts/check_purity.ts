@@ -1,11 +1,11 @@
 /**
- * A lint rule: what decides takes time and chance as arguments and never waits; and only `src/system/` touches the
- * machine. Each message names what to use instead.
+ * A lint rule: pure code takes time and randomness as arguments and is synchronous, and only `src/system/` calls the
+ * operating system. Each message names the alternative.
  */
 import { isForBrowsers, isPure, isTest, repositoryPath } from "./places.ts";
 
-/** Not in any file of `src/` apart from `src/system/`, nor in `cli.ts` and `mod.ts`. */
-const machine: Readonly<Record<string, string>> = {
+/** Forbidden in `cli.ts`, `mod.ts` and all of `src/` except `src/system/`. */
+const systemNames: Readonly<Record<string, string>> = {
   "Deno": "a port in src/ports, implemented in src/system",
   "process": "what src/system/process.ts offers",
   "console": "a Log",
@@ -25,8 +25,8 @@ const machine: Readonly<Record<string, string>> = {
   "setImmediate": "Clock.soon",
 };
 
-/** Not in pure files either. */
-const waiting: Readonly<Record<string, string>> = {
+/** Additionally forbidden in pure files. */
+const impureNames: Readonly<Record<string, string>> = {
   "Promise": "a return value, or an effect that the caller performs",
   "await": "a return value, or an effect that the caller performs",
   "async": "a return value, or an effect that the caller performs",
@@ -34,17 +34,17 @@ const waiting: Readonly<Record<string, string>> = {
   "crypto": "bytes that the caller passes",
 };
 
-/** Says what to use instead of `name` in this file; `undefined` when the name may stand there. */
+/** Returns what to use instead of `name` in this file, or `undefined` if the name is allowed. */
 export function purityViolation(path: string, name: string): string | undefined {
   if (isTest(path) || isForBrowsers(path)) return undefined;
   const pure = isPure(path);
-  const instead = machineApplies(path) ? machine[name] : undefined;
-  const remedy = instead ?? (pure ? waiting[name] : undefined);
+  const instead = isAboveSystem(path) ? systemNames[name] : undefined;
+  const remedy = instead ?? (pure ? impureNames[name] : undefined);
   if (remedy === undefined) return undefined;
   return `${name} is not allowed in ${pure ? "a pure file" : "this folder"}; use ${remedy}`;
 }
 
-function machineApplies(path: string): boolean {
+function isAboveSystem(path: string): boolean {
   return (path.startsWith("src/") && !path.startsWith("src/system/")) || path === "cli.ts" || path === "mod.ts";
 }
 
@@ -54,27 +54,27 @@ const plugin: Deno.lint.Plugin = {
     names: {
       create(context) {
         const path = repositoryPath(context.filename);
-        const complain = (node: Deno.lint.Node, name: string) => {
+        const report = (node: Deno.lint.Node, name: string) => {
           const message = purityViolation(path, name);
           if (message !== undefined) context.report({ node, message });
           return message !== undefined;
         };
         const asynchronous = (node: Deno.lint.Node & { async: boolean }) => {
-          if (node.async) complain(node, "async");
+          if (node.async) report(node, "async");
         };
         return {
           MemberExpression(node) {
             const object = nameOf(node.object);
             const property = nameOf(node.property);
-            if (object === "globalThis") complain(node, property);
-            else complain(node, `${object}.${property}`) || complain(node, object);
+            if (object === "globalThis") report(node, property);
+            else report(node, `${object}.${property}`) || report(node, object);
           },
-          CallExpression: (node) => void complain(node, nameOf(node.callee)),
+          CallExpression: (node) => void report(node, nameOf(node.callee)),
           NewExpression(node) {
             const name = nameOf(node.callee);
-            complain(node, name === "Date" && node.arguments.length === 0 ? "new Date()" : name);
+            report(node, name === "Date" && node.arguments.length === 0 ? "new Date()" : name);
           },
-          AwaitExpression: (node) => void complain(node, "await"),
+          AwaitExpression: (node) => void report(node, "await"),
           FunctionDeclaration: asynchronous,
           FunctionExpression: asynchronous,
           ArrowFunctionExpression: asynchronous,

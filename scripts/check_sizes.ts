@@ -1,6 +1,6 @@
 /**
- * What is longer than a reader can hold is pointed out, as a lint rule of its own: `deno task check` prints it and does not
- * fail. A comment `// long: <reason>` silences it, for a file before its first statement, for a function before or inside it.
+ * A lint rule that reports long files and functions. `deno task check` prints them but does not fail. The comment `//
+ * long: <reason>` silences it: for a file before the first statement, for a function before or inside it.
  */
 import { isTest, repositoryPath } from "./places.ts";
 
@@ -40,8 +40,8 @@ const plugin: Deno.lint.Plugin = {
 };
 export default plugin;
 
-/** Everything that is longer, as the linter says it; what it cannot read is left to the other checks. */
-export async function longPlaces(root: string): Promise<string[]> {
+/** Returns the linter's messages about long files and functions. Other checks report files that do not parse. */
+export async function oversized(root: string): Promise<string[]> {
   const config = `${root}scripts/sizes_lint.json`;
   const args = ["lint", "--json", "--config", config, "src", "scripts", "tests", "cli.ts", "mod.ts"];
   const { stdout } = await new Deno.Command(Deno.execPath(), { args, cwd: root, stderr: "null" }).output();
@@ -51,7 +51,7 @@ export async function longPlaces(root: string): Promise<string[]> {
 
 type FunctionNode = Deno.lint.FunctionDeclaration | Deno.lint.FunctionExpression | Deno.lint.ArrowFunctionExpression;
 
-/** The text of a node from the beginning of the line before. */
+/** Returns a node's text, starting at the beginning of the previous line. */
 function withLineBefore(text: string, from: number, to: number): string {
   const line = text.lastIndexOf("\n", from - 1);
   return text.slice(text.lastIndexOf("\n", line - 1) + 1, to);
@@ -61,7 +61,7 @@ function linesIn(text: string): number {
   return text.split("\n").length;
 }
 
-/** The name a reader knows the function by. */
+/** Returns the function's own name, or that of the variable or property that holds it. */
 function nameOf(node: FunctionNode): string {
   if (node.type !== "ArrowFunctionExpression" && node.id) return node.id.name;
   const parent = node.parent;

@@ -1,9 +1,9 @@
 /**
- * Checks that the sources stand alone: no unfinished marks, no paths of the machine they were written on, and nothing that
- * points to a text which a reader cannot open.
+ * Checks that the sources are self-contained: no markers of unfinished work, no paths of a developer's machine, and no
+ * references to documents that a reader cannot open.
  */
 
-/** Pieces are put together so that this file does not find itself. */
+/** The patterns are concatenated so that this file does not match them. */
 const unwanted: readonly [pattern: RegExp, remedy: string][] = [
   [
     new RegExp(`\\b(${["TO" + "DO", "FIX" + "ME", "X" + "XX"].join("|")})\\b`),
@@ -18,22 +18,22 @@ const unwanted: readonly [pattern: RegExp, remedy: string][] = [
     "state the fact in place; only what everybody can open may be cited, such as an RFC by its number",
   ],
   [
-    // Two letters and a number were test scenarios, one letter rules. CRC32, X509, UTF8, P99 are longer or higher.
+    // Matches numbered rules and scenarios. CRC32, X509, UTF8 and P99 have more letters or higher numbers.
     /\b(TS\d{1,3}|[CDEFILMPQST](1?\d|20))\b|(?<=est\(["'`])\d+\.\d+(?=: )/,
     "state the fact, or name the rule in words as src/raft/core/README.md and tests/simulation/README.md do",
   ],
 ];
 
-/** `files`: path from the repository's root → text. Answers what is wrong with its line, each with the remedy. */
+/** `files` maps paths from the repository root to their text. Returns one message per violation, with the remedy. */
 export function wordViolations(files: ReadonlyMap<string, string>): string[] {
-  const complaints: string[] = [];
+  const violations: string[] = [];
   for (const [path, text] of files) {
     for (const [index, line] of text.split("\n").entries()) {
       for (const [pattern, remedy] of unwanted) {
         const found = pattern.exec(line)?.[0].trim();
-        if (found !== undefined) complaints.push(`${path}:${index + 1}: ${found} does not belong here; ${remedy}`);
+        if (found !== undefined) violations.push(`${path}:${index + 1}: ${found} does not belong here; ${remedy}`);
       }
     }
   }
-  return complaints;
+  return violations;
 }

@@ -4,19 +4,19 @@ import { wordViolations } from "./check_words.ts";
 Deno.test("words: unfinished marks and machine paths are found with their line", () => {
   const mark = "FIX" + "ME";
   const folder = "/ho" + "me/";
-  const complaints = wordViolations(
+  const violations = wordViolations(
     new Map([["src/a.ts", `fine\n// ${mark}: later\n`], ["docs/b.md", `see \`${folder}me/x\``]]),
   );
-  assert.equal(complaints.length, 2);
-  assert.match(complaints[0]!, /^src\/a\.ts:2: .* does not belong here; finish it/);
-  assert.match(complaints[1]!, /^docs\/b\.md:1: .* does not belong here; use a path relative/);
+  assert.equal(violations.length, 2);
+  assert.match(violations[0]!, /^src\/a\.ts:2: .* does not belong here; finish it/);
+  assert.match(violations[1]!, /^docs\/b\.md:1: .* does not belong here; use a path relative/);
 });
 
 Deno.test("words: other words are fine", () => {
   assert.deepEqual(wordViolations(new Map([["a.md", "a mastodon at https://example.org/home/ and homework/x"]])), []);
 });
 
-Deno.test("words: a text that nobody can open is not cited, nor one of its rules by a number", () => {
+Deno.test("words: references to private documents and numbered rules are reported", () => {
   const [spec, section] = ["sp" + "ec clustering", "sect" + "ion 5.6"];
   const rule = (letter: string, number: number) => `${letter}${number}`;
   const lines = [
@@ -27,10 +27,10 @@ Deno.test("words: a text that nobody can open is not cited, nor one of its rules
     `"${rule("TS", 96)}: a disk goes back"`,
     `${rule("I", 8)} and what follows`,
   ];
-  const complaints = wordViolations(new Map([["src/a.ts", lines.join("\n")]]));
-  assert.equal(complaints.length, lines.length, complaints.join("\n"));
-  assert.match(complaints[0]!, /^src\/a\.ts:1: .* does not belong here; state the fact in place/);
-  assert.match(complaints[3]!, /^src\/a\.ts:4: P\d+ does not belong here; state the fact, or name the rule in words/);
+  const violations = wordViolations(new Map([["src/a.ts", lines.join("\n")]]));
+  assert.equal(violations.length, lines.length, violations.join("\n"));
+  assert.match(violations[0]!, /^src\/a\.ts:1: .* does not belong here; state the fact in place/);
+  assert.match(violations[3]!, /^src\/a\.ts:4: P\d+ does not belong here; state the fact, or name the rule in words/);
 });
 
 Deno.test("words: standards, types, percentiles and colours are not taken for rules", () => {

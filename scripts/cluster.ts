@@ -1,14 +1,13 @@
 /**
- * Runs three nodes on this machine until interrupted, each with its own embedded NATS server, meshed by routes, and
- * prints how to reach them. Usage: `deno task cluster [first port] [folder]`; state is kept in `data/cluster` unless told
- * otherwise.
+ * Runs a three-node cluster on this machine until interrupted and prints its addresses. Each node embeds a NATS server.
+ * Usage: `deno task cluster [first port] [folder]`. The default folder is `data/cluster`.
  */
 import { ENGINE_FLAGS, RUNTIME_ENVIRONMENT } from "./engine_flags.ts";
 
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 const names = ["a", "b", "c"] as const;
 
-/** What one node listens on: clients, pages, and the other NATS servers. */
+/** The ports of one node. */
 interface Ports {
   readonly client: number;
   readonly monitor: number;
@@ -57,8 +56,8 @@ async function main(): Promise<void> {
   });
   console.log(introduction(ports, given));
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
-    // From a terminal the nodes get the signal themselves; a second one does no harm.
-    Deno.addSignalListener(signal, () => nodes.forEach(({ process }) => quietly(() => process.kill("SIGTERM"))));
+    // A terminal also signals the nodes directly; the second signal is harmless.
+    Deno.addSignalListener(signal, () => nodes.forEach(({ process }) => ignoreErrors(() => process.kill("SIGTERM"))));
   }
   await Promise.all(nodes.map(async ({ name, process }) => {
     await Promise.all([follow(name, process.stdout), follow(name, process.stderr)]);
@@ -99,11 +98,11 @@ async function follow(name: string, stream: ReadableStream<Uint8Array<ArrayBuffe
   }
 }
 
-function quietly(run: () => void): void {
+function ignoreErrors(run: () => void): void {
   try {
     run();
   } catch {
-    // It has ended already.
+    // The process has already exited.
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Makes one binary for this platform, `dist/nats-streaming-server`, of the bundles (`bundle.ts`), in a folder of their own:
- * what lies around would be packed into it otherwise. Usage: `deno task compile`. Where the runtime that `deno compile`
- * downloads cannot be had, DENORT_BIN names one of the same version.
+ * Compiles `dist/nats-streaming-server` for this platform. Usage: `deno task compile`. The bundles (`bundle.ts`) are
+ * compiled in a temporary folder, because the compiler would embed unrelated files. If `deno compile` cannot download
+ * its runtime, set DENORT_BIN to one of the same version.
  */
 import { DRIVERS, makeBundles, THREADS } from "./bundle.ts";
 import { ENGINE_FLAGS } from "./engine_flags.ts";
@@ -12,12 +12,11 @@ const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 export const BINARY = `${root}dist/nats-streaming-server${Deno.build.os === "windows" ? ".exe" : ""}`;
 
 /**
- * The environment that a binary has where it is given no other. The engine measures its heap by the memory that a container may
- * use: by the whole machine's otherwise.
+ * The binary's default environment. It makes V8 size its heap by the container's memory limit, not the host's memory.
  */
 const ENVIRONMENT = { file: "binary.env", text: "DENO_USE_CGROUPS=1\n" } as const;
 
-/** The command line that makes a binary, in the folder of the bundles. `target`: the platform, this one unless given. */
+/** Returns the compiler's command line, to be run in the bundles' folder. `target` defaults to this platform. */
 export function compileCommand(output: string, target?: string): string[] {
   return [
     Deno.execPath(),
@@ -25,10 +24,10 @@ export function compileCommand(output: string, target?: string): string[] {
     "--no-check",
     "--no-prompt",
     "--unstable-net",
-    // The runtime of some binaries cannot be asked later to let the server collect garbage at rest.
+    // The server collects garbage when idle, and older runtimes cannot enable that after start-up.
     ...ENGINE_FLAGS.map((flags) => `${flags},--expose-gc`),
     `--env-file=${ENVIRONMENT.file}`,
-    // Less would keep it from devices, /proc and /dev/shm, which hold logs, process names and stores.
+    // Narrower permissions deny devices, /proc and /dev/shm, which are used for logs, process names and stores.
     "--allow-all",
     ...[...THREADS, ...DRIVERS].flatMap((name) => ["--include", name]),
     ...(target === undefined ? [] : ["--target", target]),
@@ -50,7 +49,7 @@ export async function withBundles(use: (folder: string) => Promise<void>): Promi
   }
 }
 
-/** Makes a binary of the bundles in `folder`. */
+/** Compiles the bundles in `folder` into a binary. */
 export async function compile(folder: string, output: string, target?: string): Promise<void> {
   const [program, ...args] = compileCommand(output, target);
   const { success } = await new Deno.Command(program!, { args, cwd: folder, stdin: "null" }).spawn().status;

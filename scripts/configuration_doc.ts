@@ -194,7 +194,7 @@ const typeNames: Readonly<Record<Exclude<ValueKind, "special">, string>> = {
   strings: "list",
 };
 
-/** The type as an operator writes it. */
+/** Returns the type's name in the manual. */
 function typeText(row: OptionRow): string {
   if (row.kind !== "special") return typeNames[row.kind];
   if (/^(?:Map|What the user|Permissions of)/.test(row.help)) return "map";
@@ -206,13 +206,13 @@ function typeText(row: OptionRow): string {
   return typeof value === "number" ? "int" : "string";
 }
 
-/** Whether the value is kept in milliseconds. A row that is read by code of its own tells it by the name of its field. */
+/** Whether the value is stored in milliseconds. For a row with a custom parser, the field's name decides. */
 function isSpan(row: OptionRow): boolean {
   if (row.kind !== "special") return row.kind === "duration";
   return /Interval|Deadline|Duration|GracePeriod/.test(row.field ?? "");
 }
 
-/** What holds when the option is not set: the value filled in at start, else the default of the options. */
+/** Returns the effective default: the value computed at start-up, or else the option's static default. */
 function defaultText(row: OptionRow): string {
   if (row.defaultText !== undefined) return row.defaultText;
   if (row.field === undefined) return "–";
@@ -224,8 +224,8 @@ function defaultText(row: OptionRow): string {
   return typeof value === "number" && isSpan(row) ? millisText(value) : `${value}`;
 }
 
-/** Complains when `text`, the document as it stands, is not what the rows say. */
-export function configurationDocComplaints(text: string | undefined): string[] {
+/** Returns a violation if `text`, the committed document, differs from the generated one. */
+export function configurationDocViolations(text: string | undefined): string[] {
   if (text === configurationDoc()) return [];
   return [`${configurationDocPath} is not up to date; run: deno run -A scripts/configuration_doc.ts`];
 }

@@ -4,18 +4,18 @@ import { type Options, parseCommandLine } from "../src/config/mod.ts";
 import type { KeyGroup, OptionRow } from "../src/config/rows/option_row.ts";
 import { OPTION_ROWS as ALL_ROWS } from "../src/config/rows/option_rows.ts";
 import { usage } from "../src/config/usage.ts";
-import { configurationDoc, configurationDocComplaints, configurationDocPath } from "./configuration_doc.ts";
+import { configurationDoc, configurationDocPath, configurationDocViolations } from "./configuration_doc.ts";
 
-/** Those that the document offers. */
+/** The options that the document lists. */
 const OPTION_ROWS = ALL_ROWS.filter(({ idle }) => idle !== true);
 
 Deno.test("docs/configuration.md is what the option rows say", () => {
   const text = Deno.readTextFileSync(new URL(`../${configurationDocPath}`, import.meta.url));
-  assert.deepEqual(configurationDocComplaints(text), []);
+  assert.deepEqual(configurationDocViolations(text), []);
 });
 
-Deno.test("a document that differs is complained about with the remedy", () => {
-  const [complaint, ...others] = configurationDocComplaints(`${configurationDoc()} `);
+Deno.test("an outdated document is reported with the remedy", () => {
+  const [complaint, ...others] = configurationDocViolations(`${configurationDoc()} `);
   assert.match(complaint ?? "", /not up to date; run: deno run -A scripts\/configuration_doc\.ts$/);
   assert.deepEqual(others, []);
 });
@@ -35,12 +35,12 @@ function documented(row: OptionRow): { readonly type: string; readonly value: st
   return { type, value };
 }
 
-Deno.test("every row of the options stands in the document once, with its flags and keys", () => {
+Deno.test("every option appears in the document once, with its flags and keys", () => {
   assert.equal(table.length, OPTION_ROWS.length);
   for (const row of OPTION_ROWS) documented(row);
 });
 
-/** How the values of a type are written. What else stands as a default is words: "off", "a random id". */
+/** The syntax of each type's values. Any other default is prose, such as "off" or "a random id". */
 const written: Readonly<Record<string, RegExp>> = {
   bool: /^(true|false)$/,
   int: /^-?\d+$/,
@@ -70,7 +70,7 @@ Deno.test("every default in the document, given as a flag, changes nothing", () 
   }
 });
 
-/** Where keys stand in a file. Blocks whose presence alone changes something are there in the file compared with, too. */
+/** The block of each key. A block whose mere presence has an effect is also in the baseline file. */
 const blocks: Partial<Record<KeyGroup, (line: string) => string>> = {
   "streaming": (line) => `streaming {\n${line}\n}`,
   "streaming.tls": (line) => `streaming { tls {\n${line}\n} }`,
@@ -109,7 +109,7 @@ Deno.test("the document and -help name the same defaults", () => {
   }
 });
 
-/** Whether nobody's choice is kept apart in the options from the same choice of the operator. */
+/** Whether the options distinguish an unset value from an explicit default. */
 function isChosenLater(row: OptionRow): boolean {
   return /^streaming\.cluster\.(sync|raft\w+Timeout)$/.test(row.field ?? "");
 }

@@ -1,11 +1,11 @@
 /**
- * How the JavaScript engine is set for a server: room for 16 MiB of young objects from the start. A server makes small
- * objects that die at once; with the room that the engine begins with, a fifth of a busy node's work is collecting them.
+ * V8 starts with a 16 MiB young generation. The server allocates many short-lived objects, and with the default size a
+ * busy node spends a fifth of its CPU time collecting them.
  */
 export const ENGINE_FLAGS = ["--v8-flags=--min-semi-space-size=16"] as const;
 
 /**
- * The runtime looks for new input between any two tasks of a server. By itself it does so once in 61 while there are any,
- * and what clients and other nodes have sent waits for that.
+ * Makes Tokio poll for I/O between any two tasks. By default a busy runtime polls once in 61 tasks, which delays input
+ * from clients and peers.
  */
 export const RUNTIME_ENVIRONMENT = { DENO_TOKIO_EVENT_INTERVAL: "2" } as const;

@@ -49,8 +49,8 @@ function properties(row: OptionRow): string {
     others.map((other) => property(other, `The same as \`${name}\``)).join("");
 }
 
-/** Complains when `text`, the file as it stands, is not what the rows say. */
-export function flagTypesComplaints(text: string | undefined): string[] {
+/** Returns a violation if `text`, the committed file, differs from the generated one. */
+export function flagTypesViolations(text: string | undefined): string[] {
   return text === flagTypes() ? [] : [`${flagTypesPath} is not up to date; run: deno run -A scripts/flag_types.ts`];
 }
 

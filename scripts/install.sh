@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the binary for this platform from a release: checks its sum and puts it into a folder, which is /usr/local/bin
-# where that can be written to, and ~/.local/bin otherwise.
+# Downloads this platform's binary from a release, verifies its checksum and installs it. The default folder is
+# /usr/local/bin if it is writable, and ~/.local/bin otherwise.
 # Usage: sh install.sh <address of the release> [folder]
 set -eu
 
@@ -58,7 +58,7 @@ else
 fi || fail "$name.tar.gz is damaged: its sum is not the one in SHA256SUMS"
 tar -xzf "$name.tar.gz"
 mkdir -p "$folder"
-# Moved into place in one step, as a running server's binary cannot be written to.
+# A running binary cannot be overwritten, so the new one is renamed into place.
 cp "$name/nats-streaming-server" "$folder/.nats-streaming-server.new"
 chmod 755 "$folder/.nats-streaming-server.new"
 mv "$folder/.nats-streaming-server.new" "$folder/nats-streaming-server"

@@ -1,4 +1,4 @@
-/** The npm package brings what the sources import, and is of this project's version. */
+/** Checks that the npm package declares the sources' dependencies and has the project's version. */
 import assert from "node:assert/strict";
 import { RELEASE } from "../src/config/mod.ts";
 

@@ -1,4 +1,4 @@
-/** Where a file stands in the repository, and which rules that puts it under. */
+/** Classifies files by path for the lint rules. */
 
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
@@ -8,17 +8,17 @@ export function repositoryPath(filename: string): string {
   return path.startsWith(root) ? path.slice(root.length) : path;
 }
 
-/** Tests and what serves them may see and use everything. */
+/** Tests, their support code and scripts are exempt from the rules. */
 export function isTest(path: string): boolean {
   return path.startsWith("tests/") || path.startsWith("scripts/") || /_(test|bench)\.ts$/.test(path);
 }
 
-/** Scripts of pages, which the server only hands out. */
+/** Browser scripts, which the server only serves. */
 export function isForBrowsers(path: string): boolean {
   return path.startsWith("src/") && path.endsWith(".js");
 }
 
-/** What decides, and therefore takes time and chance as arguments and never waits: folders, and the pure files of others. */
+/** Pure code takes time and randomness as arguments and is synchronous. */
 export function isPure(path: string): boolean {
   return !isTest(path) && (pureFolders.some((folder) => path.startsWith(folder)) || pureFiles.includes(path));
 }

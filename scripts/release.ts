@@ -1,7 +1,7 @@
 /**
- * Makes a release in `dist/release`: for each platform an archive with the binary, README and licence; the list of what is
- * in it (`sbom.cdx.json`); `install.sh`; and the sums of all files, `SHA256SUMS`. Usage: `deno task release`, with
- * `--host-only` for this platform alone, with `--dry-run` to see the command lines and to make nothing.
+ * Builds a release in `dist/release`: one archive per platform with the binary, README and licence, the bill of
+ * materials (`sbom.cdx.json`), `install.sh` and `SHA256SUMS`. Usage: `deno task release`. `--host-only` builds only
+ * this platform, and `--dry-run` only prints the compiler's command lines.
  */
 import { Buffer } from "node:buffer";
 import { BINARY, compile, compileCommand, withBundles } from "./compile.ts";
@@ -10,7 +10,7 @@ import { sbom } from "./sbom.ts";
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 const release = `${root}dist/release`;
 
-/** The compiler's name of each platform. `install.sh` finds archives by the same names. */
+/** The compiler target of each platform. `install.sh` and the release workflow use the same platform names. */
 const TARGETS = {
   "linux-x64": "x86_64-unknown-linux-gnu",
   "linux-arm64": "aarch64-unknown-linux-gnu",
@@ -43,7 +43,7 @@ async function main(flags: readonly string[]): Promise<void> {
   const text = (path: string) => Deno.readTextFileSync(root + path);
   const list = sbom(JSON.parse(text("package.json")), JSON.parse(text("deno.lock")), Deno.version.deno);
   await Deno.writeTextFile(`${release}/sbom.cdx.json`, `${JSON.stringify(list, null, 2)}\n`);
-  await Deno.writeTextFile(`${release}/SHA256SUMS`, await sums());
+  await Deno.writeTextFile(`${release}/SHA256SUMS`, await checksums());
   console.log(await Deno.readTextFile(`${release}/SHA256SUMS`));
 }
 
@@ -51,17 +51,17 @@ function isHost(platform: Platform): boolean {
   return TARGETS[platform] === Deno.build.target;
 }
 
-/** The archive's name without its ending, and the folder in it. */
+/** Returns the archive's name without the extension, which is also the name of the folder inside it. */
 function nameOf(platform: Platform): string {
   return `nats-streaming-server-${platform}`;
 }
 
 function binaryOf(platform: Platform): string {
-  const ending = platform === "windows-x64" ? ".exe" : "";
-  return `${release}/${nameOf(platform)}/nats-streaming-server${ending}`;
+  const extension = platform === "windows-x64" ? ".exe" : "";
+  return `${release}/${nameOf(platform)}/nats-streaming-server${extension}`;
 }
 
-/** The binary of this platform stays in `dist` as well. */
+/** Also copies the host platform's binary to `dist`. */
 async function makeArchive(platform: Platform, bundles: string): Promise<void> {
   const name = nameOf(platform);
   const folder = `${release}/${name}`;
@@ -75,8 +75,8 @@ async function makeArchive(platform: Platform, bundles: string): Promise<void> {
   await Deno.remove(folder, { recursive: true });
 }
 
-/** As `sha256sum` writes and reads it. */
-async function sums(): Promise<string> {
+/** Returns the checksums in the format of `sha256sum`. */
+async function checksums(): Promise<string> {
   const names = [...Deno.readDirSync(release)].map(({ name }) => name).toSorted();
   const lines = names.map(async (name) => {
     const sum = await crypto.subtle.digest("SHA-256", await Deno.readFile(`${release}/${name}`));

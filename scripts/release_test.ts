@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
-Deno.test("a dry run prints a command line a platform, each of which the compiler takes", async () => {
+Deno.test("a dry run prints one valid compiler command line per platform", async () => {
   const { lines } = await release("--dry-run");
   const platforms = lines.map((line) =>
     /--target (\S+) --output \S*\/nats-streaming-server-([^/]+)\/(\S+)/.exec(line)!
@@ -14,7 +14,7 @@ Deno.test("a dry run prints a command line a platform, each of which the compile
     ["macos-arm64", "aarch64-apple-darwin", "nats-streaming-server"],
     ["windows-x64", "x86_64-pc-windows-msvc", "nats-streaming-server.exe"],
   ]);
-  // Without its script a command line fails before anything is fetched, at the first option that is none.
+  // With a missing script the compiler validates its options and fails before it downloads anything.
   for (const line of lines) {
     const [program, ...args] = line.split(" ");
     const missing = [...args.slice(0, -1), "missing.js"];
@@ -23,7 +23,7 @@ Deno.test("a dry run prints a command line a platform, each of which the compile
   }
 });
 
-Deno.test("what release does not know is refused, and nothing made", async () => {
+Deno.test("an unknown option is refused", async () => {
   const { success, errors } = await release("--hostonly");
   assert.ok(!success);
   assert.match(errors, /--hostonly is unknown: there are --host-only and --dry-run/);

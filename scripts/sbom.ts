@@ -1,4 +1,4 @@
-/** The list of what a binary is made of, in the form of CycloneDX 1.6: the locked packages of the server, and Deno. */
+/** Generates the binary's bill of materials in CycloneDX 1.6 format: the server's locked packages and Deno. */
 import { Buffer } from "node:buffer";
 
 interface PackageJson {
@@ -9,7 +9,7 @@ interface PackageJson {
 }
 
 interface Lock {
-  /** By name and version. A dependency is named with its version only where there are several. */
+  /** Keyed by name and version. A dependency includes its version only if several versions are locked. */
   readonly npm: Readonly<Record<string, { readonly integrity: string; readonly dependencies?: readonly string[] }>>;
 }
 
@@ -17,7 +17,7 @@ interface Lock {
 export function sbom({ name, version, license, dependencies }: PackageJson, lock: Lock, deno: string): object {
   const direct = Object.entries(dependencies).map((package_) => keyOf(package_.join("@"), lock));
   const all = new Set(direct);
-  // The set grows while it is walked.
+  // The set grows during the iteration, which yields the transitive closure.
   for (const key of all) for (const each of dependenciesOf(key, lock)) all.add(each);
   const own = `pkg:npm/${name}@${version}`;
   const runtime = `pkg:github/denoland/deno@v${deno}`;
@@ -48,7 +48,7 @@ export function sbom({ name, version, license, dependencies }: PackageJson, lock
   };
 }
 
-/** What a package takes from its surroundings is named behind its version: `a@1.0.0_b@2.0.0`. */
+/** Returns the lock file's key, which has peer dependencies after the version: `a@1.0.0_b@2.0.0`. */
 function keyOf(package_: string, { npm }: Lock): string {
   const key = Object.keys(npm).find((other) => plain(other) === package_);
   if (key === undefined) throw new Error(`deno.lock has no ${package_}; run: deno check cli.ts`);
@@ -59,7 +59,7 @@ function plain(key: string): string {
   return /^@?[^@]+@[^_]+/.exec(key)![0];
 }
 
-/** Without types, which no program holds. */
+/** Omits type packages, which are not in the binary. */
 function dependenciesOf(key: string, { npm }: Lock): string[] {
   const names = npm[key]!.dependencies ?? [];
   return names.filter((name) => !name.startsWith("@types/")).map((name) =>

@@ -13,7 +13,7 @@ const lock = {
   },
 };
 
-Deno.test("the list has the runtime and what the server needs, at whatever distance, and no more", () => {
+Deno.test("the bill of materials has exactly the runtime and the transitive dependencies", () => {
   const list = sbom(app, lock, "2.9.6") as {
     components: { purl: string; hashes?: unknown }[];
     dependencies: { ref: string; dependsOn: string[] }[];

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /**
- * The command of the npm package: runs the server in the Deno that came along. The package has no install scripts, because
- * npm cannot install a git repository with such for all users (-g). Deno stands among the optional dependencies, because it
- * fetches all others whenever the sources run in a copy of the repository.
+ * The npm package's command: runs the server with the Deno installed beside it. The package has no install scripts,
+ * because npm cannot install a git repository that has them globally (-g). Deno is an optional dependency, because Deno
+ * fetches all regular dependencies whenever the sources run from a checkout.
  */
 "use strict";
 const { spawn } = require("node:child_process");
@@ -11,7 +11,7 @@ const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
 const { dependencies } = require("../../package.json");
 
-/** What the sources import, as npm has installed it, so that nothing has to be fetched while the server runs. */
+/** These imports are mapped to npm's installed copies, so that the server downloads nothing at run time. */
 const packages = [
   "@nats-io/jetstream",
   "@nats-io/nats-core",
@@ -40,13 +40,13 @@ const args = [
   ...process.argv.slice(2),
 ];
 
-// The authorities that the machine trusts count, and the memory that a container may use; what clients send does not wait for
-// other work (as in scripts/engine_flags.ts). All are read before anything runs.
+// Use the system's certificate authorities and the container's memory limit, and poll for I/O often (see
+// scripts/engine_flags.ts). Deno reads these variables only at start-up.
 process.env.DENO_TLS_CA_STORE ??= "system,mozilla";
 process.env.DENO_USE_CGROUPS ??= "1";
 process.env.DENO_TOKIO_EVENT_INTERVAL ??= "2";
 
-// Where Node can, it becomes the server: signals, `kill -9` too, and the process id are the server's own then.
+// With execve the server replaces this process, so it keeps the process ID and receives every signal.
 if (process.execve !== undefined && process.platform !== "win32") process.execve(deno(), [name, ...args]);
 
 const server = spawn(deno(), args, { stdio: "inherit", argv0: name });
@@ -67,7 +67,7 @@ function deno() {
   }
 }
 
-/** As it stands in the sources, with the version behind the package's name: `npm:pg@8.23.1`. */
+/** Returns the specifier that the sources use, such as `npm:pg@8.23.1`. */
 function specifierOf(path) {
   const [name] = /^(@[^/]+\/)?[^/]+/.exec(path);
   return `npm:${name}@${dependencies[name]}${path.slice(name.length)}`;

@@ -7,13 +7,13 @@ x-node: &node
     dockerfile: scripts/deploy/container/Dockerfile
   restart: unless-stopped
   read_only: true
-  # A leader hands over, then everything is stored.
+  # Allows time for a leadership transfer and the final flush.
   stop_grace_period: 60s
   ulimits:
     nofile: 65536
   networks:
     default:
-      # One name for all nodes, which find each other by it.
+      # All nodes share this DNS name and discover each other through it.
       aliases: [nodes]
 
 services:

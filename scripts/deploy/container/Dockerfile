@@ -1,9 +1,9 @@
-# An image that takes the place of the official one, nats-streaming: the same entry point, arguments and ports.
-# Built in the folder of the repository:
+# A drop-in replacement for the official nats-streaming image, with the same entry point, arguments and ports.
+# Build it from the repository root:
 #   docker build -t nats-streaming -f scripts/deploy/container/Dockerfile .
 
 FROM denoland/deno:2.9.6 AS build
-# Git tells the commit that the server shows with its version.
+# Git provides the commit that the server prints with its version.
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git
 WORKDIR /source
 COPY . .
@@ -22,10 +22,10 @@ RUN groupadd --gid 10001 stan \
 COPY --from=build /source/dist/nats-streaming-server /usr/local/bin/
 COPY scripts/deploy/container/entrypoint.sh /nats-streaming-server
 COPY scripts/deploy/container/healthcheck.sh /usr/local/bin/
-# The engine measures its memory by the container's limit instead of the host's. A busy server looks for new input more often.
+# V8 sizes its heap by the container's memory limit, and a busy server polls for I/O more often.
 ENV DENO_USE_CGROUPS=1 DENO_TOKIO_EVENT_INTERVAL=2
 EXPOSE 4222 8222
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck.sh"]
-# Continues as user 10001, who is nobody else.
+# The entry point drops privileges to user 10001.
 ENTRYPOINT ["/nats-streaming-server"]
 CMD ["-m", "8222"]

@@ -6,9 +6,9 @@ case ${1:--} in
   -* | inspect | export-go) set -- nats-streaming-server "$@" ;;
 esac
 
-# The server runs as user 10001. Volumes of the official image, those that Docker makes, and most mounted keys belong to
-# root: one capability lets the user at them. A container that is started as another user, or without capabilities, stays as
-# it is.
+# The server runs as user 10001. Volumes from the official image, volumes that Docker creates and most mounted keys
+# belong to root, so the user keeps one capability to access them. A container that starts as another user, or without
+# capabilities, is left unchanged.
 user="setpriv --reuid=10001 --regid=10001 --clear-groups --inh-caps=-all,+dac_override --ambient-caps=-all,+dac_override
   --bounding-set=-all,+dac_override"
 if [ "$(id -u)" != 0 ] || ! $user true 2>/dev/null; then user=; fi

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Succeeds when the server answers on its monitoring port, which is found as the server finds it: in its arguments, then in
-# its configuration file. A server without that port is taken for healthy, as the container ends with it.
+# Succeeds if the server responds on its monitoring port, which is read from the arguments or else the configuration
+# file. A server without a monitoring port counts as healthy, because the container exits when the server does.
 
-# One word a line, with one dash and without "=".
+# Normalizes the arguments: one per line, with a single dash and without "=".
 arguments=$(tr '\0' '\n' </proc/1/cmdline | sed -E 's/^--?([a-z_]+)=/-\1\n/; s/^--/-/')
 value_of() {
   grep -xEA1 -e "-($1)" <<<"$arguments" | tail -n 1

@@ -10,7 +10,7 @@ data:
     http: 8222
     cluster {
       listen: 0.0.0.0:6222
-      # One name for all nodes, which find each other by it.
+      # All nodes share this DNS name and discover each other through it.
       routes: ["nats://nats-streaming-nodes:6222"]
     }
     streaming {
@@ -67,7 +67,7 @@ metadata:
 spec:
   serviceName: nats-streaming-nodes
   replicas: 3
-  # The first start needs two nodes at once; updates replace one after the other all the same.
+  # The first start needs two nodes at once. Updates still replace one node at a time.
   podManagementPolicy: Parallel
   # Time for a node to catch up before the next one is replaced.
   minReadySeconds: 15
@@ -77,7 +77,7 @@ spec:
     metadata:
       labels: { app: nats-streaming }
     spec:
-      # A leader hands over, then everything is stored.
+      # Allows time for a leadership transfer and the final flush.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -106,7 +106,7 @@ spec:
             - { name: client, containerPort: 4222 }
             - { name: route, containerPort: 6222 }
             - { name: monitor, containerPort: 8222 }
-          # The store is read: with many messages that takes a while.
+          # Recovering a large store takes a while.
           startupProbe:
             httpGet: { path: /streaming/serverz, port: monitor }
             periodSeconds: 2

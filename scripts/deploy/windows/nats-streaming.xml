@@ -10,10 +10,10 @@
   <description>Keeps messages and passes them on.</description>
   <executable>%BASE%\nats-streaming-server.exe</executable>
   <arguments>-c "%BASE%\server.conf"</arguments>
-  <!-- A busy server looks for new input more often. -->
+  <!-- A busy server polls for I/O more often. -->
   <env name="DENO_TOKIO_EVENT_INTERVAL" value="2" />
   <workingdirectory>%BASE%</workingdirectory>
-  <!-- It is asked to stop by Ctrl+C: a leader hands over, then everything is stored. -->
+  <!-- Ctrl+C stops the server. This allows time for a leadership transfer and the final flush. -->
   <stoptimeout>60 sec</stoptimeout>
   <onfailure action="restart" delay="2 sec" />
   <log mode="roll-by-size" />

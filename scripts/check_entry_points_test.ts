@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { doorViolations, mapViolations } from "./check_doors.ts";
+import { entryPointViolations, mapViolations } from "./check_entry_points.ts";
 
 const header = "/**\n * Keeps things.\n * Knows files.\n * Must not know clocks.\n */\n";
 
-Deno.test("doors: a folder with an introduced door and files with a sentence are fine", () => {
+Deno.test("entry points: a folder passes if its mod.ts and its files are described", () => {
   const files = new Map([
     ["src/store/mod.ts", header],
     ["src/store/a.ts", "/** One thing. */\n"],
@@ -11,23 +11,23 @@ Deno.test("doors: a folder with an introduced door and files with a sentence are
     ["src/ports/clock.ts", "/**\n * Time.\n */"],
     ["scripts/x.ts", ""],
   ]);
-  assert.deepEqual(doorViolations(files), []);
+  assert.deepEqual(entryPointViolations(files), []);
 });
 
-Deno.test("doors: what is missing is named with its remedy", () => {
+Deno.test("entry points: each omission is reported with its remedy", () => {
   const files = new Map([
     ["src/store/a.ts", "/** One thing. */"],
     ["src/nats/mod.ts", "/** Nats. */\nexport {};"],
     ["src/nats/b.ts", "import x;"],
   ]);
-  const complaints = doorViolations(files);
-  assert.equal(complaints.length, 3);
-  assert.match(complaints[0]!, /^src\/nats\/b\.ts does not say what it is; begin it/);
-  assert.match(complaints[1]!, /^src\/nats\/mod\.ts does not introduce its folder; say/);
-  assert.match(complaints[2]!, /^src\/store has no door; add a mod\.ts/);
+  const violations = entryPointViolations(files);
+  assert.equal(violations.length, 3);
+  assert.match(violations[0]!, /^src\/nats\/b\.ts does not say what it is; begin it/);
+  assert.match(violations[1]!, /^src\/nats\/mod\.ts does not introduce its folder; say/);
+  assert.match(violations[2]!, /^src\/store has no entry point; add a mod\.ts/);
 });
 
-Deno.test("doors: a README may name only what exists", () => {
+Deno.test("a README may name only files that exist", () => {
   const files = new Map([
     ["src/store/file/slice.ts", ""],
     ["cli.ts", ""],
