@@ -3,8 +3,10 @@ import { ApiErrors } from "../protocol/jetstream/mod.ts";
 import type { RestartConsumer } from "../protocol/operations.ts";
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
-import { configureOutlet, consumerInUse, forgetCounts, newOutlet, noteDelivered } from "./consumers.ts";
+import { forgetCounts, storeDelivered } from "./consumer_records.ts";
+import { configureOutlet, consumerInUse, newOutlet } from "./consumers.ts";
 import type { Context } from "./context.ts";
+import { DispatchState } from "./dispatch_state.ts";
 import { newGroup, storeRecord } from "./queue_group.ts";
 import { positionBefore } from "./subscription_lifecycle.ts";
 
@@ -17,7 +19,6 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   const { outlet: former } = consumer;
   forgetCounts(context, consumer);
   channel.subscriptions.delete(former.id);
-  storeRecord(context, former, "forget");
   const group = consumer.group = newGroup(consumer.group.name, positionBefore(operation.start, channel.last));
   channel.groups.set(group.name, group);
   const outlet = consumer.outlet = newOutlet(channel, group);
@@ -27,10 +28,14 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   outlet.offline = false;
   outlet.initialised = context.leading;
   consumer.since = now;
-  consumer.hasOverdue = false;
+  consumer.dispatch = new DispatchState(outlet.pending);
   consumer.numbers.clear();
+  // A mirror or source expects the consumer sequence to begin again.
+  if (consumer.config.ack_policy as string === "flow_control") consumer.delivered = 0;
+  // In this order: a power loss between the two records must not lose the consumer.
   storeRecord(context, outlet, "create");
-  noteDelivered(context, consumer, 0);
+  storeRecord(context, former, "forget");
+  storeDelivered(context, consumer);
   context.emit({ kind: "consumer changed", consumer });
   return { kind: "done" };
 }

@@ -9,12 +9,15 @@ import type { DeleteConsumer, SetConsumer, Start } from "../protocol/operations.
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import { overlap } from "../protocol/subjects.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
+import { consumerKey, deliveredKey, forgetCounts, storeConsumer } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
+import { DispatchState } from "./dispatch_state.ts";
 import { keepsNeeded, noteGone } from "./needs.ts";
 import { newGroup, storeRecord } from "./queue_group.ts";
-import { filtersOf, selectionOf } from "./selection.ts";
+import { releaseAllRemoved } from "./removed_messages.ts";
+import { dropSelection, filtersOf, selectionOf } from "./selection.ts";
 import type { Channel, Consumer, QueueGroup, Subscription } from "./state.ts";
-import { pendingInOrder, setDeadline, subscriptionOf } from "./subscription.ts";
+import { ackWait, armAtMost, pendingInOrder, queueRedelivery, setDeadline, subscriptionOf } from "./subscription.ts";
 import { shareDurable } from "./shared_durables.ts";
 import { positionBefore } from "./subscription_lifecycle.ts";
 
@@ -34,11 +37,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   const config = JSON.parse(operation.config) as ConsumerConfig;
   const present = channel.consumers.get(operation.consumer);
   if (present !== undefined) {
-    present.config = config;
-    present.selection?.configure(config);
-    configureOutlet(present.outlet, config);
-    storeConsumer(context, present);
-    context.askMore(channel);
+    reconfigure(context, present, config);
     return DONE;
   }
   const limit = channel.stream.config.max_consumers;
@@ -60,12 +59,27 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   consumer.since = now;
   outlet.initialised = context.leading;
   // As of a member that comes back: what was left pending comes first.
-  if (context.leading) { for (const sequence of pendingInOrder(outlet)) setDeadline(outlet, sequence, now); }
-  consumer.hasOverdue = outlet.pending.size > 0;
+  if (context.leading) { for (const sequence of pendingInOrder(outlet)) queueRedelivery(consumer, sequence, now); }
   if (keepsNeeded(channel)) noteGone(context, channel);
   storeRecord(context, outlet, placeholder === undefined ? "create" : "update");
   storeConsumer(context, consumer);
   return DONE;
+}
+
+function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {
+  const { outlet, dispatch } = consumer;
+  const waitBefore = ackWait(outlet);
+  if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) dropSelection(consumer);
+  consumer.config = config;
+  configureOutlet(outlet, config);
+  storeConsumer(context, consumer);
+  const shift = ackWait(outlet) - waitBefore;
+  if (!context.leading || shift === 0) return;
+  // The new ack wait also applies to the messages that are pending already.
+  for (const [sequence, deadline] of [...outlet.pending]) {
+    if (!dispatch.redeliveryQueue.has(sequence)) setDeadline(outlet, sequence, deadline + shift);
+  }
+  armAtMost(context, outlet, dispatch.deadlines.next);
 }
 
 /** Of a work queue each message is for one consumer. */
@@ -133,9 +147,7 @@ export function connectOutlet(
     created,
     delivered,
     noted: undefined,
-    underWay: 0,
-    wanted: 0,
-    hasOverdue: false,
+    dispatch: new DispatchState(outlet.pending),
     numbers: new Map(),
     since: 0,
     begunAt: group.lastSent,
@@ -159,41 +171,6 @@ export function configureOutlet(
   outlet.maxInFlight = most > 0 ? most : UNLIMITED;
 }
 
-/** Under which key a channel's store keeps the consumer of a group. */
-export function consumerKey({ name }: Pick<QueueGroup, "name">): string {
-  return `consumer/${name}`;
-}
-
-function storeConsumer(context: Context, consumer: Consumer): void {
-  const { name, config, created, outlet, group, lastOnlyUpTo } = consumer;
-  const more = lastOnlyUpTo === 0 ? {} : { lastOnlyUpTo };
-  const text = JSON.stringify({ name, config, created: String(created), ...more });
-  context.emit({ kind: "note", channel: outlet.channel.name, key: consumerKey(group), text });
-  context.emit({ kind: "consumer changed", consumer });
-  noteDelivered(context, consumer, 0);
-}
-
-/** Under which key a channel's store keeps the number of a consumer's last delivery, and where the group stood then. */
-export function deliveredKey({ name }: Pick<QueueGroup, "name">): string {
-  return `delivered/${name}`;
-}
-
-/** Notes it, when so many deliveries more are about to be made. */
-export function noteDelivered(context: Context, consumer: Consumer, soon: number): void {
-  const { delivered, outlet, group } = consumer;
-  const noted = consumer.noted = { number: delivered + soon, at: group.lastSent };
-  const text = `${noted.number} ${noted.at}`;
-  context.emit({ kind: "note", channel: outlet.channel.name, key: deliveredKey(group), text });
-}
-
-/** Notes it where the group's position does not tell: messages in between went to others, or to nobody. */
-export function keepDelivered(context: Context, consumer: Consumer): void {
-  const { delivered, group, noted } = consumer;
-  if (noted === undefined || noted.number + group.lastSent - noted.at !== delivered) {
-    noteDelivered(context, consumer, 0);
-  }
-}
-
 /** Takes it that all behind a pending message were delivered once: who led before knew better. */
 export function numberPending(consumer: Consumer): void {
   const { outlet, group, delivered, numbers } = consumer;
@@ -204,6 +181,16 @@ export function numberPending(consumer: Consumer): void {
   const last = countTo(group.lastSent);
   for (const sequence of [...outlet.pending.keys()].sort((a, b) => a - b)) {
     numbers.set(sequence, Math.max(1, delivered - last + countTo(sequence)));
+  }
+}
+
+/** Resumes the consumers of a stream whose index has been rebuilt. */
+export function resumeConsumers(context: Context, channel: Channel): void {
+  for (const consumer of channel.consumers.values()) {
+    dropSelection(consumer);
+    releaseAllRemoved(context, consumer);
+    numberPending(consumer);
+    context.askDispatch(consumer);
   }
 }
 
@@ -226,17 +213,6 @@ export function restoreConsumer(
   connectOutlet(channel, group, outlet, known).noted = { number, at };
 }
 
-/** Under which key a channel's store keeps how often a subscription's, or its group's, message was delivered again. */
-export function redeliveriesKey({ group, id }: Pick<Subscription, "group" | "id">, sequence: Sequence): string {
-  return group === undefined ? `repeated/${id}/${sequence}` : `redelivered/${group.name}/${sequence}`;
-}
-
-/** Whatever consumer has this name later counts for itself. */
-export function forgetCounts(context: Context, consumer: Consumer): void {
-  const counts = [...consumer.group.redeliveries.keys()].flatMap((sequence) => [sequence, 0]);
-  if (counts.length > 0) context.emit({ kind: "repeated", subscription: consumer.outlet, counts });
-}
-
 /** Why its group cannot end. */
 export function consumerInUse({ name }: Consumer): string {
   return `consumer "${name}" is in use by streaming clients`;
@@ -249,7 +225,7 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
   if (consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
   const { group, outlet } = consumer;
   if (group.members.length > 1) return refused(consumerInUse(consumer));
-  consumer.selection?.end();
+  dropSelection(consumer);
   forgetCounts(context, consumer);
   channel.consumers.delete(consumer.name);
   channel.groups.delete(group.name);

@@ -125,7 +125,7 @@ class Play {
   finish(): void {
     const { driver, consumer } = this;
     for (let quiet = 0; quiet < 5; quiet++) {
-      driver.machine.want(consumer, 1_000, driver.now);
+      driver.demand(consumer, 1_000);
       this.look();
       for (const member of consumer.group.members) {
         for (const sequence of [...member.pending.keys()]) {
@@ -183,7 +183,7 @@ function pick({ consumer }: Play, member: number, message: number): [Subscriptio
 const small = fc.nat({ max: 20 });
 const steps = [
   step("publish", fc.integer({ min: 1, max: 8 }), ({ driver }, count) => driver.publish(count)),
-  step("pull", fc.nat({ max: 6 }), ({ driver, consumer }, count) => driver.machine.want(consumer, count, driver.now)),
+  step("pull", fc.nat({ max: 6 }), ({ driver, consumer }, count) => driver.demand(consumer, count)),
   step("join", fc.constantFrom("a", "b"), (play, client) => play.join(play.single ? "a" : client)),
   step("leave", fc.record({ which: small, remove: fc.boolean() }), ({ driver, members }, { which, remove }) => {
     const member = members[which % Math.max(1, members.length)];

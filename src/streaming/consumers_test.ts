@@ -45,7 +45,7 @@ Deno.test("streaming clients join as durable and group of the consumer's name, a
   const driver = streaming();
   const consumer = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
-  driver.machine.want(consumer, 100, 0);
+  driver.demand(consumer, 100);
   driver.publish(4);
   assert.deepEqual(driver.received(member.inbox).length, 2);
   assert.deepEqual(driver.received().length, 2);
@@ -138,15 +138,6 @@ Deno.test("who works on a message can have more time for it", () => {
   assert.deepEqual(driver.received(), ["1#1"]);
 });
 
-Deno.test("messages that were not sent after all go to whoever asks next, as if for the first time", () => {
-  const driver = streaming(2);
-  const consumer = driver.consumer("c");
-  driver.pull(consumer, 2);
-  driver.machine.giveBack(consumer, [1, 2], driver.now);
-  driver.settle();
-  assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
-});
-
 Deno.test("without acks nothing is pending, and nothing comes again", () => {
   const driver = streaming(3);
   const consumer = driver.consumer("c", { ack_policy: "none" });
@@ -218,7 +209,7 @@ Deno.test("a streaming client that comes to a consumer gets what JetStream clien
   const driver = streaming(2);
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
-  driver.machine.want(consumer, 0, driver.now);
+  driver.demand(consumer, 0);
   driver.advance(5_000);
   const member = driver.sub({ durable: "c", group: "c" });
   assert.deepEqual(driver.received(member.inbox), ["1#1", "2#1"]);
@@ -228,20 +219,11 @@ Deno.test("a new leader gives streaming clients what JetStream clients left behi
   const driver = streaming(2);
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
-  driver.machine.want(consumer, 0, driver.now);
+  driver.demand(consumer, 0);
   const member = driver.sub({ durable: "c", group: "c" });
   driver.follow();
   driver.advance(5_000);
   driver.lead();
   driver.advance(1);
   assert.deepEqual(driver.received(member.inbox), ["1#1", "2#1"]);
-});
-
-Deno.test("an ack of a message that only an earlier leader delivered counts, and the others up to it come again", () => {
-  const driver = streaming(4);
-  const consumer = driver.consumer("c");
-  assert.equal(driver.machine.learnDelivered(consumer, 3, driver.now), true);
-  driver.ack(consumer.outlet, 3, 1);
-  assert.deepEqual(driver.pull(consumer, 10), [2, 4]);
-  assert.equal(driver.machine.learnDelivered(consumer, 5, driver.now), false);
 });

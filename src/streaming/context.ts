@@ -4,7 +4,7 @@ import type { Sequence } from "../protocol/units.ts";
 import type { Effect } from "./effects.ts";
 import type { Judgement } from "./publish_conditions.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
-import type { Channel, State, Subscription } from "./state.ts";
+import type { Channel, Consumer, State, Subscription } from "./state.ts";
 
 /** What a machine needs to know besides its state. Times in milliseconds. */
 export interface MachineSettings {
@@ -41,9 +41,10 @@ export class Context {
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
   #effects: Effect[] = [];
-  /** The last effect if it is an "acked" one that may still grow. */
-  #acked: Sequence[] | undefined;
-  #ackedBy: Subscription | undefined;
+  /** The last effect, if it is one whose list of sequences may still grow. */
+  #run:
+    | { readonly kind: "sent" | "acked"; readonly subscription: Subscription; readonly sequences: Sequence[] }
+    | undefined;
 
   constructor(state: State, settings: MachineSettings) {
     this.state = state;
@@ -52,20 +53,23 @@ export class Context {
   }
 
   emit(effect: Effect): void {
-    this.#acked = undefined;
+    this.#run = undefined;
     this.#effects.push(effect);
   }
 
-  /** Emits that `subscription` is done with `sequence`; a row of them becomes one effect. */
+  /** Emits that `sequence` is no longer pending. Consecutive calls for one subscription share an effect. */
   acked(subscription: Subscription, sequence: Sequence): void {
-    if (this.#acked !== undefined && this.#ackedBy === subscription) {
-      this.#acked.push(sequence);
-      return;
-    }
-    const sequences = [sequence];
-    this.#effects.push({ kind: "acked", subscription, sequences });
-    this.#acked = sequences;
-    this.#ackedBy = subscription;
+    this.#extendRun("acked", subscription, sequence);
+  }
+
+  /** Emits that `sequence` was sent. Consecutive calls for one subscription share an effect. */
+  sent(subscription: Subscription, sequence: Sequence): void {
+    this.#extendRun("sent", subscription, sequence);
+  }
+
+  #extendRun(kind: "sent" | "acked", subscription: Subscription, sequence: Sequence): void {
+    if (this.#run?.kind === kind && this.#run.subscription === subscription) this.#run.sequences.push(sequence);
+    else this.#effects.push(this.#run = { kind, subscription, sequences: [sequence] });
   }
 
   log(level: "notice" | "warn" | "error" | "debug", text: string): void {
@@ -84,9 +88,14 @@ export class Context {
     this.emit({ kind: "more", channel: channel.name });
   }
 
+  /** Asks for a dispatch pass of `consumer`. */
+  askDispatch(consumer: Consumer): void {
+    if (this.leading) this.emit({ kind: "dispatch", consumer });
+  }
+
   take(): Effect[] {
     const effects = this.#effects;
-    this.#acked = undefined;
+    this.#run = undefined;
     if (effects.length > 0) this.#effects = [];
     return effects;
   }

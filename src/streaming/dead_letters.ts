@@ -5,7 +5,7 @@
 import type { Original } from "../protocol/operations.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
-import { forgetRedeliveries, release } from "./delivery.ts";
+import { forgetRedeliveries, release } from "./pending.ts";
 import { isExhausted, repeatsOf } from "./delivery_limits.ts";
 import { forgetHoles } from "./holes.ts";
 import { holderOf, learnSent } from "./queue_group.ts";

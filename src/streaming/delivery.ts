@@ -3,18 +3,26 @@
  * messages in one effect, at the cost of one map entry each.
  */
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { keepDelivered } from "./consumers.ts";
+import { keepDelivered } from "./consumer_records.ts";
 import { type Context, DELIVERY_BATCH } from "./context.ts";
-import { isCounted, repeatsOf } from "./delivery_limits.ts";
-import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 import { keepsNeeded } from "./needs.ts";
-import { selectionOf } from "./selection.ts";
+import { askIfRoom, forgetRedeliveries, release } from "./pending.ts";
+import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
+import { releaseBefore } from "./removed_messages.ts";
+import { consumerIndexOf } from "./selection.ts";
 import type { Channel, Consumer, QueueGroup, Subscription } from "./state.ts";
-import { ackWait, armAtMost, FIRST_RETRY, isFull, noteDeadline } from "./subscription.ts";
+import { ackWait, armAtMost, FIRST_RETRY, isFull, isShared, noteDeadline } from "./subscription.ts";
 
 /** Gives out what can be given out on a channel: plain subscriptions and durables first, then groups. */
 export function deliver(context: Context, channel: Channel, now: Millis): void {
   channel.moreAsked = false;
+  if (channel.stream?.index !== undefined) {
+    // An indexed stream has only JetStream consumers.
+    for (const consumer of consumerIndexOf(channel)?.takeArrivals(channel.last) ?? []) {
+      askDispatchIfWanted(context, consumer);
+    }
+    return;
+  }
   if (!context.leading) return;
   let more = false;
   for (const subscription of channel.subscriptions.values()) {
@@ -100,56 +108,50 @@ function emitFirst(context: Context, subscription: Subscription, sequences: read
   if (certain >= 0) context.emit({ kind: "deliver", subscription, sequences: sequences.slice(certain) });
 }
 
-/** Whether there is something behind `lastSent`. */
-function hasNew(channel: Channel, lastSent: Sequence): boolean {
-  return Math.max(lastSent + 1, channel.first) <= channel.last;
-}
-
-/** One round for a group: a member is chosen for each message, and each member gets its messages in one effect. */
+/** One round for a group: each message goes to the member whose turn it is, and each member gets one effect. */
 function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, now: Millis): boolean {
-  if (group.onHold) return false;
-  if (channel.stream?.index !== undefined) return deliverSelected(context, channel, group.consumer, now);
+  const { consumer } = group;
+  if (consumer !== undefined) releaseBefore(context, consumer, channel.first);
+  if (consumer !== undefined && !isShared(consumer)) {
+    if (group.lastSent < channel.last) askDispatchIfWanted(context, consumer);
+    return false;
+  }
+  if (group.onHold || (consumer !== undefined && consumer.dispatch.quota > 0)) return false;
   const from = Math.max(group.lastSent + 1, channel.first);
   const to = Math.min(channel.last, from + DELIVERY_BATCH - 1);
   const shares = new Map<Subscription, Sequence[]>();
   let sequence = from;
   let floor = 0;
-  for (; sequence <= to; sequence++) {
+  for (let turn = from; turn <= to; turn++) {
     const member = chooseForNew(group, floor);
     if (member === undefined) break;
     if (!member.suspect) floor = loadOf(member);
-    if (member.consumer !== undefined) member.consumer.wanted--;
+    // JetStream receivers are not assigned a message: they take theirs from the cursor, after the members.
+    if (member.consumer !== undefined) {
+      member.consumer.dispatch.quota++;
+      continue;
+    }
     member.pending.set(sequence, now + ackWait(member));
     const share = shares.get(member);
-    if (share === undefined) shares.set(member, [sequence]);
-    else share.push(sequence);
+    if (share === undefined) shares.set(member, [sequence++]);
+    else share.push(sequence++);
   }
-  if (sequence === from) return false;
-  group.missed += from - group.lastSent - 1;
-  group.lastSent = sequence - 1;
-  const { consumer } = group;
-  if (consumer !== undefined && !shares.has(consumer.outlet)) keepDelivered(context, consumer);
+  if (sequence > from) {
+    group.missed += from - group.lastSent - 1;
+    group.lastSent = sequence - 1;
+    if (consumer !== undefined) keepDelivered(context, consumer);
+  }
   for (const [member, sequences] of shares) {
     member.lastSent = sequences[sequences.length - 1]!;
     send(context, member, sequences, sequences, now + ackWait(member));
   }
+  if (consumer !== undefined && consumer.dispatch.quota > 0) context.askDispatch(consumer);
   return sequence > to && to < channel.last;
 }
 
-/** One round for a consumer of a stream of many subjects, which has its group for itself. */
-function deliverSelected(context: Context, channel: Channel, consumer: Consumer | undefined, now: Millis): boolean {
-  if (consumer === undefined || !consumer.outlet.initialised) return false;
-  const { outlet, group } = consumer;
-  const room = Math.min(consumer.wanted, outlet.maxInFlight - outlet.pending.size, DELIVERY_BATCH);
-  const sequences = selectionOf(consumer)!.after(Math.max(group.lastSent, channel.first - 1), room);
-  const last = sequences.at(-1);
-  if (last === undefined) return false;
-  consumer.wanted -= sequences.length;
-  group.lastSent = outlet.lastSent = last;
-  const deadline = now + ackWait(outlet);
-  for (const sequence of sequences) outlet.pending.set(sequence, deadline);
-  send(context, outlet, sequences, sequences, deadline);
-  return sequences.length === room && room === DELIVERY_BATCH;
+/** An overflow group is always asked: a new message can be the one that admits a waiting request. */
+function askDispatchIfWanted(context: Context, consumer: Consumer): void {
+  if (!isFull(consumer.outlet) || consumer.config.priority_policy === "overflow") context.askDispatch(consumer);
 }
 
 /** An ack arrived for `subscription`: it frees the message from whichever member of its group holds it. */
@@ -162,33 +164,4 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   forgetRedeliveries(context, holder, sequence);
   release(context, holder, sequence);
   if (keepsNeeded(holder.channel)) context.emit({ kind: "done with", channel: holder.channel, sequence });
-}
-
-/** Nobody needs to know any more how often the message was delivered again. */
-export function forgetRedeliveries(context: Context, subscription: Subscription, sequence: Sequence): void {
-  if (!repeatsOf(subscription).delete(sequence) || !isCounted(subscription)) return;
-  const { group } = subscription;
-  context.emit({ kind: "repeated", subscription: group?.consumer?.outlet ?? subscription, counts: [sequence, 0] });
-}
-
-/** A message is done with: acked, gone, or with another member now. Asks for more where that makes room. */
-export function release(context: Context, subscription: Subscription, sequence: Sequence): void {
-  const { pending } = subscription;
-  const wasFull = isFull(subscription);
-  if (!pending.delete(sequence)) return askIfRoom(context, subscription);
-  if (subscription.unsent.size > 0) subscription.unsent.delete(sequence);
-  subscription.consumer?.numbers.delete(sequence);
-  context.acked(subscription, sequence);
-  if (subscription.group !== undefined && subscription.freshAcks++ === 0) context.withFreshAcks.push(subscription);
-  if (wasFull) askIfRoom(context, subscription);
-}
-
-/** Asks for a round when there is room and something to give out. */
-export function askIfRoom(context: Context, subscription: Subscription): void {
-  if (isFull(subscription)) return;
-  const { group, channel, consumer } = subscription;
-  const selection = consumer && selectionOf(consumer);
-  if (selection !== undefined) {
-    if (selection.countBehind(consumer!.group.lastSent) > 0) context.askMore(channel);
-  } else if (hasNew(channel, group === undefined ? subscription.lastSent : group.lastSent)) context.askMore(channel);
 }

@@ -103,6 +103,16 @@ export type StreamEffect =
   | { readonly kind: "stream changed"; readonly channel: string }
   /** It is new, or configured anew. */
   | { readonly kind: "consumer changed"; readonly consumer: Consumer }
+  /** The consumer may have messages for its receivers: run a dispatch pass. */
+  | { readonly kind: "dispatch"; readonly consumer: Consumer }
+  /** A pending message has left the stream. `number` is its consumer sequence. */
+  | {
+    readonly kind: "removed unacknowledged";
+    readonly consumer: Consumer;
+    readonly sequence: Sequence;
+    readonly number: number;
+    readonly deliveries: number;
+  }
   /** Whoever waits for its messages waits in vain. */
   | { readonly kind: "consumer deleted"; readonly consumer: Consumer }
   /** A consumer needs the message no more: perhaps nobody does. */

@@ -6,7 +6,7 @@ import { readTtl, type StreamConfig } from "../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../protocol/bytes.ts";
 import type { MessageParts } from "../protocol/message_headers.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { numberPending } from "./consumers.ts";
+import { resumeConsumers } from "./consumers.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
 import type { Subject } from "./subject.ts";
@@ -184,11 +184,7 @@ export function trimTo(context: Context, channel: Channel, first: Sequence, orde
 
 /** All messages of a stream have been read back: its consumers can be served. */
 export function replayed(context: Context, channel: Channel): void {
-  channel.stream!.index!.watchers.clear();
-  for (const consumer of channel.consumers.values()) {
-    consumer.selection = undefined;
-    numberPending(consumer);
-  }
+  resumeConsumers(context, channel);
   trim(context, channel);
   context.askMore(channel);
 }

@@ -3,13 +3,16 @@ import type { DeliveryFact } from "../protocol/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../protocol/units.ts";
 import { startIdling } from "./channel.ts";
 import { armHeartbeat } from "./clients.ts";
-import { keepDelivered, numberPending } from "./consumers.ts";
+import { keepDelivered } from "./consumer_records.ts";
+import { numberPending } from "./consumers.ts";
 import type { Context } from "./context.ts";
+import { DispatchState } from "./dispatch_state.ts";
 import { learnFormerAcknowledged, learnSent, REASSIGNED, storeRecord } from "./queue_group.ts";
 import { isCounted, isExhausted, noteRedeliveries, repeatsOf, repeatsOfPending } from "./delivery_limits.ts";
-import { redeliver } from "./redelivery.ts";
+import { overdue as expire, redeliver } from "./redelivery.ts";
+import { releaseAllRemoved } from "./removed_messages.ts";
 import type { Channel, Consumer, QueueGroup, State, Subscription } from "./state.ts";
-import { ackWait, armAtMost, forgetLeadership, noteDeadline, pendingInOrder } from "./subscription.ts";
+import { ackWait, armAtMost, forgetLeadership, pendingInOrder, setDeadline } from "./subscription.ts";
 
 /** When a message was stored; 0n when it is gone. */
 export type TimestampOf = (channel: string, sequence: Sequence) => Nanos;
@@ -82,10 +85,11 @@ function forgetGroup({ limits }: Channel, group: QueueGroup): void {
 }
 
 function prepareConsumer(context: Context, consumer: Consumer): void {
-  consumer.outlet.initialised = true;
-  consumer.wanted = 0;
-  consumer.underWay = 0;
-  consumer.hasOverdue = false;
+  const { outlet, delivered } = consumer;
+  outlet.initialised = true;
+  consumer.dispatch = new DispatchState(outlet.pending);
+  consumer.dispatch.takeover = { last: outlet.channel.last, delivered };
+  releaseAllRemoved(context, consumer);
   numberPending(consumer);
   keepDelivered(context, consumer);
 }
@@ -125,15 +129,12 @@ function rebuildDeadlines(
       : isDue || reassigned.has(sequence)
       ? now
       : Math.min(stored, now) + ackWait(subscription);
-    pending.set(sequence, deadline);
-    noteDeadline(subscription, deadline);
+    setDeadline(subscription, sequence, deadline);
     if (deadline <= now) overdue.push(sequence);
     else if (deadline < earliest) earliest = deadline;
   }
-  if (overdue.length > 0 && subscription.consumer !== undefined) {
-    subscription.consumer.hasOverdue = true;
-    if (subscription.group!.members.length > 1) earliest = now;
-  } else if (overdue.length > 0) {
+  if (subscription.consumer !== undefined) return expire(context, subscription, now);
+  if (overdue.length > 0) {
     redeliver(context, subscription, overdue, now);
     for (const sequence of overdue) earliest = Math.min(earliest, pending.get(sequence)!);
   }
@@ -153,7 +154,10 @@ export function follow(context: Context): void {
     channel.moreAsked = false;
     for (const subscription of channel.subscriptions.values()) forgetLeadership(subscription);
     for (const group of channel.groups.values()) forgetGroup(channel, group);
-    for (const consumer of channel.consumers.values()) consumer.numbers.clear();
+    for (const consumer of channel.consumers.values()) {
+      consumer.numbers.clear();
+      consumer.dispatch = new DispatchState(consumer.outlet.pending);
+    }
   }
 }
 
@@ -262,7 +266,7 @@ export function statement(state: State): DeliveryFact[] {
 function repeatedBy(subscription: Subscription): Pick<DeliveryFact, "redeliveries" | "delivered"> {
   const { consumer, group } = subscription;
   if (consumer !== undefined) {
-    return { redeliveries: [...consumer.group.redeliveries].flat(), delivered: consumer.delivered + consumer.underWay };
+    return { redeliveries: [...consumer.group.redeliveries].flat(), delivered: consumer.delivered };
   }
   const redeliveries = group?.consumer === undefined ? repeatsOfPending(subscription) : [];
   return redeliveries.length === 0 ? {} : { redeliveries };

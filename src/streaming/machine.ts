@@ -26,11 +26,13 @@ import { settleOriginal } from "./dead_letters.ts";
 import { digestAfter } from "./digest.ts";
 import type { Effect, WakeKey } from "./effects.ts";
 import { follow, lead, learn, recollect, statement, type TimestampOf } from "./leader_state.ts";
-import { acknowledgeUpTo, giveBack, learnDelivered, numberDelivery, offerOverdue, postpone, want } from "./outlet.ts";
+import { type AckedDelivery, acknowledgeUpTo, learnDelivered, postpone } from "./consumer_acks.ts";
+import { endDispatch, markSent, nextDeliveries, skipMissing } from "./dispatch.ts";
+import { releaseRemoved } from "./removed_messages.ts";
 import type { StoredId } from "./message_ids.ts";
 import { judge, unjudge } from "./publish_conditions.ts";
 import type { KnownPublishes } from "./recent_publishes.ts";
-import { missing, overdue, redeliverAll, sentLate, undelivered } from "./redelivery.ts";
+import { missing, offerQueued, overdue, redeliverAll, sentLate, undelivered } from "./redelivery.ts";
 import { encodeSnapshot, type FirstOf, recentPublishes, restoreSnapshot, SnapshotWriter } from "./snapshot.ts";
 import { type Client, type Consumer, emptyState, type State, type Subscription } from "./state.ts";
 import { deleteMessage } from "./holes.ts";
@@ -77,6 +79,9 @@ export class Machine {
   apply(operation: Operation, index: number, now: Millis): Outcome {
     if (this.#writing !== undefined) this.#beforeOperation(operation);
     const outcome = this.#apply(operation, index, now);
+    const channel = "channel" in operation ? this.state.channels.get(operation.channel) : undefined;
+    const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
+    if (channel !== undefined) releaseRemoved(this.#context, channel, deleted);
     this.state.digest = digestAfter(this.state, operation, outcome);
     return outcome;
   }
@@ -243,7 +248,7 @@ export class Machine {
     subscription.initialised = true;
     if (subscription.onHold) redeliverAll(this.#context, subscription, now);
     const consumer = subscription.group?.consumer;
-    if (consumer !== undefined) offerOverdue(this.#context, consumer, now);
+    if (consumer !== undefined) offerQueued(this.#context, consumer, now);
     this.#context.askMore(subscription.channel);
   }
 
@@ -298,31 +303,34 @@ export class Machine {
     if (known !== undefined) replayed(this.#context, known);
   }
 
-  /** A consumer's JetStream clients ask for so many messages from now on, all together. */
-  want(consumer: Consumer, count: number, now: Millis): void {
+  /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */
+  nextDeliveries(consumer: Consumer, limit: number, first: Sequence): Sequence[] {
     this.#writing?.before(consumer.outlet.channel);
-    if (this.leading) want(this.#context, consumer, count, now);
+    return this.leading ? nextDeliveries(this.#context, consumer, limit, first) : [];
   }
 
-  /** The number of a delivery to them that is about to be made. */
-  numberDelivery(consumer: Consumer, sequence: Sequence): number {
+  /** A receiver has been sent the next of these messages. */
+  markSent(consumer: Consumer, sequence: Sequence, now: Millis): void {
     this.#writing?.before(consumer.outlet.channel);
-    return numberDelivery(this.#context, consumer, sequence);
+    if (this.leading) markSent(this.#context, consumer, sequence, now);
   }
 
-  /** Messages that were chosen for them were not sent: whoever asks next gets them. */
-  giveBack(consumer: Consumer, sequences: readonly Sequence[], now: Millis): void {
+  /** The store does not have the next of these messages. */
+  skipMissing(consumer: Consumer, sequence: Sequence): void {
     this.#writing?.before(consumer.outlet.channel);
-    if (this.leading) giveBack(this.#context, consumer, sequences, now);
+    if (this.leading) skipMissing(this.#context, consumer, sequence);
   }
 
-  /**
-   * They have got this message. Answers whether it is known as delivered now, so that an ack of it counts; else it is yet to
-   * come again.
-   */
-  learnDelivered(consumer: Consumer, sequence: Sequence, now: Millis): boolean {
+  /** Ends a dispatch pass. `demand`: how many more messages the receivers could take now. */
+  endDispatch(consumer: Consumer, demand: number, now: Millis): void {
     this.#writing?.before(consumer.outlet.channel);
-    return this.leading && learnDelivered(this.#context, consumer, sequence, now);
+    if (this.leading) endDispatch(this.#context, consumer, demand, now);
+  }
+
+  /** Returns whether an ack belongs to a delivery that has taken place, under this leader or the previous one. */
+  learnDelivered(consumer: Consumer, acked: AckedDelivery, now: Millis): boolean {
+    this.#writing?.before(consumer.outlet.channel);
+    return this.leading && learnDelivered(this.#context, consumer, acked, now);
   }
 
   /** They are done with all messages up to this one. */

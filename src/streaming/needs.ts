@@ -12,7 +12,7 @@ import { sequencesIn } from "../protocol/sequence_runs.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { trim } from "./gathering.ts";
-import { selectionOf } from "./selection.ts";
+import { consumersMatching, selectionOf } from "./selection.ts";
 import type { Channel, Consumer, Stream } from "./state.ts";
 import type { Subject } from "./subject.ts";
 
@@ -22,12 +22,9 @@ export function keepsNeeded({ stream }: Channel): boolean {
 }
 
 /** Whether any consumer will want messages of this subject. */
-export function isOfInterest({ stream, consumers }: Channel, subject: ByteRun): boolean {
-  if (stream!.config.retention !== "interest") return true;
-  for (const consumer of consumers.values()) {
-    if (consumer.config.direct !== true && selectionOf(consumer)!.wants(subject)) return true;
-  }
-  return false;
+export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
+  if (channel.stream!.config.retention !== "interest") return true;
+  return consumersMatching(channel, subject).some(({ config }) => config.direct !== true);
 }
 
 /** Those of these messages that may go; without `candidates` of all. */
@@ -48,12 +45,16 @@ export function unneeded(channel: Channel, candidates?: Iterable<Sequence>): Seq
   return gone.sort((a, b) => a - b);
 }
 
-function isNeeded({ stream, consumers }: Channel, sequence: Sequence, subject: Subject): boolean {
+function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
+  const { stream } = channel;
   if (stream!.spared.has(sequence)) return true;
-  const takers = [...consumers.values()].filter((each) =>
+  const takers = consumersMatching(channel, subject.bytes).filter((each) =>
     each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)
   );
-  if (stream!.config.retention === "workqueue") return !takers.some((each) => isDoneBy(each, sequence));
+  if (stream!.config.retention === "workqueue") {
+    // A consumer has not processed the messages before its start.
+    return !takers.some((each) => sequence >= (each.config.opt_start_seq ?? 0) && isDoneBy(each, sequence));
+  }
   return !takers.every((each) => isDoneBy(each, sequence));
 }
 

@@ -149,7 +149,7 @@ function reassign(context: Context, group: QueueGroup, former: Subscription, now
     if (share === undefined) shares.set(successor, share = []);
     share.push(sequence);
     setDeadline(successor, sequence, context.leading ? now + TRANSFER_DELAY : REASSIGNED);
-    if (former.unsent.has(sequence)) successor.unsent.add(sequence);
+    if (former.unsent.has(sequence) && successor.consumer === undefined) successor.unsent.add(sequence);
     if (sequence > successor.lastSent) successor.lastSent = sequence;
   }
   for (const [successor, sequences] of shares) {
@@ -253,7 +253,7 @@ function isBetter(member: Subscription, than: Subscription): boolean {
  * together with its messages, and before those of the others, and would get the most.
  */
 export function loadOf(member: Subscription): number {
-  return member.pending.size + member.freshAcks;
+  return member.pending.size + member.freshAcks + (member.consumer?.dispatch.quota ?? 0);
 }
 
 /** Moves the head to the tail when it was chosen. */

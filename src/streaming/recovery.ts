@@ -8,7 +8,8 @@ import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.t
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { addChannel, channelLimits, newChannel } from "./channel.ts";
 import { addClient, newClient } from "./clients.ts";
-import { consumerKey, newOutlet, redeliveriesKey, restoreConsumer } from "./consumers.ts";
+import { consumerKey, redeliveriesKey } from "./consumer_records.ts";
+import { newOutlet, restoreConsumer } from "./consumers.ts";
 import { restoreOrigins } from "./copies.ts";
 import { isCounted, noteRedeliveries } from "./delivery_limits.ts";
 import { restoreHoles } from "./holes.ts";

@@ -6,13 +6,20 @@
  */
 import type { Millis, Sequence } from "../protocol/units.ts";
 import { type Context, DELIVERY_BATCH } from "./context.ts";
-import { askIfRoom, forgetRedeliveries, release } from "./delivery.ts";
-import { noteDelivered } from "./consumers.ts";
 import { endExhausted } from "./dead_letters.ts";
 import { isCounted, repeatsOf, repeatWait } from "./delivery_limits.ts";
+import { askIfRoom, forgetRedeliveries, release } from "./pending.ts";
 import { chooseForRedelivery } from "./queue_group.ts";
-import type { QueueGroup, Subscription } from "./state.ts";
-import { ackWait, armAtMost, noteDeadline, pendingInOrder, setDeadline, sortDeadlines } from "./subscription.ts";
+import type { Consumer, QueueGroup, Subscription } from "./state.ts";
+import {
+  ackWait,
+  armAtMost,
+  noteDeadline,
+  pendingInOrder,
+  queueRedelivery,
+  setDeadline,
+  sortDeadlines,
+} from "./subscription.ts";
 
 /** What is due this soon goes along. Milliseconds. */
 const LOOK_AHEAD = 15;
@@ -34,6 +41,7 @@ export function overdue(context: Context, subscription: Subscription, now: Milli
   const { pending, group } = subscription;
   if (!context.leading || subscription.offline || pending.size === 0) return;
   if (!subscription.initialised) return armAtMost(context, subscription, now + ackWait(subscription));
+  if (subscription.consumer !== undefined) return expireAckWaits(context, subscription.consumer, now);
   if (group === undefined) retryUnsent(context, subscription);
   if (group === undefined && subscription.suspect) {
     context.debug(() => {
@@ -43,14 +51,28 @@ export function overdue(context: Context, subscription: Subscription, now: Milli
     return armAtMost(context, subscription, now + ackWait(subscription));
   }
   const due = collectDue(subscription, now);
-  let sent: readonly Sequence[] = due.sequences;
-  if (sent.length > 0) {
-    if (group === undefined) redeliver(context, subscription, sent, now);
-    else sent = redeliverInGroup(context, group, subscription, sent, now);
+  if (due.sequences.length > 0) {
+    if (group === undefined) redeliver(context, subscription, due.sequences, now);
+    else redeliverInGroup(context, group, subscription, due.sequences, now);
   }
   let at = due.next;
-  for (const sequence of sent) at = Math.min(at, pending.get(sequence) ?? Infinity);
+  for (const sequence of due.sequences) at = Math.min(at, pending.get(sequence) ?? Infinity);
   if (pending.size > 0) armAtMost(context, subscription, Math.max(at, now));
+}
+
+function expireAckWaits(context: Context, { group, outlet, dispatch }: Consumer, now: Millis): void {
+  const expired = dispatch.deadlines.takeExpired(now, DELIVERY_BATCH);
+  redeliverInGroup(context, group, outlet, expired.filter((sequence) => !dispatch.redeliveryQueue.has(sequence)), now);
+  armAtMost(context, outlet, Math.max(dispatch.deadlines.next, now));
+}
+
+/** Offers the redelivery queue, which no JetStream receiver takes, to the STAN members of the group. */
+export function offerQueued(context: Context, { group, outlet, dispatch }: Consumer, now: Millis): void {
+  const { redeliveryQueue } = dispatch;
+  if (redeliveryQueue.size === 0 || !group.members.some((member) => member !== outlet && member.initialised)) return;
+  const sequences = [...redeliveryQueue];
+  redeliveryQueue.clear();
+  redeliverInGroup(context, group, outlet, sequences, now);
 }
 
 /** What did not go out is given out with what is new, in a round of its channel. */
@@ -123,7 +145,7 @@ function nextDeadline(previous: Millis, wait: Millis, now: Millis): Millis {
 }
 
 /** Counts one more redelivery; 32 bits, and never 0. */
-function countUp(redeliveries: Map<Sequence, number>, sequence: Sequence): number {
+export function countUp(redeliveries: Map<Sequence, number>, sequence: Sequence): number {
   const count = (((redeliveries.get(sequence) ?? 0) + 1) >>> 0) || 1;
   redeliveries.set(sequence, count);
   return count;
@@ -140,8 +162,8 @@ interface Share {
 }
 
 /**
- * Offers overdue messages of `owner` to the group's best members. Answers those that have a new deadline: others wait until
- * a JetStream client asks for messages.
+ * Offers overdue messages of `owner` to the group's least loaded members. The share of the JetStream receivers is not sent
+ * here: it joins the consumer's redelivery queue.
  */
 function redeliverInGroup(
   context: Context,
@@ -149,50 +171,50 @@ function redeliverInGroup(
   owner: Subscription,
   sequences: readonly Sequence[],
   now: Millis,
-): readonly Sequence[] {
+): void {
   const shares = new Map<Subscription, Share>();
   const left: Sequence[] = [];
-  const waiting = new Set<Sequence>();
   for (const sequence of sequences) {
     if (endExhausted(context, owner, sequence, now)) continue;
-    const receiver = chooseForRedelivery(group);
+    const receiver = chooseForRedelivery(group) ?? (owner.consumer === undefined ? undefined : owner);
     if (receiver === undefined) {
-      if (group.consumer === undefined || group.members.length > 1) {
-        setDeadline(owner, sequence, now + NO_MEMBER_RETRY);
-      } else waiting.add(sequence);
+      setDeadline(owner, sequence, now + NO_MEMBER_RETRY);
       continue;
     }
-    if (receiver.consumer !== undefined) receiver.consumer.wanted--;
     let share = shares.get(receiver);
     if (share === undefined) shares.set(receiver, share = { sequences: [], counts: [], moved: [], first: [] });
-    if (owner.unsent.delete(sequence)) share.first.push(sequence);
+    const isUnsent = owner.unsent.delete(sequence);
+    if (receiver.consumer !== undefined) queueRedelivery(receiver.consumer, sequence, now);
     else {
-      share.sequences.push(sequence);
-      share.counts.push(countUp(group.redeliveries, sequence));
+      if (isUnsent) share.first.push(sequence);
+      else {
+        share.sequences.push(sequence);
+        share.counts.push(countUp(group.redeliveries, sequence));
+      }
+      const wait = repeatWait(receiver, group.redeliveries.get(sequence) ?? 0, ackWait(receiver));
+      setDeadline(
+        receiver,
+        sequence,
+        receiver === owner ? nextDeadline(owner.pending.get(sequence)!, wait, now) : now + wait,
+      );
     }
-    const wait = repeatWait(receiver, group.redeliveries.get(sequence) ?? 0, ackWait(receiver));
-    if (receiver === owner) {
-      setDeadline(owner, sequence, nextDeadline(owner.pending.get(sequence)!, wait, now));
-    } else {
-      share.moved.push(sequence);
-      left.push(sequence);
-      setDeadline(receiver, sequence, now + wait);
-      if (sequence > receiver.lastSent) receiver.lastSent = sequence;
-    }
+    if (receiver === owner) continue;
+    share.moved.push(sequence);
+    left.push(sequence);
+    if (sequence > receiver.lastSent) receiver.lastSent = sequence;
   }
   for (const [receiver, { moved }] of shares) {
     if (moved.length > 0) context.emit({ kind: "sent", subscription: receiver, sequences: moved });
   }
   for (const sequence of left) release(context, owner, sequence);
-  if (group.consumer !== undefined) {
-    if (waiting.size > 0) group.consumer.hasOverdue = true;
-  }
   if (isCounted(owner)) noteRepeated(context, group.consumer?.outlet ?? owner, shares.values());
   for (const [receiver, share] of shares) {
-    sendShare(context, receiver, share);
-    if (receiver !== owner) armAtMost(context, receiver, now + ackWait(receiver));
+    if (receiver.consumer !== undefined) context.askDispatch(receiver.consumer);
+    else {
+      sendShare(context, receiver, share);
+      if (receiver !== owner) armAtMost(context, receiver, now + ackWait(receiver));
+    }
   }
-  return waiting.size === 0 ? sequences : sequences.filter((sequence) => !waiting.has(sequence));
 }
 
 function sendShare(context: Context, receiver: Subscription, { first, sequences, counts }: Share): void {
@@ -213,14 +235,11 @@ function withoutExhausted(
   return sequences.filter((sequence) => !endExhausted(context, subscription, sequence, now));
 }
 
-/** How often messages were delivered outlives this leader, as does the number of a consumer's last delivery. */
+/** Records the redelivery counts, which outlive this leader. */
 function noteRepeated(context: Context, subscription: Subscription, shares: Iterable<Share>): void {
   const counts: number[] = [];
   for (const share of shares) share.sequences.forEach((sequence, i) => counts.push(sequence, share.counts[i]!));
-  if (counts.length === 0) return;
-  context.emit({ kind: "repeated", subscription, counts });
-  const { consumer } = subscription;
-  if (consumer !== undefined) noteDelivered(context, consumer, counts.length / 2);
+  if (counts.length > 0) context.emit({ kind: "repeated", subscription, counts });
 }
 
 /**

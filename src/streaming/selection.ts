@@ -1,31 +1,58 @@
-/** Which messages of a stream of many subjects are for a consumer: by its filters, and by how it wants to begin. */
+/** Which messages of an indexed stream belong to a consumer, according to its filters and its deliver policy. */
 import type { ConsumerConfig } from "../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../protocol/bytes.ts";
 import { hasWildcard, matches } from "../protocol/subjects.ts";
 import { anyByteFilter, type ByteFilter } from "../protocol/subject_filter.ts";
 import type { Sequence } from "../protocol/units.ts";
+import { ConsumerIndex } from "./consumer_index.ts";
 import type { Channel, Consumer } from "./state.ts";
 import type { Subject } from "./subject.ts";
-import { type IndexWatcher, SubjectIndex } from "./subject_index.ts";
+import { SubjectIndex } from "./subject_index.ts";
 
 export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
   return one === undefined ? several : [one];
 }
 
-/** `undefined`: all messages of its stream are for the consumer, one after the other. */
+/** Returns `undefined` if the stream has no index and all its messages belong to the consumer. */
 export function selectionOf(consumer: Consumer): Selection | undefined {
+  if (consumer.selection !== undefined) return consumer.selection;
   const index = consumer.outlet.channel.stream?.index;
   if (index === undefined) return isForNone(consumer) ? NOTHING : undefined;
-  return consumer.selection ??= new Selection(index, consumer.config, consumer.lastOnlyUpTo);
+  const filters = filtersOf(consumer.config);
+  const selection = consumer.selection = new Selection(index, filters, consumer.lastOnlyUpTo);
+  ConsumerIndex.of(index).add(consumer, selection, filters);
+  return selection;
 }
 
-/** Whether it wants other subjects than that of the channel. */
+/** Discards the selection of a consumer that was deleted or got other filters. */
+export function dropSelection(consumer: Consumer): void {
+  consumer.selection = undefined;
+  consumerIndexOf(consumer.outlet.channel)?.delete(consumer);
+}
+
+/** Returns `undefined` if the channel is not an indexed stream, or if none of its consumers has had a selection yet. */
+export function consumerIndexOf({ stream }: Channel): ConsumerIndex | undefined {
+  return stream?.index === undefined ? undefined : ConsumerIndex.find(stream.index);
+}
+
+/** The consumers of an indexed stream whose filters match the subject. */
+export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[] {
+  const indexed = ConsumerIndex.of(channel.stream!.index!);
+  if (indexed.size < channel.consumers.size) {
+    for (const consumer of channel.consumers.values()) {
+      selectionOf(consumer);
+    }
+  }
+  return indexed.matching(subject);
+}
+
+/** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
 export function isForNone({ config, outlet: { channel } }: Consumer): boolean {
   if (config.filter_subject === undefined && config.filter_subjects === undefined) return false;
   return channel.stream?.index === undefined && !filtersOf(config).some((filter) => matches(filter, channel.name));
 }
 
-/** Messages for a subscription, or its group, behind its position, of a channel whose first message is `first`. */
+/** The number of messages after `lastSent` for a subscription or its group, in a channel that begins at `first`. */
 export function countUndelivered(
   channel: Channel,
   lastSent: Sequence,
@@ -37,7 +64,7 @@ export function countUndelivered(
   return Math.max(0, channel.last - Math.max(lastSent + 1, first) + 1);
 }
 
-/** The first of them; `undefined`: there is none. */
+/** The first of those messages; `undefined` if there is none. */
 export function firstUndelivered(
   channel: Channel,
   lastSent: Sequence,
@@ -50,98 +77,107 @@ export function firstUndelivered(
   return next > channel.last ? undefined : next;
 }
 
-/** So many subjects without wildcards are followed one by one; with more all messages are looked at. */
-const FOLLOWED_MAX = 32;
+/** Up to this number of literal filters, a search follows each subject's chain of messages instead of scanning the stream. */
+const CHAINS_MAX = 32;
 
-export class Selection implements IndexWatcher {
+/** A view of a subject index. Its owner reports every change of a matching subject. */
+export class Selection {
   readonly #index: SubjectIndex;
-  /** Of the messages up to this one only the last of each subject counts. */
+  /** Among the messages up to this sequence, only the last of each subject is selected. */
   readonly #lastOnlyUpTo: Sequence;
-  #filters: readonly string[];
-  #isWanted: ByteFilter;
-  /** How many there are behind the message `#at`. */
+  readonly #filters: readonly string[];
+  readonly #isWanted: ByteFilter;
+  readonly #followsChains: boolean;
+  /** Invariant: `#countAfter` selected messages have a sequence above `#at`. */
   #at: Sequence = 0;
-  #behind: number;
-  /** There is nothing for it after the first of these, up to the second. */
-  #quiet: readonly [Sequence, Sequence] = [0, 0];
+  #countAfter: number;
+  /** Invariant: no message in `(#gapFrom, #gapTo]` is selected. Scans skip this range. */
+  #gapFrom: Sequence = 0;
+  #gapTo: Sequence = 0;
 
-  constructor(index: SubjectIndex, config: ConsumerConfig, lastOnlyUpTo: Sequence) {
+  constructor(index: SubjectIndex, filters: readonly string[], lastOnlyUpTo: Sequence) {
     this.#index = index;
     this.#lastOnlyUpTo = lastOnlyUpTo;
-    this.#filters = filtersOf(config);
-    this.#isWanted = anyByteFilter(this.#filters);
-    this.#behind = this.#countAll();
-    index.watchers.add(this);
+    this.#filters = filters;
+    this.#isWanted = anyByteFilter(filters);
+    this.#followsChains = filters.length > 0 && filters.length <= CHAINS_MAX && !filters.some(hasWildcard);
+    this.#countAfter = this.#countAll();
   }
 
-  configure(config: ConsumerConfig): void {
-    this.#filters = filtersOf(config);
-    this.#isWanted = anyByteFilter(this.#filters);
-    this.restored();
-  }
-
-  restored(): void {
-    this.#quiet = [0, 0];
-    this.#behind = this.#count(this.#at, Infinity);
-  }
-
-  end(): void {
-    this.#index.watchers.delete(this);
-  }
-
-  /** Whether messages of this subject are for it. */
+  /** Whether a filter matches the subject. */
   wants(subject: ByteRun): boolean {
     return this.#isWanted(subject);
   }
 
-  /** How many messages after this one are for it. */
-  countBehind(sequence: Sequence): number {
-    if (sequence > this.#at) this.#behind -= this.#count(this.#at, sequence);
-    else if (sequence < this.#at) this.#behind += this.#count(sequence, this.#at);
-    this.#at = sequence;
-    return this.#behind;
+  /** Whether the message is selected, delivered or not. */
+  takes(sequence: Sequence, subject: Subject): boolean {
+    return this.#isWanted(subject.bytes) && this.#isCurrent(sequence);
   }
 
-  /** The next messages after this one, so many at most. */
-  after(sequence: Sequence, most: number): Sequence[] {
+  /** The number of selected messages after `sequence`. The cost is the distance from the previous call's sequence. */
+  countBehind(sequence: Sequence): number {
+    if (sequence > this.#at && this.#countAfter > 0) {
+      this.#countAfter = sequence >= this.#index.last ? 0 : this.#countAfter - this.#count(this.#at, sequence);
+    } else if (sequence < this.#at) this.#countAfter += this.#count(sequence, this.#at);
+    this.#at = sequence;
+    return this.#countAfter;
+  }
+
+  /** At most `limit` selected messages after `sequence`, ascending. */
+  after(sequence: Sequence, limit: number): Sequence[] {
     const found: Sequence[] = [];
-    if (most <= 0) return found;
-    const [quietFrom, quietTo] = this.#quiet;
-    const start = sequence >= quietFrom && sequence < quietTo ? quietTo : sequence;
-    this.#visit(start + 1, (each) => {
-      if (this.#counts(each)) found.push(each);
-      return found.length < most;
+    const count = Math.min(limit, this.countBehind(sequence));
+    if (count <= 0) return found;
+    this.#visit(sequence, (each) => {
+      if (this.#isCurrent(each)) found.push(each);
+      return found.length < count;
     });
-    if (found.length === 0) this.#quiet = [sequence, Math.max(start, this.#index.last)];
+    if (found.length > 0) this.#setGap(sequence, found[0]! - 1);
     return found;
   }
 
-  added(sequence: Sequence, subject: ByteRun): void {
-    if (sequence > this.#at && this.#isWanted(subject)) this.#behind++;
+  /** A message with a matching subject was appended. */
+  added(sequence: Sequence): void {
+    // A rolled-back append frees its sequence for another subject.
+    if (this.#gapTo >= sequence) this.#gapTo = sequence - 1;
+    if (sequence <= this.#at) return;
+    if (this.#countAfter++ === 0) this.#setGap(this.#at, sequence - 1);
   }
 
+  /** A message with a matching subject is about to be removed. */
   removing(sequence: Sequence, subject: Subject): void {
-    if (!this.takes(sequence, subject)) return;
-    if (sequence > this.#at) this.#behind--;
+    if (!this.#isCurrent(sequence)) return;
+    if (sequence > this.#at) this.#countAfter--;
     if (sequence > this.#lastOnlyUpTo) return;
-    // The one before is the last of its subject now.
-    if (subject.lastUpTo(sequence - 1) > this.#at) this.#behind++;
-    this.#quiet = [0, 0];
+    // Its predecessor becomes the last message of the subject.
+    if (subject.lastUpTo(sequence - 1) > this.#at) this.#countAfter++;
+    this.#setGap(0, 0);
   }
 
-  /** Between these two, without the first. */
+  /** The index changed in a way that was not reported message by message. */
+  recount(): void {
+    this.#setGap(0, 0);
+    this.#countAfter = this.#count(this.#at, Infinity);
+  }
+
+  #setGap(from: Sequence, to: Sequence): void {
+    this.#gapFrom = from;
+    this.#gapTo = to;
+  }
+
+  /** The number of selected messages in `(after, to]`. */
   #count(after: Sequence, to: Sequence): number {
     let count = 0;
-    this.#visit(after + 1, (sequence) => {
-      if (sequence > to) return false;
-      if (this.#counts(sequence)) count++;
-      return true;
-    });
+    this.#visit(after, (sequence) => {
+      if (sequence <= to && this.#isCurrent(sequence)) count++;
+      return sequence < to;
+    }, to);
     return count;
   }
 
-  /** Its messages from the first to the last; subjects tell how many they have. */
+  /** Counts from the subject table where possible, which is smaller than the stream. */
   #countAll(): number {
+    if (this.#filters.length === 0 && this.#lastOnlyUpTo === 0) return this.#index.size;
     let count = 0;
     for (const subject of this.#index.subjectsOf(this.#filters)) {
       if (this.#lastOnlyUpTo === 0) count += subject.count;
@@ -151,38 +187,29 @@ export class Selection implements IndexWatcher {
     return count;
   }
 
-  /** Visits the messages from `from` on whose subjects are wanted, in order, until `visitor` answers `false`. */
-  #visit(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
+  /** Visits the messages after `after` whose subjects match, in order, until `visitor` returns `false` or `to` is passed. */
+  #visit(after: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence = Infinity): void {
     const index = this.#index;
-    if (!this.#isFollowing) {
-      index.visit(from, (sequence, subject) => !this.#isWanted(subject.bytes) || visitor(sequence));
+    const from = (after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1;
+    if (!this.#followsChains) {
+      index.visit(from, (sequence, subject) => sequence <= to && (!this.#isWanted(subject.bytes) || visitor(sequence)));
       return;
     }
-    const subjects = Array.from(index.subjectsOf(this.#filters), (subject) => subject.firstFrom(from));
-    for (let next = subjects.filter((sequence) => sequence > 0); next.length > 0;) {
+    const heads = Array.from(index.subjectsOf(this.#filters), (subject) => subject.firstFrom(from));
+    for (let next = heads.filter((sequence) => sequence > 0); next.length > 0;) {
       const first = Math.min(...next);
       if (!visitor(first)) return;
-      const behind = index.nextTo(first);
-      next = next.flatMap((each) => each !== first ? [each] : behind === 0 ? [] : [behind]);
+      const successor = index.nextTo(first);
+      next = next.flatMap((each) => each !== first ? [each] : successor === 0 ? [] : [successor]);
     }
   }
 
-  get #isFollowing(): boolean {
-    const { length } = this.#filters;
-    return length > 0 && length <= FOLLOWED_MAX && !this.#filters.some(hasWildcard);
-  }
-
-  /** Whether the message is for it, delivered or not. */
-  takes(sequence: Sequence, subject: Subject): boolean {
-    return this.#isWanted(subject.bytes) && this.#counts(sequence);
-  }
-
-  /** Whether it is for the consumer, as its subject is. */
-  #counts(sequence: Sequence): boolean {
+  /** Whether the deliver policy selects a message whose subject matches. */
+  #isCurrent(sequence: Sequence): boolean {
     if (sequence > this.#lastOnlyUpTo) return true;
     const next = this.#index.nextTo(sequence);
     return next === 0 || next > this.#lastOnlyUpTo;
   }
 }
 
-const NOTHING = new Selection(new SubjectIndex(), { filter_subjects: [] } as unknown as ConsumerConfig, 0);
+const NOTHING = new Selection(new SubjectIndex(), [], 0);

@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { rounds } from "../../tests/support/series.ts";
-import type { ConsumerConfig } from "../protocol/jetstream/mod.ts";
 import { matches } from "../protocol/subjects.ts";
 import { Selection } from "./selection.ts";
 import { SubjectIndex } from "./subject_index.ts";
@@ -27,7 +26,12 @@ Deno.test("a selection finds and counts the messages that a consumer wants, what
       let list = begun.map((subject, i) => ({ sequence: i + 1, subject }));
       for (const { sequence, subject } of list) index.add(sequence, subject, 1);
       const upTo = isLastOnly ? begun.length : 0;
-      const selection = new Selection(index, { filter_subjects: filters } as unknown as ConsumerConfig, upTo);
+      const selection = new Selection(index, filters, upTo);
+      index.watchers.add({
+        added: (sequence, subject) => selection.wants(subject) && selection.added(sequence),
+        removing: (sequence, subject) => selection.wants(subject.bytes) && selection.removing(sequence, subject),
+        restored: () => selection.recount(),
+      });
       let last = begun.length;
       for (const { kind, subject, place } of steps) {
         if (kind === "add") {

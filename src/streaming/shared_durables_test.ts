@@ -41,7 +41,7 @@ Deno.test("the durable's client keeps its subscription, and takes turns with Jet
   assert.deepEqual(driver.received(durable.inbox), [1, 2]);
   const consumer = driver.consumer("me_d", {}, NAME);
   driver.ack(durable, 1, 2);
-  driver.machine.want(consumer, 100, driver.now);
+  driver.demand(consumer, 100);
   driver.publish(4);
   assert.equal(driver.received(durable.inbox).length, 2);
   assert.equal(driver.received("consumer me_d").length, 2);

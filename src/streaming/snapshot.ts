@@ -263,8 +263,7 @@ function channelSnapshot(channel: Channel, first: Sequence): ChannelSnapshot {
   };
 }
 
-function consumerSnapshot({ name, config, created, outlet, group, lastOnlyUpTo, ...counts }: Consumer) {
-  const delivered = counts.delivered + counts.underWay;
+function consumerSnapshot({ name, config, created, outlet, group, lastOnlyUpTo, delivered }: Consumer) {
   const redeliveries = [...group.redeliveries].sort(([a], [b]) => a - b).flat();
   return { name, config: JSON.stringify(config), created, outlet: outlet.id, delivered, redeliveries, lastOnlyUpTo };
 }

@@ -5,6 +5,7 @@
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ConsumerConfig, StreamConfig } from "../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
+import type { DispatchState } from "./dispatch_state.ts";
 import type { FormerLimits } from "./gathering.ts";
 import type { Holes } from "./holes.ts";
 import type { MessageIds } from "./message_ids.ts";
@@ -122,12 +123,8 @@ export interface Consumer {
   delivered: number;
   /** What the store was told of that, and where the group stood then; `undefined`: it may not know. */
   noted: { readonly number: number; readonly at: Sequence } | undefined;
-  /** Leader only: messages that were chosen for them and have not been sent yet. */
-  underWay: number;
-  /** Leader only: how many more messages they ask for at the moment. */
-  wanted: number;
-  /** Leader only: messages are due again, and wait until somebody asks. */
-  hasOverdue: boolean;
+  /** Leader only. */
+  dispatch: DispatchState;
   /** When this replica heard that it begins, or begins anew (monotonic); 0: it came with the state. */
   since: Millis;
   /** What counted as sent when it was made, or when this server came to know it. */

@@ -4,7 +4,7 @@ import type { SubscriptionState } from "../protocol/stored_records.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { isCounted } from "./delivery_limits.ts";
-import type { Channel, Client, QueueGroup, Subscription } from "./state.ts";
+import type { Channel, Client, Consumer, QueueGroup, Subscription } from "./state.ts";
 
 /** Beyond this disorder the deadlines of a subscription are sorted again. Milliseconds. */
 const DISORDER_MAX = 100;
@@ -134,22 +134,44 @@ export function ackWait({ ackWaitInSecs, channel, consumer }: Subscription): Mil
   return backoff === undefined || consumer !== undefined ? ackWaitInSecs * 1_000 : backoff[0]!;
 }
 
-/** Whether nothing new may be sent to it: before an ack, or before JetStream clients ask for more. */
+/** Whether no new message may be sent: the in-flight limit is reached, or the JetStream receivers have no demand. */
 export function isFull(subscription: Subscription): boolean {
-  return subscription.pending.size >= subscription.maxInFlight || isUnwanted(subscription);
+  const { pending, maxInFlight, consumer } = subscription;
+  if (consumer === undefined) return pending.size >= maxInFlight;
+  return pending.size + consumer.dispatch.quota >= maxInFlight || isUnwanted(subscription);
 }
 
-/** Whether it stands for JetStream clients none of whom asks for anything. */
+/** Whether this is a consumer's subscription whose receivers cannot take more than what already waits for them. */
 export function isUnwanted({ consumer }: Subscription): boolean {
-  return consumer !== undefined && consumer.wanted <= 0;
+  if (consumer === undefined) return false;
+  const { demand, quota, redeliveryQueue } = consumer.dispatch;
+  return demand <= quota + redeliveryQueue.size;
 }
 
-/** Notes when a pending message is due; it becomes the last in the order of deadlines. */
+/** Whether STAN members take part in the consumer's group. */
+export function isShared({ group }: Consumer): boolean {
+  return group.members.length > 1;
+}
+
+/** Makes a message pending, or gives it a new ack deadline. */
 export function setDeadline(subscription: Subscription, sequence: Sequence, deadline: Millis): void {
-  const { pending } = subscription;
+  const { pending, consumer } = subscription;
+  if (consumer !== undefined) {
+    pending.set(sequence, deadline);
+    consumer.dispatch.redeliveryQueue.delete(sequence);
+    consumer.dispatch.deadlines.add(sequence, deadline);
+    return;
+  }
+  // A STAN subscription keeps `pending` roughly in the order of deadlines.
   pending.delete(sequence);
   pending.set(sequence, deadline);
   noteDeadline(subscription, deadline);
+}
+
+/** Makes a message that was sent before wait for the consumer's next receiver. */
+export function queueRedelivery({ outlet, dispatch }: Consumer, sequence: Sequence, now: Millis): void {
+  outlet.pending.set(sequence, now);
+  dispatch.redeliveryQueue.add(sequence);
 }
 
 /** Keeps account of how far the deadlines in `pending` are from ascending. */

@@ -89,7 +89,8 @@ const STALLED: ReadonlySet<ConditionName> = new Set(
  * batch, so `unasked` counts only after an ack wait has expired.
  */
 export function isStalled({ consumer }: Subscription, name: ConditionName): boolean {
-  return STALLED.has(name) || (name === "unasked" && consumer?.hasOverdue === true);
+  return STALLED.has(name) ||
+    (name === "unasked" && consumer !== undefined && consumer.dispatch.redeliveryQueue.size > 0);
 }
 
 /** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
@@ -128,7 +129,7 @@ function nameOf(subscription: Subscription, undelivered: number, leader: Leader)
     if (subscription.unsent.size > 0) return "send_failed";
   }
   if (pending.size >= maxInFlight) return "full";
-  const hasOverdue = pending.size > 0 && subscription.consumer?.hasOverdue === true;
+  const hasOverdue = (subscription.consumer?.dispatch.redeliveryQueue.size ?? 0) > 0;
   if (leader === "here" && isUnwanted(subscription) && (undelivered > 0 || hasOverdue)) return "unasked";
   if (undelivered > 0) return "delivering";
   if (pending.size === 0) return "idle";

@@ -14,15 +14,17 @@ import {
   readStreamConfig,
   type StreamConfig,
 } from "../../src/protocol/jetstream/mod.ts";
-import { redeliveriesKey } from "../../src/streaming/consumers.ts";
+import { redeliveriesKey } from "../../src/streaming/consumer_records.ts";
 import {
   admitSubscribe,
   type Channel,
   type Consumer,
   consumerGroup,
+  DELIVERY_BATCH,
   type Effect,
   Machine,
   type MachineSettings,
+  priorDeliveries,
   recoverState,
   startTime,
   type Subscription,
@@ -107,6 +109,8 @@ export class MachineDriver {
   /** By subscription, not by inbox: a resumed durable has a new inbox while the old one is still listened on. */
   readonly #listening = new Map<Subscription, string>();
   readonly #more = new Set<string>();
+  readonly #dispatchDue = new Set<Consumer>();
+  readonly #receivers = new WeakMap<Consumer, { count: number; refuses: (sequence: number) => boolean }>();
   #index = 0;
   #inboxes = 0;
 
@@ -315,9 +319,42 @@ export class MachineDriver {
 
   /** JetStream clients ask for so many messages; answers what they get now. */
   pull(consumer: Consumer, count: number): (number | string)[] {
-    this.machine.want(consumer, count, this.now);
-    this.settle();
+    this.demand(consumer, count);
     return this.received(inboxOf(consumer));
+  }
+
+  /** From now on the consumer's receivers take `count` more messages. They refuse every message for which `refuses` holds. */
+  demand(consumer: Consumer, count: number, refuses: (sequence: number) => boolean = () => false): void {
+    this.#receivers.set(consumer, { count, refuses });
+    this.#dispatchDue.add(consumer);
+    this.settle();
+  }
+
+  /** One dispatch pass, as the server runs it. */
+  #dispatch(consumer: Consumer): void {
+    const { machine } = this;
+    const { name, consumers } = consumer.outlet.channel;
+    if (consumers.get(consumer.name) !== consumer || machine.state.channels.get(name) !== consumer.outlet.channel) {
+      return;
+    }
+    const receivers = this.#receivers.get(consumer) ?? { count: 0, refuses: () => true };
+    const sequences = machine.nextDeliveries(consumer, Math.min(receivers.count, DELIVERY_BATCH), this.#first(name));
+    for (const sequence of sequences) {
+      const count = priorDeliveries(consumer, sequence);
+      if (count === undefined) continue;
+      if (!holds(this.#storeOf(name), sequence)) machine.skipMissing(consumer, sequence);
+      else if (receivers.refuses(sequence)) receivers.count = 0;
+      else {
+        receivers.count--;
+        machine.markSent(consumer, sequence, this.now);
+        const { pending, maxInFlight } = consumer.outlet;
+        const seen = { at: this.now, pending: pending.size, inFlight: maxInFlight, number: consumer.delivered };
+        this.deliveries.push({ inbox: inboxOf(consumer), sequence, count, ...seen });
+      }
+      if (receivers.count === 0) break;
+    }
+    machine.endDispatch(consumer, receivers.count, this.now);
+    if (sequences.length > 0 && receivers.count > 0) this.#dispatchDue.add(consumer);
   }
 
   ack(subscription: Subscription, ...sequences: number[]): void {
@@ -398,11 +435,16 @@ export class MachineDriver {
   /** Performs effects and rounds until nothing is left to do at this moment. */
   settle(): void {
     this.perform();
-    for (let rounds = 0; this.#more.size > 0; rounds++) {
+    for (let rounds = 0; this.#more.size + this.#dispatchDue.size > 0; rounds++) {
       if (rounds > 100_000) throw new Error("the machine asks for more for ever");
       for (const name of [...this.#more]) {
         this.#more.delete(name);
         this.machine.deliver(name, this.#first(name), this.now);
+      }
+      this.perform();
+      for (const consumer of [...this.#dispatchDue]) {
+        this.#dispatchDue.delete(consumer);
+        this.#dispatch(consumer);
       }
       this.perform();
     }
@@ -440,6 +482,9 @@ export class MachineDriver {
         break;
       case "exhausted":
         this.exhausted.push(effect.sequence);
+        break;
+      case "dispatch":
+        this.#dispatchDue.add(effect.consumer);
         break;
       case "consumer deleted":
         break;
@@ -486,13 +531,12 @@ export class MachineDriver {
     const stored = this.#storeOf(subscription.channel.name).subscriptions.get(subscription.id);
     if (stored !== undefined) note(stored, effect.kind, sequences);
     const [sent, acknowledged] = effect.kind === "sent" ? [sequences, []] : [[], sequences];
-    this.#tell(subscription, { sent: [...sent], acknowledged: [...acknowledged] }, sent.length);
+    this.#tell(subscription, { sent: [...sent], acknowledged: [...acknowledged] });
   }
 
-  /** `begun`: deliveries that are about to be made count already. */
-  #tell(subscription: Subscription, news: DeliveryNews, begun: number): void {
+  #tell(subscription: Subscription, news: DeliveryNews): void {
     const { channel: { name, incarnation }, consumer, id } = subscription;
-    const told = consumer === undefined ? news : { ...news, delivered: consumer.delivered + begun };
+    const told = consumer === undefined ? news : { ...news, delivered: consumer.delivered };
     this.facts.push({ channel: name, incarnation, subscriptionId: id, ...told });
     this.news.push([subscription, told]);
   }
@@ -509,7 +553,7 @@ export class MachineDriver {
       const count = counts[i + 1]!;
       this.#keep(name, redeliveriesKey(subscription, counts[i]!), count === 0 ? undefined : String(count));
     }
-    this.#tell(subscription, { sent: [], acknowledged: [], redeliveries: [...counts] }, counts.length / 2);
+    this.#tell(subscription, { sent: [], acknowledged: [], redeliveries: [...counts] });
   }
 
   #deliver({ subscription, sequences, counts }: Extract<Effect, { kind: "deliver" }>): void {
@@ -520,15 +564,12 @@ export class MachineDriver {
       if (this.unreadable.has(subscription.channel.name) || this.broken.has(subscription.inbox)) {
         return this.machine.undelivered(subscription, sequences.slice(i), this.now);
       }
-      const { consumer } = subscription;
       if (!subscription.pending.has(sequence)) continue;
       if (!holds(stored, sequence)) {
         this.machine.missing(subscription, sequence);
         continue;
       }
-      const number = consumer === undefined ? 0 : this.machine.numberDelivery(consumer, sequence);
-      const inbox = consumer === undefined ? subscription.inbox : inboxOf(consumer);
-      this.deliveries.push({ inbox, sequence, count: counts?.[i] ?? 0, ...seen, number });
+      this.deliveries.push({ inbox: subscription.inbox, sequence, count: counts?.[i] ?? 0, ...seen, number: 0 });
     }
   }
 

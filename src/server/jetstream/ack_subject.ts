@@ -1,66 +1,58 @@
 /**
- * The reply subject of a message that a consumer delivers. It says which message it is, and whoever has it answers there:
+ * The reply subject of a delivered message. It identifies the delivery, and the client publishes its ack to it:
  *
- *     $JS.ACK.<stream>.<consumer>.<deliveries>.<sequence>.<number>.<time>.<pending>
+ *     $JS.ACK.<stream>.<consumer>.<deliveries>.<sequence>.<number>.<timestamp>.<pending>
  *
- * `deliveries`: how often the message was delivered, this time included; `number`: counts all deliveries of the consumer;
- * `time`: when it was stored, Unix nanoseconds; `pending`: messages behind it.
+ * `deliveries` counts this delivery too, `number` is the consumer sequence, `timestamp` is the time at which the message
+ * was stored in Unix nanoseconds, and `pending` is the number of messages after it.
  *
- * A server with a domain puts that and an account, which is none, before the stream, and a token behind all. Beyond a leaf
- * connection there may be another one with a stream and a consumer of the same names, which would take these acks for its
- * own.
+ * A server with a domain also accepts the scoped form, which earlier releases sent:
+ *
+ *     $JS.ACK.<domain>._.<stream>.<consumer>.<deliveries>.<sequence>.<number>.<timestamp>.<pending>.<token>
  */
-import { writeDecimal } from "../../protocol/bytes.ts";
-import type { Offset, Sequence } from "../../protocol/units.ts";
-import { VarintReader } from "../../protocol/varint.ts";
+import { latin1, writeDecimal } from "../../protocol/bytes.ts";
+import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
 
 const PREFIX = "$JS.ACK.";
 const DOT = 0x2e;
 const ZERO = 0x30;
-/** Tokens behind the consumer's name. */
-const NUMBERS = 5;
-/** Room for them with their dots. */
-const NUMBERS_ROOM = NUMBERS * 21 + 2;
+/** The tokens after the prefix, in the default and in the scoped form. */
+const TOKENS = 7;
+const SCOPED_TOKENS = 10;
+/** Room for the five numbers and their dots. */
+const NUMBERS_ROOM = 5 * 21;
 
-/** All acks of all consumers of this server, which has that domain or, with an empty text, none. */
-export function ackSubjects(domain: string): string {
-  return `${scopeOf(domain)}>`;
+export const ALL_ACKS = `${PREFIX}>`;
+
+/** The acks of one stream, in the default form. */
+export function streamAcks(stream: string): string {
+  return `${PREFIX}${stream}${".*".repeat(TOKENS - 1)}`;
+}
+
+/** The acks of a domain, in the scoped form. */
+export function scopedAcks(domain: string): string {
+  return `${PREFIX}${domain}._${".*".repeat(SCOPED_TOKENS - 2)}`;
 }
 
 /** The beginning of a consumer's reply subjects. */
-export function ackPrefix(domain: string, stream: string, consumer: string): Uint8Array {
-  return new TextEncoder().encode(`${scopeOf(domain)}${stream}.${consumer}.`);
+export function ackPrefix(stream: string, consumer: string): Uint8Array {
+  return new TextEncoder().encode(`${PREFIX}${stream}.${consumer}.`);
 }
 
-function scopeOf(domain: string): string {
-  return domain === "" ? PREFIX : `${PREFIX}${domain}._.`;
+export interface AckNumbers {
+  readonly deliveries: number;
+  readonly sequence: Sequence;
+  readonly number: number;
+  readonly timestamp: Nanos;
+  readonly pending: number;
 }
 
-/** Writes reply subjects, one after the other into the same buffer. */
+/** Writes reply subjects into one reused buffer. */
 export class AckSubjectWriter {
   #buffer = new Uint8Array(512);
-  readonly #hasDomain: boolean;
-  readonly #reader = new VarintReader();
-  /** The last time written, as stored and as text: a batch of messages shares it. */
-  #time = 0n;
-  #timeText = new Uint8Array(0);
 
-  constructor(domain: string) {
-    this.#hasDomain = domain !== "";
-  }
-
-  /** `stored[timeStart…]` says when the message was stored. The result is valid until the next call. */
-  write(
-    prefix: Uint8Array,
-    { deliveries, sequence, number, pending }: {
-      readonly deliveries: number;
-      readonly sequence: Sequence;
-      readonly number: number;
-      readonly pending: number;
-    },
-    stored: Uint8Array,
-    timeStart: Offset,
-  ): Uint8Array {
+  /** The result is valid until the next call. */
+  write(prefix: Uint8Array, { deliveries, sequence, number, timestamp, pending }: AckNumbers): Uint8Array {
     if (this.#buffer.length < prefix.length + NUMBERS_ROOM) this.#buffer = new Uint8Array(prefix.length + NUMBERS_ROOM);
     const into = this.#buffer;
     into.set(prefix);
@@ -70,64 +62,63 @@ export class AckSubjectWriter {
     into[at++] = DOT;
     at = writeDecimal(number, into, at);
     into[at++] = DOT;
-    const time = this.#timeAt(stored, timeStart);
-    into.set(time, at);
-    at += time.length;
+    const digits = String(timestamp);
+    for (let i = 0; i < digits.length; i++) into[at++] = digits.charCodeAt(i);
     into[at++] = DOT;
-    at = writeDecimal(pending, into, at);
-    if (this.#hasDomain) {
-      into[at++] = DOT;
-      into[at++] = ZERO;
-    }
-    return into.subarray(0, at);
-  }
-
-  #timeAt(stored: Uint8Array, start: Offset): Uint8Array {
-    this.#reader.reset(stored, start, stored.length);
-    const time = start === 0 ? 0n : this.#reader.readInt64();
-    if (time !== this.#time || this.#timeText.length === 0) {
-      this.#time = time;
-      this.#timeText = new TextEncoder().encode(String(time));
-    }
-    return this.#timeText;
+    return into.subarray(0, writeDecimal(pending, into, at));
   }
 }
 
-/** Reads reply subjects: what stands in the last one. */
+/** Parses reply subjects. The fields describe the subject that was read last. */
 export class AckSubjectReader {
-  /** `<stream>.<consumer>`. */
+  /** The bounds of `<stream>.<consumer>`. */
   namesStart: Offset = 0;
   namesEnd: Offset = 0;
   deliveries = 0;
   sequence: Sequence = 0;
   number = 0;
-  readonly #scope: number;
-  /** Tokens behind the numbers. */
-  readonly #tail: number;
+  /** Whether the subject names the domain. */
+  isScoped = false;
+  readonly #acceptsScoped: boolean;
+  /** Where each token after the prefix begins, and where one more would. */
+  readonly #starts = new Int32Array(SCOPED_TOKENS + 1);
+  #timestampStart: Offset = 0;
+  #timestampEnd: Offset = 0;
 
   constructor(domain: string) {
-    this.#tail = domain === "" ? 0 : 1;
-    this.#scope = new TextEncoder().encode(scopeOf(domain)).length;
+    this.#acceptsScoped = domain !== "";
   }
 
-  /** `false`: it is none of a consumer's. */
+  /** Returns `false` unless the subject, which begins with the prefix, has exactly one of the two forms. */
   read(buffer: Uint8Array, start: Offset, end: Offset): boolean {
-    const dots: Offset[] = [];
-    const count = NUMBERS + this.#tail;
-    for (let i = end - 1; i >= start && dots.length < count; i--) if (buffer[i] === DOT) dots.push(i);
-    if (dots.length < count) return false;
-    if (this.#tail > 0) dots.shift();
-    const [, number, sequence, deliveries, names] = dots as [Offset, Offset, Offset, Offset, Offset];
-    this.namesStart = start + this.#scope;
-    this.namesEnd = names;
-    this.deliveries = numberIn(buffer, names + 1, deliveries);
-    this.sequence = numberIn(buffer, deliveries + 1, sequence);
-    this.number = numberIn(buffer, sequence + 1, number);
-    return this.namesEnd > this.namesStart && this.deliveries > 0 && this.sequence > 0 && this.number > 0;
+    const starts = this.#starts;
+    let count = 1;
+    starts[0] = start + PREFIX.length;
+    for (let i = starts[0]; i < end; i++) {
+      if (buffer[i] !== DOT) continue;
+      if (count === SCOPED_TOKENS) return false;
+      starts[count++] = i + 1;
+    }
+    this.isScoped = this.#acceptsScoped && count === SCOPED_TOKENS;
+    if (count !== TOKENS && !this.isScoped) return false;
+    const at = this.isScoped ? 2 : 0;
+    this.namesStart = starts[at]!;
+    this.namesEnd = starts[at + 2]! - 1;
+    this.deliveries = numberIn(buffer, starts[at + 2]!, starts[at + 3]! - 1);
+    this.sequence = numberIn(buffer, starts[at + 3]!, starts[at + 4]! - 1);
+    this.number = numberIn(buffer, starts[at + 4]!, starts[at + 5]! - 1);
+    this.#timestampStart = starts[at + 5]!;
+    this.#timestampEnd = starts[at + 6]! - 1;
+    return this.deliveries > 0 && this.sequence > 0 && this.number > 0;
+  }
+
+  /** Whether the subject that was read last from `buffer` carries this timestamp. */
+  hasTimestamp(buffer: Uint8Array, timestamp: Nanos): boolean {
+    return latin1(buffer, this.#timestampStart, this.#timestampEnd) === String(timestamp);
   }
 }
 
-/** 0 for what is no number. */
+/** Returns 0 unless the bytes are a safe integer in decimal. */
 function numberIn(buffer: Uint8Array, start: Offset, end: Offset): number {
   let value = 0;
   for (let i = start; i < end; i++) {
@@ -135,5 +126,5 @@ function numberIn(buffer: Uint8Array, start: Offset, end: Offset): number {
     if (digit < 0 || digit > 9) return 0;
     value = value * 10 + digit;
   }
-  return value;
+  return Number.isSafeInteger(value) ? value : 0;
 }

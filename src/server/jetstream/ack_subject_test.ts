@@ -1,33 +1,36 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { varint64Length, writeVarint64 } from "../../protocol/varint.ts";
 import { writeDecimal } from "../../protocol/bytes.ts";
 import { ackPrefix, AckSubjectReader, AckSubjectWriter } from "./ack_subject.ts";
-import { readAck } from "./ack_words.ts";
+import { readAck } from "./ack_payload.ts";
 
 const decoder = new TextDecoder();
 
-Deno.test("a reply subject says what the message is, and is read back", () => {
-  const time = 1_798_075_806_519_347_123n;
-  const stored = new Uint8Array(1 + varint64Length(time));
-  writeVarint64(stored, 1, time);
-  const numbers = { deliveries: 2, sequence: 9_007_199_254_740_991, number: 4, pending: 0 };
-  for (const [domain, scope, tail] of [["", "", ""], ["shop", "shop._.", ".0"]] as const) {
-    const writer = new AckSubjectWriter(domain);
-    const subject = writer.write(ackPrefix(domain, "orders", "worker"), numbers, stored, 1);
-    assert.equal(decoder.decode(subject), `$JS.ACK.${scope}orders.worker.2.9007199254740991.4.${time}.0${tail}`);
+const bytes = (text: string) => new TextEncoder().encode(text);
+
+Deno.test("an ack subject identifies a delivery, and is read back", () => {
+  const timestamp = 1_798_075_806_519_347_123n;
+  const numbers = { deliveries: 2, sequence: 9_007_199_254_740_991, number: 4, timestamp, pending: 0 };
+  const written = new AckSubjectWriter().write(ackPrefix("orders", "worker"), numbers);
+  assert.equal(decoder.decode(written), `$JS.ACK.orders.worker.2.9007199254740991.4.${timestamp}.0`);
+  const scoped = bytes(`$JS.ACK.shop._.orders.worker.2.9007199254740991.4.${timestamp}.0.0`);
+  for (const [domain, subject] of [["", written], ["shop", written], ["shop", scoped]] as const) {
     const reader = new AckSubjectReader(domain);
     assert.ok(reader.read(subject, 0, subject.length));
     assert.equal(decoder.decode(subject.subarray(reader.namesStart, reader.namesEnd)), "orders.worker");
     assert.deepEqual([reader.deliveries, reader.sequence, reader.number], [2, 9_007_199_254_740_991, 4]);
+    assert.deepEqual([reader.hasTimestamp(subject, timestamp), reader.hasTimestamp(subject, 1n)], [true, false]);
+    assert.equal(reader.isScoped, subject === scoped);
   }
 });
 
-Deno.test("other subjects are none of a consumer's", () => {
-  const reader = new AckSubjectReader("");
-  for (const text of ["$JS.ACK.a", "$JS.ACK.a.b.1.x.1.1.1", "$JS.ACK.a.b.1.0.1.1.1", "$JS.ACK.1.1.1.1.1"]) {
-    const bytes = new TextEncoder().encode(text);
-    assert.ok(!reader.read(bytes, 0, bytes.length), text);
+Deno.test("a subject with a missing, an extra or a malformed token is not an ack subject", () => {
+  const tails = ["a", "a.b.1.x.1.1.1", "a.b.1.0.1.1.1", "1.1.1.1.1", "a.b.c.1.1.1.1.1", "a.b.1.1.1.1.1.1"];
+  for (const domain of ["", "shop"]) {
+    for (const tail of [...tails, `a.b.1.${"9".repeat(400)}.1.1.1`, "shop._.a.b.1.1.1.1.1.0.0"]) {
+      const subject = bytes(`$JS.ACK.${tail}`);
+      assert.ok(!new AckSubjectReader(domain).read(subject, 0, subject.length), tail);
+    }
   }
 });
 
@@ -38,13 +41,13 @@ Deno.test("any whole number is written as text", () => {
   }));
 });
 
-Deno.test("answers to a message are words, with a wait or a request behind some", () => {
-  assert.deepEqual(["", "+ACK", "+OK"].map((text) => readAck(text)!.kind), ["done", "done", "done"]);
-  assert.deepEqual(readAck("-NAK"), { kind: "refused", wait: 0 });
-  assert.deepEqual(readAck('-NAK {"delay": 1500000000}'), { kind: "refused", wait: 1_500 });
-  assert.deepEqual(readAck("-NAK 1m30s"), { kind: "refused", wait: 90_000 });
-  assert.deepEqual(readAck("-NAK {"), { kind: "refused", wait: 0 });
-  assert.deepEqual(readAck("+TERM it is broken"), { kind: "ended", reason: "it is broken" });
+Deno.test("an ack payload is a keyword, for some followed by a delay, a reason or a pull request", () => {
+  assert.deepEqual(["", "+ACK", "+OK"].map((text) => readAck(text)!.kind), ["ack", "ack", "ack"]);
+  assert.deepEqual(readAck("-NAK"), { kind: "nak", delay: 0 });
+  assert.deepEqual(readAck('-NAK {"delay": 1500000000}'), { kind: "nak", delay: 1_500 });
+  assert.deepEqual(readAck("-NAK 1m30s"), { kind: "nak", delay: 90_000 });
+  assert.deepEqual(readAck("-NAK {"), { kind: "nak", delay: 0 });
+  assert.deepEqual(readAck("+TERM it is broken"), { kind: "term", reason: "it is broken" });
   assert.deepEqual(readAck('+NXT {"batch":5}'), { kind: "next", request: '{"batch":5}' });
   assert.equal(readAck("hello"), undefined);
 });

@@ -1,23 +1,24 @@
-/** Takes in what JetStream clients say about the messages that they got. */
+/** Handles the acks of JetStream clients, and confirms those that ask for it once they are committed. */
 import { AtTurnEnd } from "../../ports/clock.ts";
 import { NotAgreed } from "../../ports/journal.ts";
-import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
+import type { Inbound } from "../../ports/message_bus.ts";
+import { sameBytes } from "../../protocol/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import { ByteTable, type CommitParts, replyTo, settle } from "../requests/mod.ts";
-import { AckSubjectReader, ackSubjects } from "./ack_subject.ts";
-import { type AckWord, readAck } from "./ack_words.ts";
+import { type Ack, readAck } from "./ack_payload.ts";
+import { AckSubjectReader } from "./ack_subject.ts";
+import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "./advisories.ts";
 import type { ConsumerServices, ServiceParts } from "./consumer_services.ts";
 import { HeldAcks } from "./held_acks.ts";
 import { sendStatus } from "./statuses.ts";
 
+const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
-/** Consumers that are found without making strings. */
+const PLAIN_ACK = new TextEncoder().encode("+ACK");
+/** The number of consumers that are looked up by bytes, without decoding their names. */
 const TABLE_ENTRIES = 65_536;
-/** `+ACK`, the word that almost all of them are. */
-const ACK_LENGTH = 4;
-const A = 0x41;
 
 export interface AckParts extends Omit<ServiceParts, "abandoned" | "pinChanged">, CommitParts {
   readonly services: ConsumerServices;
@@ -28,10 +29,10 @@ export class Acks {
   readonly #parts: AckParts;
   readonly #subject: AckSubjectReader;
   readonly #consumers = new ByteTable<Consumer>(TABLE_ENTRIES);
-  /** Whom to tell that their acks have been agreed upon, by channel. */
+  /** The reply subjects of the acks that await confirmation. */
   #unconfirmed = new Map<Channel, Uint8Array[]>();
   readonly #confirmation: AtTurnEnd;
-  #subscription: BusSubscription | undefined;
+  #subscriptions: AckSubscriptions | undefined;
   #isLeading = false;
   readonly #held = new HeldAcks();
 
@@ -41,23 +42,23 @@ export class Acks {
     this.#confirmation = new AtTurnEnd(parts.clock, () => this.#confirm());
   }
 
-  /** In a cluster: hears what clients say from now on, also while another server leads. */
+  /** Subscribes to acks. A follower buffers them. */
   listen(): void {
-    const { bus, clock, domain } = this.#parts;
-    this.#subscription ??= bus.subscribe(ackSubjects(domain), (message) => {
+    const { bus, machine, clock, domain } = this.#parts;
+    this.#subscriptions ??= new AckSubscriptions(bus, machine.state, domain, (message) => {
       if (this.#isLeading) this.#handle(message);
       else this.#held.keep(message, clock.now());
     });
   }
 
-  /** This server leads. What was said to the one before may not have been noted: it does no harm to hear it twice. */
+  /** This server leads. It replays the buffered acks, which the previous leader may not have reported. */
   open(): void {
     this.listen();
     this.#isLeading = true;
-    this.#held.release(this.#parts.clock.now(), (message, at) => this.#repeat(message, at));
+    this.#held.release(this.#parts.clock.now(), (message, at) => this.#replay(message, at));
   }
 
-  /** Another server leads: what comes in is only kept. */
+  /** Another server leads. */
   yield(): void {
     this.#isLeading = false;
     this.#consumers.clear();
@@ -68,45 +69,49 @@ export class Acks {
   close(): void {
     this.yield();
     this.#held.clear();
-    this.#subscription?.unsubscribe();
-    this.#subscription = undefined;
+    this.#subscriptions?.close();
+    this.#subscriptions = undefined;
   }
 
-  /** Consumers came or went. */
   consumersChanged(): void {
     this.#consumers.clear();
   }
 
-  /** Only what ends a message counts once more, unless its consumer has begun anew since. */
-  #repeat(message: Inbound, at: Millis): void {
-    const { buffer, subjectStart, subjectEnd, payloadStart, payloadEnd } = message;
+  /** Without `channel`: any stream may have changed. */
+  streamsChanged(channel?: string): void {
+    if (channel === undefined) this.#subscriptions?.updateAll();
+    else this.#subscriptions?.update(channel);
+  }
+
+  /** Only final acks are idempotent, and only while the consumer has not been created or reset since they arrived. */
+  #replay(message: Inbound, at: Millis): void {
+    const { buffer, subjectStart, subjectEnd } = message;
     const isAck = this.#subject.read(buffer, subjectStart, subjectEnd);
     if (!isAck || at <= (this.#consumerOf(buffer)?.since ?? Infinity)) return;
-    const word = readAck(new TextDecoder().decode(buffer.subarray(payloadStart, payloadEnd)));
-    if (word?.kind === "done" || word?.kind === "ended") this.#handle(message);
+    const kind = ackIn(message)?.kind;
+    if (kind === "ack" || kind === "term") this.#handle(message);
   }
 
   #handle(message: Inbound): void {
-    const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, payloadStart, payloadEnd } = message;
-    if (!this.#subject.read(buffer, subjectStart, subjectEnd)) return;
-    const consumer = this.#consumerOf(buffer);
-    const isWanted = consumer !== undefined && consumer.config.ack_policy !== "none";
-    if (!isWanted) return replyEnd > replyStart ? this.#nobody(message) : undefined;
-    const isPlain = payloadEnd === payloadStart ||
-      (payloadEnd - payloadStart === ACK_LENGTH && buffer[payloadStart + 1] === A);
-    const word = isPlain ? readAck("") : readAck(new TextDecoder().decode(buffer.subarray(payloadStart, payloadEnd)));
-    if (word === undefined) return;
-    const { services } = this.#parts;
-    if (word.kind === "refused" || word.kind === "working") services.used(consumer);
-    else services.acknowledged(consumer);
-    // What comes again all the same is not confirmed: its client asks again.
-    const isKnown = this.#parts.machine.learnDelivered(consumer, this.#subject.sequence, this.#parts.clock.now());
-    this.#take(consumer, word);
-    this.#parts.deliverer.performSoon();
+    const { machine, services, deliverer, clock } = this.#parts;
+    if (!this.#subject.read(message.buffer, message.subjectStart, message.subjectEnd)) return;
+    const consumer = this.#consumerOf(message.buffer);
     const reply = replyTo(message);
+    if (consumer === undefined || consumer.config.ack_policy === "none") {
+      // As if nobody listened, unless another server's consumer may be meant.
+      const isOurs = !this.#mayBeForeign && !this.#isHeardAfar(message);
+      return reply !== undefined && isOurs ? sendStatus(this.#parts.bus, reply, "503") : undefined;
+    }
+    const ack = ackIn(message);
+    if (ack === undefined || this.#isForeign(consumer, message)) return;
+    if (ack.kind === "nak" || ack.kind === "progress") services.used(consumer);
+    else services.acknowledged(consumer);
+    const wasDelivered = machine.learnDelivered(consumer, this.#subject, clock.now());
+    if (wasDelivered) this.#apply(consumer, ack);
+    deliverer.performSoon();
     if (reply === undefined) return;
-    if (word.kind === "next") return this.#parts.services.ask(consumer, reply, word.request);
-    if (!isKnown) return;
+    if (ack.kind === "next") return services.ask(consumer, reply, ack.request);
+    if (!wasDelivered) return;
     const { channel } = consumer.outlet;
     const others = this.#unconfirmed.get(channel);
     if (others === undefined) this.#unconfirmed.set(channel, [reply]);
@@ -114,23 +119,42 @@ export class Acks {
     this.#confirmation.schedule();
   }
 
-  #take(consumer: Consumer, word: AckWord): void {
-    const { machine, clock, advisories } = this.#parts;
-    const { sequence, deliveries, number } = this.#subject;
-    if (word.kind === "refused") {
-      advisories.message("refused", consumer, { sequence, deliveries, number });
-      return machine.postpone(consumer, sequence, word.wait, clock.now());
-    }
-    if (word.kind === "working") return machine.postpone(consumer, sequence, undefined, clock.now());
-    if (word.kind === "ended") {
-      const { reason } = word;
-      advisories.message("ended", consumer, { sequence, deliveries, number, ...(reason === "" ? {} : { reason }) });
-    }
-    if (consumer.config.ack_policy === "all") machine.acknowledgeUpTo(consumer, sequence);
-    else machine.acknowledge(consumer.outlet, sequence);
+  /** Whether a consumer of another domain can have the ack subject that was read last. */
+  get #mayBeForeign(): boolean {
+    return this.#parts.domain !== "" && !this.#subject.isScoped;
   }
 
-  /** A client that wants to know gets its answer when all replicas would remember. */
+  /** In doubt an ack counts as foreign: that costs a redelivery, whereas a wrong ack can lose a message. */
+  #isForeign(consumer: Consumer, message: Inbound): boolean {
+    if (!this.#mayBeForeign) return false;
+    const timestamp = this.#parts.services.sentTimestamp(consumer, this.#subject.sequence);
+    return timestamp === undefined
+      ? this.#isHeardAfar(message)
+      : !this.#subject.hasTimestamp(message.buffer, timestamp);
+  }
+
+  #isHeardAfar({ buffer, subjectStart, subjectEnd }: Inbound): boolean {
+    return this.#parts.bus.isHeardAfar?.(buffer.subarray(subjectStart, subjectEnd)) === true;
+  }
+
+  #apply(consumer: Consumer, ack: Ack): void {
+    const { machine, clock, advisories } = this.#parts;
+    const { sequence, deliveries, number } = this.#subject;
+    if (ack.kind === "progress") return machine.postpone(consumer, sequence, undefined, clock.now());
+    if (ack.kind === "nak") {
+      if (!consumer.group.members.some(({ pending }) => pending.has(sequence))) return;
+      advisories.message("refused", consumer, { sequence, deliveries, number });
+      return machine.postpone(consumer, sequence, ack.delay, clock.now());
+    }
+    if (ack.kind === "term") {
+      const { reason } = ack;
+      advisories.message("ended", consumer, { sequence, deliveries, number, ...(reason === "" ? {} : { reason }) });
+    }
+    if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.outlet, sequence);
+    else machine.acknowledgeUpTo(consumer, sequence);
+  }
+
+  /** Replies once the acks are durable: in a cluster, on a quorum. */
   #confirm(): void {
     const { machine, outbound } = this.#parts;
     outbound.perform(machine.takeEffects());
@@ -142,27 +166,26 @@ export class Acks {
     try {
       if (!await settle(this.#parts, channel)) return;
     } catch (error) {
-      // Whoever gets no answer asks again.
+      // A client that gets no reply repeats its ack.
       if (error instanceof NotAgreed) return;
       throw error;
     }
     for (const reply of replies) this.#parts.outbound.answer(reply, NONE);
   }
 
-  /** As if nobody listened there, as where acks are not wanted; unless the consumer may be a hub's or a leaf node's. */
-  #nobody(message: Inbound): void {
-    const { buffer, subjectStart, subjectEnd } = message;
-    if (this.#parts.bus.isHeardAfar?.(buffer.subarray(subjectStart, subjectEnd)) === true) return;
-    sendStatus(this.#parts.bus, replyTo(message)!, "503");
-  }
-
   #consumerOf(buffer: Uint8Array): Consumer | undefined {
     const { namesStart, namesEnd } = this.#subject;
     const known = this.#consumers.get(buffer, namesStart, namesEnd);
     if (known !== undefined) return known;
-    const [stream = "", name = ""] = new TextDecoder().decode(buffer.subarray(namesStart, namesEnd)).split(".");
+    const [stream = "", name = ""] = decoder.decode(buffer.subarray(namesStart, namesEnd)).split(".");
     const consumer = this.#parts.machine.state.streams.get(stream)?.consumers.get(name);
     if (consumer !== undefined) this.#consumers.add(buffer, namesStart, namesEnd, consumer);
     return consumer;
   }
+}
+
+/** Decodes the payload only if it is not the usual `+ACK`. */
+function ackIn({ buffer, payloadStart, payloadEnd }: Inbound): Ack | undefined {
+  const isPlain = sameBytes(PLAIN_ACK, 0, PLAIN_ACK.length, buffer, payloadStart, payloadEnd);
+  return readAck(isPlain ? "" : decoder.decode(buffer.subarray(payloadStart, payloadEnd)));
 }

@@ -1,6 +1,8 @@
 /**
- * How many bytes may be on their way to a client that says now and then how far it has come. The window opens with each of its
- * answers; a question is asked when it is half full.
+ * The flow-control window of a push consumer, in bytes. A request goes out when the window is half full. Each reply frees
+ * the bytes that were sent before its request, and doubles the window.
+ *
+ * Invariant: while the window is full, a request is open.
  */
 
 const LARGEST = 32 * 1024 * 1024;
@@ -8,31 +10,31 @@ const FIRST = LARGEST / 16;
 
 export class FlowWindow {
   #size = FIRST;
-  /** Bytes that the client has not spoken of. */
-  #underWay = 0;
-  /** Those that its next answer is about; 0: nothing was asked. */
-  #askedFor = 0;
+  #inFlight = 0;
+  /** The bytes that the reply to the open request frees; `undefined` if no request is open. */
+  #requested: number | undefined;
 
   get isFull(): boolean {
-    return this.#underWay > this.#size;
+    return this.#inFlight > this.#size;
   }
 
-  /** Whether an answer is waited for. */
-  get isAsked(): boolean {
-    return this.#askedFor > 0;
-  }
-
-  /** So many bytes were sent; answers whether it is time to ask. */
+  /** Returns whether a request must be sent now. */
   sent(bytes: number): boolean {
-    this.#underWay += bytes;
-    if (this.isAsked || this.#underWay <= this.#size / 2) return false;
-    this.#askedFor = this.#underWay;
+    this.#inFlight += bytes;
+    if (this.#requested !== undefined || this.#inFlight <= this.#size / 2) return false;
+    this.ask();
     return true;
   }
 
+  /** A request is sent. */
+  ask(): void {
+    this.#requested = this.#inFlight;
+  }
+
   answered(): void {
-    this.#size = Math.min(LARGEST, 2 * this.#size);
-    this.#underWay -= this.#askedFor;
-    this.#askedFor = 0;
+    this.#inFlight -= this.#requested ?? 0;
+    this.#requested = undefined;
+    // One large message can overfill the window. The next message must fit, because only it triggers the next request.
+    this.#size = Math.max(Math.min(LARGEST, 2 * this.#size), this.#inFlight);
   }
 }

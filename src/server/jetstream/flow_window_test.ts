@@ -10,7 +10,17 @@ Deno.test("a window asks when it is half full, closes when it is full, and opens
   assert.ok(!window.sent(MEGABYTE), "one question at a time");
   assert.ok(window.isFull);
   window.answered();
-  assert.ok(!window.isFull && !window.isAsked);
+  assert.ok(!window.isFull);
   assert.ok(!window.sent(MEGABYTE), "one was not spoken of, and two of four are no more than half");
+  assert.ok(window.sent(1));
+});
+
+Deno.test("a reply always reopens the window, however large the messages were", () => {
+  const window = new FlowWindow();
+  assert.ok(window.sent(1_100_000));
+  assert.ok(!window.sent(60_000_000));
+  assert.ok(window.isFull);
+  window.answered();
+  assert.ok(!window.isFull);
   assert.ok(window.sent(1));
 });

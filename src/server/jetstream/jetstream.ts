@@ -2,6 +2,7 @@
 import { type Journal, NotAgreed } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
+import { latin1 } from "../../protocol/bytes.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
@@ -42,6 +43,9 @@ export interface JetStreamParts extends Omit<ServiceParts, "abandoned" | "pinCha
 
 /** A stream's store may hold so many bytes more than it needs. */
 const SURPLUS = 4 * 1024 * 1024;
+
+/** The reason in the advisory for a pending message that has left its stream. */
+const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
 export class JetStream {
   readonly #parts: JetStreamParts;
@@ -87,7 +91,6 @@ export class JetStream {
       ...leadershipOperations(common),
     });
     parts.publisher.answerPlain(this.#publishes);
-    parts.deliverer.serveConsumers(services);
   }
 
   /** Resolves when clients are heard: by this server, or by whoever leads. */
@@ -105,6 +108,7 @@ export class JetStream {
 
   /** The state is now another node's. */
   restored(): void {
+    this.#acks.streamsChanged();
     this.#publishes.followAll();
   }
 
@@ -158,6 +162,7 @@ export class JetStream {
 
   /** Before the store is closed. */
   stop(): void {
+    if (!this.#parts.clustered) this.#services.shutDown();
     this.follow();
     this.#ready.resolve();
     const { machine, recorder, clustered } = this.#parts;
@@ -187,6 +192,7 @@ export class JetStream {
       case "stream changed":
         this.#parts.publisher.streamsChanged();
         this.#copies.changed(effect.channel);
+        this.#acks.streamsChanged(effect.channel);
         return this.#publishes.follow(effect.channel);
       case "consumer changed":
         this.#acks.consumersChanged();
@@ -195,6 +201,10 @@ export class JetStream {
         this.#acks.consumersChanged();
         this.#settled.lookAtAll(effect.consumer.outlet.channel);
         return this.#services.end(effect.consumer);
+      case "dispatch":
+        return this.#services.dispatch(effect.consumer);
+      case "removed unacknowledged":
+        return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });
       case "done with":
         return this.#settled.done(effect.channel, effect.sequence);
       case "exhausted":
@@ -221,11 +231,15 @@ export class JetStream {
     }
   }
 
-  #hearFlow({ buffer, subjectStart, subjectEnd }: Inbound): void {
+  /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */
+  #hearFlow({ buffer, subjectStart, subjectEnd, headersStart, payloadStart }: Inbound): void {
     const subject = new TextDecoder().decode(buffer.subarray(subjectStart, subjectEnd));
     const [, , stream = "", name = ""] = subject.split(".");
     const consumer = this.#parts.machine.state.streams.get(stream)?.consumers.get(name);
-    if (consumer !== undefined) this.#services.hear(consumer, subject);
+    const lastStored = /\r\nNats-Last-Stream: *(\d{1,15})\r\n/.exec(latin1(buffer, headersStart, payloadStart))?.[1];
+    if (consumer !== undefined) {
+      this.#services.flowReplied(consumer, subject, lastStored ? Number(lastStored) : undefined);
+    }
   }
 
   /** Nobody has used it for as long as it allows. */

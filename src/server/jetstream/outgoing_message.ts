@@ -1,13 +1,11 @@
-/**
- * A stored message on its way to JetStream clients: they get it under its stream's subject, whatever their inbox, with a reply
- * subject that takes their answer.
- */
+/** A stored message as a JetStream client receives it: under its own subject, with an ack subject to reply to. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
-import type { Offset, Sequence } from "../../protocol/units.ts";
-import type { Consumer, Machine } from "../../streaming/mod.ts";
+import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
+import { VarintReader } from "../../protocol/varint.ts";
+import type { Consumer } from "../../streaming/mod.ts";
 import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
 import { pendingBehind } from "./contents.ts";
 
@@ -19,87 +17,82 @@ const LINE_END = 2;
 /** What all messages of one consumer have in common. */
 export interface Envelope {
   readonly consumer: Consumer;
-  /** The stream's subject, where it has but one. */
+  /** The subject of a channel-backed stream. */
   readonly subject: Uint8Array;
   readonly ackPrefix: Uint8Array;
 }
 
-/** `domain`: this server's; empty: none. */
-export function envelopeOf(consumer: Consumer, domain: string): Envelope {
+export function envelopeOf(consumer: Consumer): Envelope {
   const { config } = consumer.outlet.channel.stream!;
   const subject = new TextEncoder().encode(config.subjects[0]);
-  return { consumer, subject, ackPrefix: ackPrefix(domain, config.name, consumer.name) };
+  return { consumer, subject, ackPrefix: ackPrefix(config.name, consumer.name) };
 }
 
+/** One instance is reused for every delivery. It is valid while the store's buffer is. */
 export class OutgoingMessage {
+  sequence: Sequence = 0;
+  /** When the message was stored. */
+  timestamp: Nanos = 0n;
   readonly #bus: MessageBus;
-  readonly #machine: Machine;
   readonly #parts = new MessageParts();
-  readonly #reply: AckSubjectWriter;
-  #envelope: Envelope | undefined;
-  #sequence: Sequence = 0;
-  #pending = 0;
+  readonly #varint = new VarintReader();
+  readonly #reply = new AckSubjectWriter();
   #subject = NONE;
   #ackSubject = NONE;
-  /** Headers up to `#data`, and data up to `#end`. */
+  /** Holds the headers in `[#start, #data)` and the data in `[#data, #end)`. */
   #payload = NONE;
   #start: Offset = 0;
   #data: Offset = 0;
   #end: Offset = 0;
   #scratch = new Uint8Array(4096);
 
-  constructor(
-    { bus, machine, domain }: { readonly bus: MessageBus; readonly machine: Machine; readonly domain: string },
-  ) {
-    this.#reply = new AckSubjectWriter(domain);
+  constructor(bus: MessageBus) {
     this.#bus = bus;
-    this.#machine = machine;
   }
 
-  /** Takes `stored[start, end)`, which was delivered so often `before`. */
+  /** Makes `stored[start, end)`, which had `prior` deliveries, the consumer's next delivery. */
   set(
     envelope: Envelope,
     sequence: Sequence,
     stored: Uint8Array,
     start: Offset,
     end: Offset,
-    before: number,
+    prior: number,
     log: MessageLog,
   ): void {
     const { consumer } = envelope;
     const parts = this.#parts;
     parts.find(stored, start, end);
-    this.#envelope = envelope;
-    this.#sequence = sequence;
-    const isOfMany = consumer.outlet.channel.stream?.index !== undefined;
-    this.#subject = isOfMany ? stored.slice(parts.subjectStart, parts.subjectEnd) : envelope.subject;
-    const pending = pendingBehind(consumer, log, before === 0 ? sequence : consumer.group.lastSent);
-    this.#pending = pending;
-    const numbers = { deliveries: before + 1, sequence, number: consumer.delivered + 1, pending };
-    this.#ackSubject = this.#reply.write(envelope.ackPrefix, numbers, stored, parts.timeStart);
+    this.sequence = sequence;
+    this.#varint.reset(stored, parts.timeStart, end);
+    const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
+    const isIndexed = consumer.outlet.channel.stream?.index !== undefined;
+    this.#subject = isIndexed ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
+    const pending = pendingBehind(consumer, log, Math.max(sequence, consumer.group.lastSent));
+    const numbers = { deliveries: prior + 1, sequence, number: consumer.delivered + 1, timestamp, pending };
+    this.#ackSubject = this.#reply.write(envelope.ackPrefix, numbers);
     if (consumer.config.headers_only === true) this.#takeHeaders(stored);
     else this.#take(stored);
   }
 
-  /** The size that counts where clients limit the bytes they take. */
+  /** The size that counts against `max_bytes` and the flow-control window. */
   get size(): number {
     return this.#subject.length + this.#ackSubject.length + this.#end - this.#start;
   }
 
-  /** How many messages for the consumer are behind this one. */
-  get pending(): number {
-    return this.#pending;
-  }
-
-  /** `false`: nobody listens there. `header`: one more. */
+  /**
+   * Sends the message, with one more header line unless `header` is empty. Returns `false` if nobody listens on `inbox`.
+   *
+   * A listener's connection can refuse one particular message, for example a leaf node with a lower `max_payload`. That
+   * counts as sent and lost in transit, so that the message does not block the consumer.
+   */
   sendTo(inbox: Uint8Array, header = ""): boolean {
-    const { consumer } = this.#envelope!;
     const { payload, start, data, end } = header === ""
       ? { payload: this.#payload, start: this.#start, data: this.#data, end: this.#end }
       : this.#with(header);
-    const isSent = this.#bus.publishAs!(inbox, this.#subject, this.#ackSubject, payload, start, data, end);
-    if (isSent) this.#machine.numberDelivery(consumer, this.#sequence);
-    return isSent;
+    const bus = this.#bus;
+    return bus.publishAs!(inbox, this.#subject, this.#ackSubject, payload, start, data, end) ||
+      (bus.connected && bus.isHeard!(inbox));
   }
 
   #with(header: string): { payload: Uint8Array; start: Offset; data: Offset; end: Offset } {
@@ -113,7 +106,7 @@ export class OutgoingMessage {
     return { payload, start: 0, data, end: copyBytes(this.#payload, this.#data, this.#end, payload, data) };
   }
 
-  /** Headers and data do not stand together in what is stored. */
+  /** The stored form does not keep headers and data adjacent. */
   #take(stored: Uint8Array): void {
     const { headersStart, headersEnd, dataStart, dataEnd } = this.#parts;
     if (headersEnd === headersStart) {
@@ -130,7 +123,7 @@ export class OutgoingMessage {
     this.#end = copyBytes(stored, dataStart, dataEnd, this.#scratch, this.#data);
   }
 
-  /** One more header says how much data there is. */
+  /** For `headers_only`: a header with the size replaces the data. */
   #takeHeaders(stored: Uint8Array): void {
     const { headersStart, headersEnd, dataStart, dataEnd } = this.#parts;
     const headers = headersEnd > headersStart ? stored.subarray(headersStart, headersEnd - LINE_END) : NO_HEADERS;

@@ -102,11 +102,6 @@ export class Preferences {
     return id;
   }
 
-  /** Whether it matters how many messages are waiting, or not acknowledged. */
-  get dependOnLoad(): boolean {
-    return this.#priorities().priority_policy === "overflow";
-  }
-
   /** Whether one client gets all messages. */
   get isPinning(): boolean {
     return this.#priorities().priority_policy === "pinned_client";

@@ -1,4 +1,4 @@
-/** Clients that ask a consumer for messages, as many as they want at a time. */
+/** The waiting pull requests of a consumer. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
@@ -8,62 +8,70 @@ import { type PullRequest, PullRequests, readPullRequest } from "./pull_requests
 import type { Receivers } from "./receivers.ts";
 import { heartbeatOf, sendStatus } from "./statuses.ts";
 
-/** How soon to look again whether there is enough for those that take messages only where many are waiting. */
-const LOOK_INTERVAL: Millis = 250;
-
-export interface PullParts {
+export interface PullDependencies {
   readonly bus: MessageBus;
   readonly consumer: Consumer;
-  /** Messages for the consumer that nobody has been given. */
-  readonly left: () => number;
+  /** The number of messages after the consumer's cursor. */
+  readonly undelivered: () => number;
   readonly uniqueId: () => string;
   readonly wall: () => Nanos;
   readonly pinChanged: (change: PinChange) => void;
 }
 
 export class PullReceivers implements Receivers {
-  readonly #parts: PullParts;
+  lastSubject: Uint8Array | undefined;
+  readonly #dependencies: PullDependencies;
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
   readonly #requests = new PullRequests();
   readonly #preferences: Preferences;
-  #lookAt: Millis = Infinity;
 
-  constructor(parts: PullParts) {
-    this.#parts = parts;
-    this.#bus = parts.bus;
-    this.#consumer = parts.consumer;
-    this.#preferences = new Preferences(() => parts.consumer.config, parts.pinChanged);
+  constructor(dependencies: PullDependencies) {
+    this.#dependencies = dependencies;
+    this.#bus = dependencies.bus;
+    this.#consumer = dependencies.consumer;
+    this.#preferences = new Preferences(() => dependencies.consumer.config, dependencies.pinChanged);
   }
 
-  /** A client asks; what it gets, and how its request ends, goes to `inbox`. */
-  ask(inbox: Uint8Array, text: string, now: Millis): void {
+  /** Queues a request, or sends the status that refuses it to `inbox`. */
+  add(inbox: Uint8Array, text: string, now: Millis): void {
     const { config } = this.#consumer;
     const request = readPullRequest(inbox, text, config, now);
     if (typeof request === "string") return sendStatus(this.#bus, inbox, request);
-    const refusal = this.#preferences.refusalOf(request, now);
+    const refusal = this.#preferences.refusalOf(request, now) ?? this.#refusalOfNoWait(request);
     if (refusal !== undefined) return sendStatus(this.#bus, inbox, refusal);
-    if (this.#requests.count >= (config.max_waiting ?? Infinity)) this.#forgetGone();
-    if (this.#requests.count >= (config.max_waiting ?? Infinity)) {
-      return sendStatus(this.#bus, inbox, "409 Exceeded MaxWaiting");
-    }
-    this.#requests.add(request);
+    const { max_waiting: limit = Infinity } = config;
+    if (this.#requests.count < limit || this.waiting < limit) this.#requests.add(request);
+    // A client with heartbeats would ask again at once, in a loop. It notices the missing heartbeats instead.
+    else if (request.heartbeat === Infinity) sendStatus(this.#bus, inbox, "409 Exceeded MaxWaiting");
   }
 
-  get wanted(): number {
+  /** A request that does not wait is refused if no message is there, or if earlier requests will take all. */
+  #refusalOfNoWait({ isNoWait, until }: PullRequest): string | undefined {
+    if (!isNoWait) return undefined;
+    const available = this.#dependencies.undelivered() + this.#consumer.dispatch.redeliveryQueue.size;
+    if (available === 0) return until === Infinity ? "404 No Messages" : undefined;
+    this.#dropAbandoned();
+    return available < this.#requests.left ? "408 Requests Pending" : undefined;
+  }
+
+  get demand(): number {
     if (!this.#preferences.areThere) return this.#requests.left;
     return this.#preferences.wanted(this.#requests.all, this.#load);
   }
 
-  take(message: OutgoingMessage, now: Millis): boolean {
-    for (let request = this.#nextFor(message); request !== undefined; request = this.#nextFor(message)) {
-      const { size } = message;
-      const pin = this.#preferences.isPinning ? this.#preferences.pin?.id ?? this.#parts.uniqueId() : "";
-      if (request.until <= now) this.#tellEnd(request, "408 Request Timeout");
-      else if (size > request.bytesLeft) this.#tellEnd(request, "409 Message Size Exceeds MaxBytes");
+  send(message: OutgoingMessage, now: Millis): boolean {
+    const { size } = message;
+    for (let request = this.#nextRequest(); request !== undefined; request = this.#nextRequest()) {
+      const pin = this.#preferences.isPinning ? this.#preferences.pin?.id ?? this.#dependencies.uniqueId() : "";
+      if (request.until <= now) this.#finish(request, "408 Request Timeout");
+      else if (size > request.bytesLeft) this.#finish(request, "409 Message Size Exceeds MaxBytes");
       else if (message.sendTo(request.inbox, pin === "" ? "" : `Nats-Pin-Id: ${pin}`)) {
-        if (pin !== "") this.#preferences.served(request, pin, this.#parts.wall(), now);
+        if (pin !== "") this.#preferences.served(request, pin, this.#dependencies.wall(), now);
         this.#requests.served(size, now);
+        this.lastSubject = request.inbox;
+        const { left, bytesLeft } = request;
+        if (left === 0 && bytesLeft > 0 && bytesLeft < Infinity) this.#finish(request, "409 Batch Completed");
         return true;
       }
       this.#requests.drop();
@@ -71,92 +79,86 @@ export class PullReceivers implements Receivers {
     return false;
   }
 
-  /** Those that take only what there is have it, or hear that there is nothing. */
-  settled(isDry: boolean, now: Millis): void {
-    const prefers = this.#preferences.areThere;
-    if (!isDry && !prefers) return;
-    const isPassedOver = prefers ? this.#passedOver() : () => false;
-    const mustLook = this.#preferences.dependOnLoad && this.#requests.all.some(isPassedOver);
-    if (mustLook && this.#lookAt === Infinity) this.#lookAt = now + LOOK_INTERVAL;
-    const isOver = (request: PullRequest) =>
-      request.isBrief && (request.hasSome || request.until === Infinity) && (isDry || isPassedOver(request));
-    for (const request of this.#requests.takeOver(isOver)) {
-      if (request.hasSome || request.until <= now) this.#tellEnd(request, "408 Request Timeout");
-      else sendStatus(this.#bus, request.inbox, "404 No Messages");
-    }
+  /** Ends the no-wait requests for which there is nothing more. One with an expiry waits for its first message. */
+  passEnded(isDrained: boolean): void {
+    const load = this.#preferences.areThere ? this.#load : undefined;
+    if (!isDrained && load === undefined) return;
+    this.#finishNoWait((request) => isDrained || !this.#preferences.admits(request, load!));
   }
 
   get wakeAt(): Millis {
-    return Math.min(this.#requests.wakeAt, this.#preferences.until, this.#lookAt);
+    return Math.min(this.#requests.wakeAt, this.#preferences.until);
   }
 
   wake(now: Millis): void {
     for (const request of this.#requests.takeOver(({ until }) => until <= now)) {
-      this.#tellEnd(request, "408 Request Timeout");
+      this.#finish(request, "408 Request Timeout");
     }
     if (now >= this.#preferences.until) this.#unpin("timeout");
-    if (now >= this.#lookAt) {
-      this.#lookAt = this.#requests.all.some(this.#passedOver()) ? now + LOOK_INTERVAL : Infinity;
-    }
+    // A no-wait request that `max_ack_pending` holds up ends instead of getting a heartbeat.
+    this.#finishNoWait(({ heartbeatAt }) => heartbeatAt <= now);
     for (const { inbox } of this.#requests.takeQuiet(now)) {
       sendStatus(this.#bus, inbox, "100 Idle Heartbeat", heartbeatOf(this.#consumer));
     }
   }
 
-  isThere(): boolean {
+  isActive(): boolean {
     return this.waiting > 0;
   }
 
-  /** Requests that are not at their end. */
+  /** The number of requests whose clients still listen. */
   get waiting(): number {
-    this.#forgetGone();
+    this.#dropAbandoned();
     return this.#requests.count;
   }
 
-  /** The client that gets all messages. */
+  #dropAbandoned(): void {
+    this.#requests.takeOver(({ inbox }) => !this.#bus.isHeard!(inbox));
+  }
+
   get pin(): Pin | undefined {
     return this.#preferences.pin;
   }
 
-  /** Another client is to get all messages. */
   unpin(): void {
     this.#unpin("admin");
   }
 
-  end(): void {
-    for (const { inbox } of this.#requests.takeOver(() => true)) sendStatus(this.#bus, inbox, "409 Consumer Deleted");
+  end(reason: "deleted" | "shutdown"): void {
+    for (const request of this.#requests.takeOver(() => true)) {
+      if (reason === "shutdown") this.#finish(request, "409 Server Shutdown");
+      else sendStatus(this.#bus, request.inbox, "409 Consumer Deleted");
+    }
   }
 
   #unpin(reason: "admin" | "timeout"): void {
     const id = this.#preferences.unpin(reason);
     if (id === undefined) return;
-    for (const request of this.#requests.takeOver(({ wish }) => wish?.id === id)) this.#tellEnd(request, WRONG_PIN);
+    for (const request of this.#requests.takeOver(({ wish }) => wish?.id === id)) this.#finish(request, WRONG_PIN);
   }
 
   get #load(): Load {
-    return { waiting: this.#parts.left(), unacknowledged: this.#consumer.outlet.pending.size };
+    const { outlet, dispatch } = this.#consumer;
+    const waiting = this.#dependencies.undelivered() + dispatch.redeliveryQueue.size;
+    return { waiting, unacknowledged: outlet.pending.size };
   }
 
-  #nextFor({ pending }: OutgoingMessage): PullRequest | undefined {
+  #nextRequest(): PullRequest | undefined {
     if (!this.#preferences.areThere) return this.#requests.next;
-    // The message itself counts as one that waits.
-    const load = { waiting: pending + 1, unacknowledged: this.#consumer.outlet.pending.size - 1 };
-    const request = this.#preferences.choose(this.#requests.all, load);
+    const request = this.#preferences.choose(this.#requests.all, this.#load);
     if (request !== undefined) this.#requests.prefer(request);
     return request;
   }
 
-  /** Tells requests that get nothing at the moment though there may be messages. */
-  #passedOver(): (request: PullRequest) => boolean {
-    const load = this.#load;
-    return (request) => !this.#preferences.admits(request, load);
+  #finishNoWait(isOver: (request: PullRequest) => boolean): void {
+    const mayEnd = ({ isNoWait, hasSome, until }: PullRequest) => isNoWait && (hasSome || until === Infinity);
+    for (const { inbox } of this.#requests.takeOver((request) => mayEnd(request) && isOver(request))) {
+      sendStatus(this.#bus, inbox, "404 No Messages");
+    }
   }
 
-  #forgetGone(): void {
-    this.#requests.takeOver(({ inbox }) => !this.#bus.isHeard!(inbox));
-  }
-
-  #tellEnd({ inbox, left, bytesLeft }: PullRequest, status: string): void {
+  /** Sends a final status with what is left of the request. */
+  #finish({ inbox, left, bytesLeft }: PullRequest, status: string): void {
     const bytes = bytesLeft === Infinity ? 0 : bytesLeft;
     sendStatus(this.#bus, inbox, status, { "Nats-Pending-Messages": left, "Nats-Pending-Bytes": bytes });
   }

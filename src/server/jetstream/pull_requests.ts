@@ -1,4 +1,5 @@
-/** Requests of JetStream clients for messages of one consumer, served in turn, message by message. */
+/** The pull requests of one consumer. They are served round-robin, one message at a time. */
+import { parseClientJson } from "../../protocol/client_json.ts";
 import {
   type ConsumerConfig,
   JsonFields,
@@ -13,27 +14,27 @@ import type { Millis } from "../../protocol/units.ts";
 
 export interface PullRequest {
   readonly inbox: Uint8Array;
-  /** Messages that it still asks for. */
+  /** The messages that are left of the batch. */
   left: number;
-  /** Bytes that they may have together; `Infinity`: any number. */
+  /** The bytes that are left of `max_bytes`; `Infinity` without that limit. */
   bytesLeft: number;
   readonly until: Millis;
-  /** It takes what there is, and does not wait for more. */
-  readonly isBrief: boolean;
-  /** Its client wants to hear something at least this often; `Infinity`: it does not care. */
+  /** The request ends when no more messages are available. */
+  readonly isNoWait: boolean;
+  /** The idle heartbeat interval; `Infinity` for none. */
   readonly heartbeat: Millis;
   heartbeatAt: Millis;
   hasSome: boolean;
-  /** Set where the consumer prefers some of its clients. */
+  /** Set if the consumer has priority groups. */
   wish?: PriorityWish;
 }
 
 type Limits = Pick<ConsumerConfig, "max_batch" | "max_expires" | "max_bytes" | "priority_groups" | "priority_policy">;
 
-/** Reads what a client asks for; a text is the status that refuses it. */
+/** Returns the request, or the status that refuses it. */
 export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits, now: Millis): PullRequest | string {
   try {
-    const asked = text.startsWith("{") ? read(new JsonFields(JSON.parse(text))) : brief(text);
+    const asked = text.startsWith("{") ? read(new JsonFields(parseClientJson(text))) : readShort(text);
     const refusal = refusalOf(asked, limits);
     if (refusal !== undefined) return refusal;
     const request = requestOf(inbox, asked, now);
@@ -52,11 +53,10 @@ interface Asked {
   readonly heartbeat: number;
   readonly noWait: boolean;
   readonly wish: PriorityWish;
-  readonly unknown?: string | undefined;
 }
 
-/** A number of messages, or nothing, which means one. */
-function brief(text: string): Asked {
+/** The short form: a batch size, or an empty payload for one message. */
+function readShort(text: string): Asked {
   const batch = /^\d+$/.test(text) ? Number(text) : 1;
   return { batch, bytes: 0, expires: 0, heartbeat: 0, noWait: false, wish: readWish(new JsonFields({})) };
 }
@@ -69,13 +69,11 @@ function read(fields: JsonFields): Asked {
     heartbeat: fields.whole("idle_heartbeat") ?? 0,
     noWait: fields.flag("no_wait"),
     wish: readWish(fields),
-    unknown: fields.unknown,
   };
 }
 
-function refusalOf({ batch, bytes, expires, heartbeat, unknown, wish }: Asked, limits: Limits): string | undefined {
+function refusalOf({ batch, bytes, expires, heartbeat, wish }: Asked, limits: Limits): string | undefined {
   const { max_batch: mostMessages = 0, max_expires: longest = 0, max_bytes: mostBytes = 0 } = limits;
-  if (unknown !== undefined) return `400 Bad Request - this server does not support "${unknown}"`;
   if (heartbeat * 2 > expires) return "400 Bad Request - heartbeat value too large";
   if (mostMessages > 0 && batch > mostMessages) return `409 Exceeded MaxRequestBatch of ${mostMessages}`;
   if (longest > 0 && expires > longest) return `409 Exceeded MaxRequestExpires of ${goDuration(BigInt(longest))}`;
@@ -90,7 +88,7 @@ function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait
     left: Math.max(1, batch),
     bytesLeft: bytes > 0 ? bytes : Infinity,
     until: expires > 0 ? now + expires / MILLISECOND : Infinity,
-    isBrief: noWait,
+    isNoWait: noWait,
     heartbeat: every,
     heartbeatAt: now + every,
     hasSome: false,
@@ -98,7 +96,7 @@ function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait
 }
 
 export class PullRequests {
-  /** The next one first. */
+  /** In the order of their turns. */
   #waiting: PullRequest[] = [];
   #left = 0;
 
@@ -106,7 +104,7 @@ export class PullRequests {
     return this.#waiting.length;
   }
 
-  /** Messages that all of them ask for. */
+  /** The messages that are left of all batches. */
   get left(): number {
     return this.#left;
   }
@@ -116,23 +114,23 @@ export class PullRequests {
     this.#left += request.left;
   }
 
-  /** Whose turn it is. */
+  /** The request that gets the next message. */
   get next(): PullRequest | undefined {
     return this.#waiting[0];
   }
 
-  /** All of them, the next one first. */
+  /** In the order of their turns. */
   get all(): readonly PullRequest[] {
     return this.#waiting;
   }
 
-  /** It is this one's turn. */
+  /** Moves a request to the front. */
   prefer(request: PullRequest): void {
     if (request === this.next) return;
     this.#waiting = [request, ...this.#waiting.filter((each) => each !== request)];
   }
 
-  /** The next one was sent a message of this size; it ends when it has all that it asked for. */
+  /** The next request was sent `size` bytes. It moves to the back, or ends if it is complete. */
   served(size: number, now: Millis): void {
     const request = this.#waiting.shift()!;
     request.hasSome = true;
@@ -144,12 +142,12 @@ export class PullRequests {
     else this.#left -= request.left;
   }
 
-  /** The next one ends. */
+  /** Removes the next request. */
   drop(): void {
     this.#left -= this.#waiting.shift()!.left;
   }
 
-  /** Ends those for which `isOver` says so, and answers them. */
+  /** Removes and returns the requests that satisfy `isOver`. */
   takeOver(isOver: (request: PullRequest) => boolean): PullRequest[] {
     const over = this.#waiting.filter(isOver);
     if (over.length === 0) return over;
@@ -159,14 +157,14 @@ export class PullRequests {
     return over;
   }
 
-  /** Those whose clients should hear something now; they are counted as told. */
+  /** Returns the requests whose heartbeat is due, and sets their next one. */
   takeQuiet(now: Millis): PullRequest[] {
     const quiet = this.#waiting.filter(({ heartbeatAt }) => heartbeatAt <= now);
     for (const request of quiet) request.heartbeatAt = now + request.heartbeat;
     return quiet;
   }
 
-  /** When one of them has to be looked at again. */
+  /** The earliest expiry or heartbeat. */
   get wakeAt(): Millis {
     let at = Infinity;
     for (const { until, heartbeatAt } of this.#waiting) at = Math.min(at, until, heartbeatAt);

@@ -16,6 +16,7 @@ function queue(...requests: (object | string)[]): PullRequests {
 
 Deno.test("a request is empty, a number or an object", () => {
   assert.equal((asked("") as PullRequest).left, 1);
+  assert.equal((asked({ batch: 2, from_a_newer_client: true }) as PullRequest).left, 2);
   assert.equal((asked("7") as PullRequest).left, 7);
   const whole = asked({ batch: 3, expires: 2 * SECOND, idle_heartbeat: SECOND, max_bytes: 100, no_wait: true });
   assert.deepEqual(whole, {
@@ -23,7 +24,7 @@ Deno.test("a request is empty, a number or an object", () => {
     left: 3,
     bytesLeft: 100,
     until: 3_000,
-    isBrief: true,
+    isNoWait: true,
     heartbeat: 1_000,
     heartbeatAt: 2_000,
     hasSome: false,
@@ -37,7 +38,6 @@ Deno.test("a request beyond the consumer's limits, or beyond understanding, is r
     [{ batch: 1, expires: 2 * SECOND }, "409 Exceeded MaxRequestExpires of 1s"],
     [{ batch: 1, max_bytes: 11 }, "409 Exceeded MaxRequestMaxBytes of 10"],
     [{ batch: 1, expires: SECOND, idle_heartbeat: SECOND }, "400 Bad Request - heartbeat value too large"],
-    [{ batch: 1, failover: 5 }, '400 Bad Request - this server does not support "failover"'],
     [{ batch: "many" }, "400 Bad Request - batch"],
   ];
   for (const [request, status] of refused) assert.equal(asked(request, limits), status);

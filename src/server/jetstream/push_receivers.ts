@@ -1,32 +1,35 @@
-/** Whoever listens on a consumer's own subject: messages go there as they come. */
+/** The subscribers of a push consumer's deliver subject. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { MILLISECOND } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { Consumer } from "../../streaming/mod.ts";
+import { ackRoom, type Consumer } from "../../streaming/mod.ts";
 import { FlowWindow } from "./flow_window.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 import type { Receivers } from "./receivers.ts";
 import { heartbeatOf, sendStatus } from "./statuses.ts";
 
-/** How soon to look again whether somebody listens: that comes right after the consumer, mostly. Doubles up to the second. */
-const FIRST_LOOK: Millis = 1;
-const LOOK_INTERVAL: Millis = 100;
-/** Messages that are given out at a time. */
-const AT_ONCE = 1_024;
+/** The bounds of the interval at which interest is polled. A subscriber usually appears right after its consumer. */
+const POLL_MIN: Millis = 1;
+const POLL_MAX: Millis = 100;
 
 export const FLOW_SUBJECTS = "$JS.FC.>";
+
+const encoder = new TextEncoder();
 
 export class PushReceivers implements Receivers {
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
   readonly #uniqueId: () => string;
   #subject = "";
-  #inbox = new Uint8Array(0);
-  #isHeard = false;
-  #lookAfter = FIRST_LOOK;
+  #subjectBytes = new Uint8Array(0);
+  #hasInterest = false;
+  #pollInterval = POLL_MIN;
   #window = new FlowWindow();
-  /** Where the client answers how far it has come. */
-  #question = "";
+  /** The reply subject of the open flow-control request; empty if there is none. */
+  #flowRequest = "";
+  /** The consumer sequence at the last flow-control request. */
+  #flowRequestedAt = -1;
+  /** When a message or a heartbeat was last sent, or interest was last polled. */
   #sentAt: Millis;
 
   constructor(bus: MessageBus, consumer: Consumer, uniqueId: () => string, now: Millis) {
@@ -36,81 +39,98 @@ export class PushReceivers implements Receivers {
     this.#sentAt = now;
   }
 
-  get wanted(): number {
-    if (!this.isThere()) return 0;
-    return this.#controlsFlow && this.#window.isFull ? 0 : AT_ONCE;
+  get demand(): number {
+    return this.isActive() && !this.#isStalled ? Infinity : 0;
   }
 
-  take(message: OutgoingMessage, now: Millis): boolean {
-    if ((this.#controlsFlow && this.#window.isFull) || !message.sendTo(this.#to)) return false;
+  /** An update can change the deliver subject. */
+  get lastSubject(): Uint8Array {
+    const { deliver_subject: subject = "" } = this.#consumer.config;
+    if (subject !== this.#subject) {
+      this.#subject = subject;
+      this.#subjectBytes = encoder.encode(subject);
+    }
+    return this.#subjectBytes;
+  }
+
+  /** Whether flow-control replies are the consumer's acks, as they are for a mirror or source of a work queue. */
+  get acksByFlowControl(): boolean {
+    return this.#consumer.config.ack_policy as string === "flow_control";
+  }
+
+  send(message: OutgoingMessage, now: Millis): boolean {
+    if (!this.isActive() || this.#isStalled || !message.sendTo(this.lastSubject)) return false;
     this.#sentAt = now;
-    if (this.#controlsFlow && this.#window.sent(message.size)) this.#ask();
+    if (this.#consumer.config.flow_control === true && this.#window.sent(message.size)) this.#requestFlowReply();
     return true;
   }
 
-  settled(): void {}
+  /** Asks for acks once no more messages can follow. Without a new delivery it asks again only at the next heartbeat. */
+  passEnded(isDrained: boolean): void {
+    const isIdle = isDrained || ackRoom(this.#consumer) <= 0;
+    if (isIdle && this.#hasInterest && this.#flowRequestedAt !== this.#consumer.delivered) this.#requestAcks();
+  }
 
   get wakeAt(): Millis {
-    if (!this.#isHeard) return this.#sentAt + this.#lookAfter;
-    return this.#sentAt + this.#heartbeat;
+    return this.#sentAt + (this.#hasInterest ? this.#heartbeat : this.#pollInterval);
   }
 
   wake(now: Millis): void {
-    if (!this.isThere()) {
+    if (!this.isActive()) {
       this.#sentAt = now;
-      this.#lookAfter = Math.min(this.#lookAfter * 2, LOOK_INTERVAL);
+      this.#pollInterval = Math.min(this.#pollInterval * 2, POLL_MAX);
       return;
     }
     if (now < this.#sentAt + this.#heartbeat) return;
-    const stalled: Record<string, string> = this.#question === "" ? {} : { "Nats-Consumer-Stalled": this.#question };
-    sendStatus(this.#bus, this.#to, "100 Idle Heartbeat", { ...heartbeatOf(this.#consumer), ...stalled });
+    const stalled: Record<string, string> = this.#flowRequest === ""
+      ? {}
+      : { "Nats-Consumer-Stalled": this.#flowRequest };
+    sendStatus(this.#bus, this.lastSubject, "100 Idle Heartbeat", { ...heartbeatOf(this.#consumer), ...stalled });
     this.#sentAt = now;
+    this.#requestAcks();
   }
 
-  isThere(): boolean {
-    const isHeard = this.#bus.isHeard!(this.#to);
-    // Somebody else begins anew.
-    if (isHeard && !this.#isHeard) {
+  /** Only a subscriber of the literal subject, in the deliver group, counts. A wildcard subscriber is an observer. */
+  isActive(): boolean {
+    const hasInterest = this.#bus.hasLiteralSubscriber!(this.lastSubject, this.#consumer.config.deliver_group ?? "");
+    // A new subscriber knows nothing of the open flow-control request.
+    if (hasInterest && !this.#hasInterest) {
       this.#window = new FlowWindow();
-      this.#question = "";
-      this.#lookAfter = FIRST_LOOK;
+      this.#flowRequest = "";
+      this.#pollInterval = POLL_MIN;
     }
-    return this.#isHeard = isHeard;
+    return this.#hasInterest = hasInterest;
   }
 
   end(): void {}
 
-  /** The client has come as far as it was asked for on `subject`. */
-  hear(subject: string): boolean {
-    if (subject !== this.#question || subject === "") return false;
-    this.#question = "";
+  /** Returns whether `subject` is the reply subject of the open flow-control request. */
+  flowReplied(subject: string): boolean {
+    if (subject !== this.#flowRequest || subject === "") return false;
+    this.#flowRequest = "";
     this.#window.answered();
     return true;
   }
 
-  #ask(): void {
-    const { name, outlet } = this.#consumer;
-    this.#question = `$JS.FC.${outlet.channel.stream!.config.name}.${name}.${this.#uniqueId()}`;
-    const reply = new TextEncoder().encode(this.#question);
-    sendStatus(this.#bus, this.#to, "100 FlowControl Request", {}, reply);
+  #requestAcks(): void {
+    if (!this.acksByFlowControl || this.#flowRequest !== "" || this.#consumer.outlet.pending.size === 0) return;
+    this.#window.ask();
+    this.#flowRequestedAt = this.#consumer.delivered;
+    this.#requestFlowReply();
   }
 
-  get #controlsFlow(): boolean {
-    return this.#consumer.config.flow_control === true;
+  #requestFlowReply(): void {
+    const { name, outlet } = this.#consumer;
+    this.#flowRequest = `$JS.FC.${outlet.channel.stream!.config.name}.${name}.${this.#uniqueId()}`;
+    sendStatus(this.#bus, this.lastSubject, "100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
+  }
+
+  get #isStalled(): boolean {
+    return this.#consumer.config.flow_control === true && this.#window.isFull;
   }
 
   get #heartbeat(): Millis {
-    const { idle_heartbeat: every } = this.#consumer.config;
-    return every === undefined ? Infinity : every / MILLISECOND;
-  }
-
-  /** The subject may be changed. */
-  get #to(): Uint8Array {
-    const { deliver_subject: subject = "" } = this.#consumer.config;
-    if (subject !== this.#subject) {
-      this.#subject = subject;
-      this.#inbox = new TextEncoder().encode(subject);
-    }
-    return this.#inbox;
+    const { idle_heartbeat: interval = 0 } = this.#consumer.config;
+    return interval > 0 ? interval / MILLISECOND : Infinity;
   }
 }

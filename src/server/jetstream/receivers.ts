@@ -1,19 +1,21 @@
-/** Who takes a consumer's messages: clients that ask for them, or whoever listens on its own subject. */
+/** The clients that take a consumer's messages: waiting pull requests, or the subscribers of a deliver subject. */
 import type { Millis } from "../../protocol/units.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 
 export interface Receivers {
-  /** Messages that they take at the moment. */
-  readonly wanted: number;
-  /** `false`: nobody takes it after all. */
-  take(message: OutgoingMessage, now: Millis): boolean;
-  /** `isDry`: what there was has been given out, and there will be no more for a while. */
-  settled(isDry: boolean, now: Millis): void;
-  /** When {@link wake} is to be called. */
+  /** An upper bound of the messages that they take now. It bounds the next read; {@link send} decides. */
+  readonly demand: number;
+  /** The subject that the last message was sent to. */
+  readonly lastSubject: Uint8Array | undefined;
+  /** Sends the message to one receiver that has room for it. Returns `false` if there is none. */
+  send(message: OutgoingMessage, now: Millis): boolean;
+  /** A dispatch pass has ended. `isDrained`: no message waits for a receiver. */
+  passEnded(isDrained: boolean, now: Millis): void;
+  /** When {@link wake} is due. */
   readonly wakeAt: Millis;
   wake(now: Millis): void;
-  /** Whether anybody is there. */
-  isThere(): boolean;
-  /** The consumer has gone. */
-  end(): void;
+  /** Whether a client is waiting for messages. */
+  isActive(): boolean;
+  /** The consumer was deleted, or the server shuts down. */
+  end(reason: "deleted" | "shutdown"): void;
 }

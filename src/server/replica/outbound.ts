@@ -217,10 +217,7 @@ export class Outbound {
     redeliveries: readonly number[] = NONE,
   ): void {
     if (!this.#leading) return;
-    // Those that are about to be made count already.
-    const begun = sent.length + redeliveries.length / 2;
-    const { consumer } = subscription;
-    const delivered = consumer === undefined ? 0 : consumer.delivered + consumer.underWay + begun;
+    const delivered = subscription.consumer?.delivered ?? 0;
     this.#journal.report(subscription, { sent, acknowledged, redeliveries, delivered });
   }
 
@@ -259,6 +256,8 @@ export class Outbound {
         break;
       case "consumer changed":
       case "consumer deleted":
+      case "dispatch":
+      case "removed unacknowledged":
       case "done with":
       case "exhausted":
         performers.onStreams(effect);

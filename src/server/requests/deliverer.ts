@@ -12,7 +12,7 @@ import { withoutHeaders } from "../../protocol/message_headers.ts";
 import { AckOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
-import { type Consumer, type Effect, isLeft, type Machine, type Subscription } from "../../streaming/mod.ts";
+import { type Effect, isLeft, type Machine, type Subscription } from "../../streaming/mod.ts";
 import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
 
 type Deliver = Extract<Effect, { kind: "deliver" }>;
@@ -20,16 +20,6 @@ type Deliver = Extract<Effect, { kind: "deliver" }>;
 /** MsgProto field 6 (redelivered) set, and the tag of field 7 (redeliveryCount). */
 const REDELIVERED = [0x30, 0x01, 0x38] as const;
 const REDELIVERY_ROOM = REDELIVERED.length + 5;
-
-/** Takes messages to the JetStream clients of consumers. */
-export interface ConsumerOutlets {
-  /** Sends a stored message, which was delivered so often before; `false`: no client takes it now. */
-  send(consumer: Consumer, sequence: Sequence, buffer: Uint8Array, start: number, end: number, before: number): boolean;
-  /** So many messages were chosen for them, and are about to be sent. */
-  begun(consumer: Consumer, count: number): void;
-  /** They have been sent, or given back. */
-  settled(consumer: Consumer, count: number): void;
-}
 
 export class Deliverer {
   readonly #machine: Machine;
@@ -47,7 +37,6 @@ export class Deliverer {
   outMessages = 0;
   outBytes = 0;
   #scratch = new Uint8Array(4096);
-  #outlets: ConsumerOutlets | undefined;
   #names = new WeakMap<Subscription, Uint8Array>();
   /** Channels to give out from at the end of the batch. */
   readonly #woken = new Set<string>();
@@ -85,9 +74,11 @@ export class Deliverer {
     this.#readBytes = parts.readBytes ?? bufferSizes().deliveries;
   }
 
-  /** Messages for consumers are sent by this. */
-  serveConsumers(outlets: ConsumerOutlets): void {
-    this.#outlets = outlets;
+  /** Accounts for a message of `size` stored bytes that a consumer has sent to a JetStream client. */
+  countSent(subscription: Subscription, sequence: Sequence, size: number): void {
+    if (this.#log.tracing) this.#log.trace(lineOf("Delivering msg to", subscription, sequence));
+    this.outMessages++;
+    this.outBytes += size;
   }
 
   /** Gives out what can be given out on these channels now. */
@@ -167,10 +158,8 @@ export class Deliverer {
     const now = this.#clock.now();
     for (const effect of held) {
       const due = withoutDone(effect);
-      const { consumer } = effect.subscription;
-      if (consumer !== undefined) this.#outlets?.settled(consumer, effect.sequences.length - due.sequences.length);
       this.#machine.sentLate(due.subscription, due.sequences, now);
-      this.#deliver(due);
+      this.deliver(due);
     }
     if (woken.length > 0) this.channels(woken);
   }
@@ -196,12 +185,6 @@ export class Deliverer {
    * time.
    */
   deliver(effect: Deliver): void {
-    const { consumer } = effect.subscription;
-    if (consumer !== undefined) this.#outlets?.begun(consumer, effect.sequences.length);
-    this.#deliver(effect);
-  }
-
-  #deliver(effect: Deliver): void {
     if (this.#mustWait) {
       this.#held.push(effect);
       return this.#resumeLater();
@@ -209,18 +192,12 @@ export class Deliverer {
     const before = this.#reading.get(effect.subscription);
     const done = before === undefined ? this.#deliverFrom(effect, 0) : before.then(() => this.#deliverFrom(effect, 0));
     if (isLater(done)) this.#keepOrder(effect, done);
-    else this.#settled(effect);
-  }
-
-  #settled({ subscription: { consumer }, sequences }: Deliver): void {
-    if (consumer !== undefined) this.#outlets?.settled(consumer, sequences.length);
   }
 
   /** What a slow store is still reading goes out before whatever comes next for the same subscription. */
   #keepOrder(effect: Deliver, done: Promise<void>): void {
     const ended = done.then(() => {
       if (this.#reading.get(effect.subscription) === ended) this.#reading.delete(effect.subscription);
-      this.#settled(effect);
     });
     this.#reading.set(effect.subscription, ended);
   }
@@ -237,9 +214,9 @@ export class Deliverer {
       if (isLater(run)) return run.then((next) => next === i ? undefined : this.#deliverFrom(effect, next));
       if (run === i) return;
       i = run;
-      const { inboxBytes, consumer } = effect.subscription;
+      const { inboxBytes } = effect.subscription;
       // Whoever was sent much is given the time to take it before there is more.
-      const isMuch = consumer === undefined && this.outBytes - before >= this.#readBytes / 4;
+      const isMuch = this.outBytes - before >= this.#readBytes / 4;
       const caughtUp = isMuch ? this.#bus.caughtUp?.(inboxBytes) : undefined;
       if (caughtUp !== undefined) return caughtUp.then(() => this.#deliverFrom(effect, i));
     }
@@ -285,7 +262,7 @@ export class Deliverer {
           const what = count === undefined ? "Delivering msg to" : "Redelivering msg to";
           this.#log.trace(lineOf(what, effect.subscription, sequence));
         }
-        if (!maySend || !this.#send(effect.subscription, sequence, buffer, start, end, count)) {
+        if (!maySend || !this.#send(effect.subscription, buffer, start, end, count)) {
           if (maySend) this.#notSent(effect.subscription, sequence, end - start);
           refused = true;
           return false;
@@ -305,14 +282,11 @@ export class Deliverer {
 
   #send(
     subscription: Subscription,
-    sequence: Sequence,
     buffer: Uint8Array,
     start: number,
     end: number,
     count: number | undefined,
   ): boolean {
-    const { consumer } = subscription;
-    if (consumer !== undefined) return this.#outlets?.send(consumer, sequence, buffer, start, end, count ?? 0) ?? false;
     if (count === undefined) return this.#publish(subscription, buffer, start, end);
     const length = end - start;
     if (this.#scratch.length < length + REDELIVERY_ROOM) this.#scratch = new Uint8Array(2 * length + REDELIVERY_ROOM);
@@ -331,8 +305,6 @@ export class Deliverer {
   }
 
   #notSent(subscription: Subscription, sequence: Sequence, size: number): void {
-    // JetStream clients come and ask.
-    if (subscription.consumer !== undefined) return;
     const { connected, maxPayload } = this.#bus;
     const reason = size > maxPayload ? "maximum payload exceeded" : "invalid subject";
     const error = connected ? reason : "outbound buffer limit exceeded";
@@ -346,10 +318,7 @@ export class Deliverer {
   }
 
   #refusedFrom(effect: Deliver, position: number): void {
-    const { consumer } = effect.subscription;
-    const sequences = effect.sequences.slice(position);
-    if (consumer === undefined) this.#machine.undelivered(effect.subscription, sequences, this.#clock.now());
-    else this.#machine.giveBack(consumer, sequences, this.#clock.now());
+    this.#machine.undelivered(effect.subscription, effect.sequences.slice(position), this.#clock.now());
     this.performSoon();
   }
 

@@ -5,7 +5,7 @@
  */
 export { ByteTable } from "./byte_table.ts";
 export { DeadLetters } from "./dead_letters.ts";
-export { type ConsumerOutlets, Deliverer } from "./deliverer.ts";
+export { Deliverer } from "./deliverer.ts";
 export { EffectPerformer } from "./effect_performer.ts";
 export { EarlyRequests } from "./early_requests.ts";
 export { copyOf, replyTo } from "./inbound.ts";

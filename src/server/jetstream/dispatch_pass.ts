@@ -1,0 +1,114 @@
+/** One dispatch pass of a consumer: reads its next messages from the store and offers them in order, until one is refused. */
+import { StoreFailed } from "../../ports/store.ts";
+import { type Awaitable, isLater, type Offset, type Sequence } from "../../protocol/units.ts";
+import { type Consumer, type Machine, priorDeliveries } from "../../streaming/mod.ts";
+import type { MessageReader, Outbound } from "../replica/mod.ts";
+
+export type PassEnd =
+  /** Every message of the pass was sent or had gone. */
+  | { readonly kind: "complete" }
+  /** The pass used up its bytes, the consumer changed, or the lease ran out: another pass is due. */
+  | { readonly kind: "interrupted" }
+  /** No receiver takes the next message. */
+  | { readonly kind: "refused" }
+  | { readonly kind: "failed"; readonly sequence: Sequence; readonly error: StoreFailed };
+
+export interface PassDependencies {
+  readonly machine: Machine;
+  readonly reader: MessageReader;
+  readonly outbound: Outbound;
+  /** The bytes after which a pass yields to other work. */
+  readonly maxBytes: number;
+}
+
+/** Sends `stored[start, end)` to a receiver and tells the machine. Returns `false` if no receiver takes it. */
+export type Offer = (sequence: Sequence, prior: number, stored: Uint8Array, start: Offset, end: Offset) => boolean;
+
+export class DispatchPass {
+  /** The bytes that were read and sent. */
+  bytes = 0;
+  readonly #dependencies: PassDependencies;
+  readonly #consumer: Consumer;
+  /** The consumer as it was when the messages were chosen. */
+  readonly #chosenFor: Pick<Consumer, "dispatch" | "config">;
+  readonly #sequences: readonly Sequence[];
+  readonly #offer: Offer;
+  /** The position in `#sequences` of the message that is offered next. */
+  #next = 0;
+  #end: PassEnd | undefined;
+
+  /** `sequences`: what {@link Machine.nextDeliveries} has just returned. */
+  constructor(dependencies: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
+    this.#dependencies = dependencies;
+    this.#consumer = consumer;
+    this.#chosenFor = { dispatch: consumer.dispatch, config: consumer.config };
+    this.#sequences = sequences;
+    this.#offer = offer;
+  }
+
+  /** Synchronous unless the store is not. */
+  run(): Awaitable<PassEnd> {
+    while (this.#end === undefined && this.#next < this.#sequences.length) {
+      if (this.bytes >= this.#dependencies.maxBytes) return { kind: "interrupted" };
+      const read = this.#readRun();
+      if (isLater(read)) return read.then(() => this.run());
+    }
+    return this.#end ?? { kind: "complete" };
+  }
+
+  /** Reads adjacent sequences with one call. */
+  #readRun(): Awaitable<void> {
+    const { reader, maxBytes } = this.#dependencies;
+    const sequences = this.#sequences;
+    let last = this.#next;
+    while (sequences[last + 1] === sequences[last]! + 1) last++;
+    const runEnd = last + 1;
+    const visit = (sequence: Sequence, stored: Uint8Array, start: Offset, end: Offset): boolean =>
+      this.#skipTo(sequence, runEnd) && this.#send(sequence, stored, start, end);
+    try {
+      const { name } = this.#consumer.outlet.channel;
+      const next = reader.read(name, sequences[this.#next]!, sequences[last]!, maxBytes - this.bytes, visit);
+      if (isLater(next)) return next.then((at) => void this.#skipTo(at, runEnd), (error) => this.#fail(error));
+      this.#skipTo(next, runEnd);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Passes over the messages of the run below `sequence`, which the store lacks. Returns whether the pass may go on. */
+  #skipTo(sequence: Sequence, runEnd: number): boolean {
+    if (this.#end !== undefined) return false;
+    if (!this.#isCurrent()) {
+      this.#end = { kind: "interrupted" };
+      return false;
+    }
+    while (this.#next < runEnd && this.#sequences[this.#next]! < sequence) {
+      this.#dependencies.machine.skipMissing(this.#consumer, this.#sequences[this.#next++]!);
+    }
+    return true;
+  }
+
+  #send(sequence: Sequence, stored: Uint8Array, start: Offset, end: Offset): boolean {
+    const prior = priorDeliveries(this.#consumer, sequence);
+    if (prior !== undefined && !this.#offer(sequence, prior, stored, start, end)) {
+      this.#end = { kind: "refused" };
+      return false;
+    }
+    this.#next++;
+    this.bytes += end - start;
+    return true;
+  }
+
+  /** Anything can happen during an asynchronous read. */
+  #isCurrent(): boolean {
+    const { machine, outbound } = this.#dependencies;
+    const { name, dispatch, config, outlet: { channel } } = this.#consumer;
+    return outbound.speaking && dispatch === this.#chosenFor.dispatch && config === this.#chosenFor.config &&
+      channel.consumers.get(name) === this.#consumer && machine.state.channels.get(channel.name) === channel;
+  }
+
+  #fail(error: unknown): void {
+    if (!(error instanceof StoreFailed)) throw error;
+    this.#end ??= { kind: "failed", sequence: this.#sequences[this.#next] ?? 0, error };
+  }
+}

@@ -1,0 +1,90 @@
+/** What the acks of JetStream clients do to a consumer, on the leader. */
+import type { Millis, Sequence } from "../protocol/units.ts";
+import { type Context, DELIVERY_BATCH } from "./context.ts";
+import { acknowledge } from "./delivery.ts";
+import { awaitAck } from "./dispatch.ts";
+import { isLeft } from "./holes.ts";
+import { holderOf } from "./queue_group.ts";
+import { overdue } from "./redelivery.ts";
+import { selectionOf } from "./selection.ts";
+import type { Consumer } from "./state.ts";
+import { ackWait, armAtMost, setDeadline } from "./subscription.ts";
+
+/** What an ack subject says about the delivery that it belongs to. */
+export interface AckedDelivery {
+  readonly sequence: Sequence;
+  /** The consumer sequence. */
+  readonly number: number;
+}
+
+/** The most messages that a leader is assumed to have delivered without reporting them. */
+const UNREPORTED_MAX = 64 * DELIVERY_BATCH;
+
+/**
+ * Returns whether the delivery has taken place. No other ack may count: it would cover messages that nobody has received.
+ *
+ * After a takeover an ack can be the first evidence of deliveries that the previous leader did not report. First
+ * deliveries are in order, so that leader also sent every earlier message. They all become pending here, and their acks,
+ * which may be in flight, count.
+ */
+export function learnDelivered(context: Context, consumer: Consumer, acked: AckedDelivery, now: Millis): boolean {
+  const { outlet, group, dispatch: { takeover } } = consumer;
+  const { sequence, number } = acked;
+  if (sequence <= group.lastSent) return true;
+  if (takeover === undefined || sequence > takeover.last || number <= takeover.delivered) return false;
+  if (number - takeover.delivered > UNREPORTED_MAX) return false;
+  const sequences = messagesUpTo(consumer, sequence);
+  if (sequences.length > UNREPORTED_MAX) return false;
+  consumer.delivered = Math.max(consumer.delivered, number);
+  group.lastSent = outlet.lastSent = sequence;
+  sequences.forEach((each, i) => {
+    consumer.numbers.set(each, Math.max(1, number - (sequences.length - 1 - i)));
+    awaitAck(context, consumer, each, now);
+  });
+  if (sequences.length > 0) context.emit({ kind: "sent", subscription: outlet, sequences });
+  return true;
+}
+
+/** The consumer's messages after its cursor and up to `last`; at most one more than {@link UNREPORTED_MAX}. */
+function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
+  const { stream, first } = consumer.outlet.channel;
+  const after = Math.max(consumer.group.lastSent, first - 1);
+  const count = Math.max(0, Math.min(last - after, UNREPORTED_MAX + 1));
+  const sequences = selectionOf(consumer)?.after(after, count) ??
+    Array.from({ length: count }, (_, i) => after + 1 + i);
+  return sequences.filter((sequence) => sequence <= last && isLeft(stream!, sequence));
+}
+
+/** Ack policy `all`: acknowledges every pending message up to `last`. */
+export function acknowledgeUpTo(context: Context, { outlet, group, dispatch }: Consumer, last: Sequence): void {
+  const from = dispatch.pendingFloor;
+  const to = Math.min(last, group.lastSent);
+  if (to < from) return;
+  dispatch.pendingFloor = to + 1;
+  for (const { pending } of group.members) {
+    const candidates = to - from < pending.size
+      ? Array.from({ length: to - from + 1 }, (_, i) => from + i)
+      : pending.keys();
+    for (const sequence of candidates) {
+      if (sequence <= to && pending.has(sequence)) acknowledge(context, outlet, sequence);
+    }
+  }
+}
+
+/** Redelivers a pending message after `wait`, unless it is acknowledged first. `undefined`: after another ack wait. */
+export function postpone(
+  context: Context,
+  consumer: Consumer,
+  sequence: Sequence,
+  wait: Millis | undefined,
+  now: Millis,
+): void {
+  const holder = holderOf(consumer.group, sequence);
+  if (holder === undefined) return;
+  if (wait === undefined && holder === consumer.outlet) return awaitAck(context, consumer, sequence, now);
+  if (wait === 0 && consumer.dispatch.redeliveryQueue.has(sequence)) return;
+  const at = now + (wait ?? ackWait(holder));
+  setDeadline(holder, sequence, at);
+  if (at <= now) overdue(context, holder, now);
+  else armAtMost(context, holder, at);
+}

@@ -1,0 +1,132 @@
+/**
+ * Consumer dispatch, on the leader. The server asks which messages are next ({@link nextDeliveries}), reads them, and offers
+ * each to a specific receiver. Only a message that has been sent changes the state ({@link markSent}), so a receiver that
+ * refuses, cancels or vanishes leaves nothing to undo.
+ *
+ * Invariants:
+ * - First deliveries are in ascending stream order: the cursor (`group.lastSent`) passes a message only when that message
+ *   was sent or has left the stream.
+ * - Consumer sequences have no gaps: `delivered` grows by one per message sent.
+ * - Only a message that was sent is ack-pending.
+ */
+import type { Millis, Sequence } from "../protocol/units.ts";
+import { keepDelivered } from "./consumer_records.ts";
+import type { Context } from "./context.ts";
+import { repeatWait } from "./delivery_limits.ts";
+import { isLeft } from "./holes.ts";
+import { keepsNeeded } from "./needs.ts";
+import { releaseBefore, releaseMessage } from "./removed_messages.ts";
+import { countUp, offerQueued } from "./redelivery.ts";
+import { isForNone, selectionOf } from "./selection.ts";
+import type { Consumer } from "./state.ts";
+import { ackWait, armAtMost, isShared, setDeadline } from "./subscription.ts";
+
+/** At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first sequence. */
+export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
+  const { outlet, dispatch } = consumer;
+  const { channel } = outlet;
+  if (!outlet.initialised || channel.stream!.index?.isComplete === false) return [];
+  channel.first = Math.max(first, channel.expiredBefore);
+  releaseBefore(context, consumer, channel.first);
+  const sequences: Sequence[] = [];
+  for (const sequence of dispatch.redeliveryQueue) {
+    if (sequences.length >= limit) break;
+    sequences.push(sequence);
+  }
+  const quota = isShared(consumer) ? dispatch.quota : Infinity;
+  return sequences.concat(newMessages(consumer, Math.min(limit - sequences.length, ackRoom(consumer), quota)));
+}
+
+/** Whether a message waits for a receiver, whatever `max_ack_pending` allows. */
+export function hasDeliveries(consumer: Consumer): boolean {
+  return consumer.dispatch.redeliveryQueue.size > 0 || newMessages(consumer, 1).length > 0;
+}
+
+/** How many more messages may become ack-pending. */
+export function ackRoom({ config, outlet }: Consumer): number {
+  return config.ack_policy === "none" ? Infinity : outlet.maxInFlight - outlet.pending.size;
+}
+
+function newMessages(consumer: Consumer, limit: number): Sequence[] {
+  const { stream, first, last } = consumer.outlet.channel;
+  const after = Math.max(consumer.group.lastSent, first - 1);
+  const selected = selectionOf(consumer)?.after(after, limit);
+  // The index also holds messages that are not durable yet.
+  if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
+  const sequences: Sequence[] = [];
+  for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
+    if (isLeft(stream!, sequence)) sequences.push(sequence);
+  }
+  return sequences;
+}
+
+/**
+ * How often a message from {@link nextDeliveries} was delivered before. Returns `undefined` if it must not be sent any
+ * more: while it was read it was acknowledged, removed, or given to a STAN member.
+ */
+export function priorDeliveries({ group, outlet, dispatch }: Consumer, sequence: Sequence): number | undefined {
+  if (!isLeft(outlet.channel.stream!, sequence) || sequence < outlet.channel.expiredBefore) return undefined;
+  if (sequence > group.lastSent) return 0;
+  return dispatch.redeliveryQueue.has(sequence) ? (group.redeliveries.get(sequence) ?? 0) + 1 : undefined;
+}
+
+/** Records that a message went to a receiver under the consumer sequence `delivered + 1`. */
+export function markSent(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
+  const { group, outlet, dispatch } = consumer;
+  consumer.delivered++;
+  if (sequence <= group.lastSent) {
+    outlet.redelivered++;
+    context.emit({ kind: "repeated", subscription: outlet, counts: [sequence, countUp(group.redeliveries, sequence)] });
+    // Only a message that a STAN member left behind is redelivered to receivers that do not acknowledge.
+    if (consumer.config.ack_policy === "none") releaseMessage(context, consumer, sequence);
+    else awaitAck(context, consumer, sequence, now);
+    return;
+  }
+  advanceCursor(consumer, sequence);
+  if (dispatch.quota > 0) dispatch.quota--;
+  if (consumer.config.ack_policy === "none") {
+    dispatch.hasUnrecordedCursor = true;
+    if (keepsNeeded(outlet.channel)) context.emit({ kind: "done with", channel: outlet.channel, sequence });
+    return;
+  }
+  consumer.numbers.set(sequence, consumer.delivered);
+  awaitAck(context, consumer, sequence, now);
+  context.sent(outlet, sequence);
+}
+
+/** Starts the ack wait of a message that was sent. */
+export function awaitAck(context: Context, { group, outlet }: Consumer, sequence: Sequence, now: Millis): void {
+  const deadline = now + repeatWait(outlet, group.redeliveries.get(sequence) ?? 0, ackWait(outlet));
+  setDeadline(outlet, sequence, deadline);
+  armAtMost(context, outlet, deadline);
+}
+
+/** The store does not have a message from {@link nextDeliveries}. The message must not block the ones after it. */
+export function skipMissing(context: Context, consumer: Consumer, sequence: Sequence): void {
+  if (sequence > consumer.group.lastSent) advanceCursor(consumer, sequence);
+  else releaseMessage(context, consumer, sequence);
+}
+
+function advanceCursor({ group, outlet }: Consumer, sequence: Sequence): void {
+  const { stream, first } = outlet.channel;
+  if (stream!.index === undefined) group.missed += Math.max(0, first - 1 - group.lastSent);
+  group.lastSent = outlet.lastSent = sequence;
+}
+
+/** Ends a dispatch pass. `demand`: how many more messages the receivers could take now. */
+export function endDispatch(context: Context, consumer: Consumer, demand: number, now: Millis): void {
+  const { group, outlet, dispatch } = consumer;
+  if (dispatch.hasUnrecordedCursor) {
+    dispatch.hasUnrecordedCursor = false;
+    context.sent(outlet, outlet.lastSent);
+    context.acked(outlet, outlet.lastSent);
+  }
+  // Only deleted messages are left: without this the group would offer them again and again.
+  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) group.lastSent = outlet.channel.last;
+  keepDelivered(context, consumer);
+  dispatch.demand = isForNone(consumer) ? 0 : demand;
+  dispatch.quota = 0;
+  if (!isShared(consumer)) return;
+  if (dispatch.demand === 0) offerQueued(context, consumer, now);
+  if (group.lastSent < outlet.channel.last) context.askMore(outlet.channel);
+}

@@ -1,0 +1,38 @@
+/** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed room allows. */
+import type { Sequence } from "../protocol/units.ts";
+import type { Context } from "./context.ts";
+import { isCounted, repeatsOf } from "./delivery_limits.ts";
+import type { Subscription } from "./state.ts";
+import { isFull, isShared } from "./subscription.ts";
+
+/** Drops the redelivery count of a message. */
+export function forgetRedeliveries(context: Context, subscription: Subscription, sequence: Sequence): void {
+  if (!repeatsOf(subscription).delete(sequence) || !isCounted(subscription)) return;
+  const { group } = subscription;
+  context.emit({ kind: "repeated", subscription: group?.consumer?.outlet ?? subscription, counts: [sequence, 0] });
+}
+
+/** The message was acknowledged, has left the stream, or has moved to another member. */
+export function release(context: Context, subscription: Subscription, sequence: Sequence): void {
+  const { pending, consumer } = subscription;
+  const wasFull = isFull(subscription);
+  if (!pending.delete(sequence)) return askIfRoom(context, subscription);
+  if (subscription.unsent.size > 0) subscription.unsent.delete(sequence);
+  if (consumer !== undefined) {
+    consumer.numbers.delete(sequence);
+    consumer.dispatch.redeliveryQueue.delete(sequence);
+  }
+  context.acked(subscription, sequence);
+  const isCompared = subscription.group !== undefined && (consumer === undefined || isShared(consumer));
+  if (isCompared && subscription.freshAcks++ === 0) context.withFreshAcks.push(subscription);
+  if (wasFull) askIfRoom(context, subscription);
+}
+
+/** Asks for a delivery round if the subscription has room and its channel has messages after its position. */
+export function askIfRoom(context: Context, subscription: Subscription): void {
+  if (isFull(subscription)) return;
+  const { group, channel, consumer } = subscription;
+  if (Math.max((group ?? subscription).lastSent + 1, channel.first) > channel.last) return;
+  if (consumer === undefined || isShared(consumer)) context.askMore(channel);
+  else context.askDispatch(consumer);
+}
