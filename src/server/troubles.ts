@@ -111,14 +111,22 @@ export class TroubleWatch {
     const now = this.#parts.clock.now();
     const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_MEMORY);
     if (first === undefined) return [];
-    const { backlog: { channel, clientId, durableName, queueName, missed } } = first;
-    const durable = queueName === ""
-      ? `durable ${JSON.stringify(durableName)} of client ${JSON.stringify(clientId)}`
-      : `durable group ${JSON.stringify(`${durableName}:${queueName}`)}`;
-    const more = others.length === 0 ? "" : `, and ${others.length} more have missed some`;
+    const { channel, missed } = first.backlog;
+    const more = others.length === 0 ? "" : `, and other durables missed messages too (${others.length})`;
     const messages = missed === 1 ? "1 message was" : `${missed} messages were`;
-    return [`${messages} removed from channel ${JSON.stringify(channel.name)} before ${durable} got them${more}`];
+    const stream = channel.stream?.config.name;
+    const place = stream === undefined ? `channel ${JSON.stringify(channel.name)}` : `stream ${JSON.stringify(stream)}`;
+    return [`${messages} removed from ${place} before delivery to ${subscriberText(first.backlog)}${more}`];
   }
+}
+
+function subscriberText({ channel, clientId, durableName, queueName }: Backlog): string {
+  if (queueName === "") return `durable ${JSON.stringify(durableName)} of client ${JSON.stringify(clientId)}`;
+  const group = `${durableName}:${queueName}`;
+  const consumer = channel.groups.get(group)?.consumer;
+  return consumer === undefined
+    ? `durable group ${JSON.stringify(group)}`
+    : `consumer ${JSON.stringify(consumer.name)}`;
 }
 
 function isScarce({ free, size }: Place): boolean {

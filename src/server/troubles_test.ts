@@ -26,7 +26,7 @@ Deno.test("messages that were removed before a durable got them are told for an 
   driver.evict(16);
   await watch.look();
   const text = (count: number) =>
-    `${count} messages were removed from channel "foo" before durable "bills" of client "me" got them`;
+    `${count} messages were removed from channel "foo" before delivery to durable "bills" of client "me"`;
   assert.deepEqual(watch.present.warnings, [text(5)]);
   // It goes on behind them, and has missed them all the same.
   driver.sub(all);

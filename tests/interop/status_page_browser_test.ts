@@ -81,7 +81,7 @@ type Driver = ReturnType<typeof driverOf>;
 
 async function visitLists({ go, text, shows, press, type, check }: Driver): Promise<void> {
   await shows("1 consumer is stalled", "1 – 50 of 1,000", MARKUP_NAME, "mirror of ORDERS (lag 0)", "1.0 GiB · 1 d");
-  assert.doesNotMatch(await text(), /All is well|\$JS\.|Gateways/);
+  assert.doesNotMatch(await text(), /All is well|\$JS\.|Gateways|channels are in use/);
   await check("streams");
   await press("Next");
   await shows("51 – 100 of 1,000");

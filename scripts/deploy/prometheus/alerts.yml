@@ -96,7 +96,7 @@ groups:
         annotations:
           summary: "{{ $value | humanize1024 }}B are left on the disk of {{ $labels.path }} on {{ $labels.instance }}"
       - alert: StreamingChannelsNearLimit
-        expr: nss_server_channels > 0.9 * (nss_server_max_channels > 0)
+        expr: (nss_server_channels - nss_server_streams or nss_server_channels) > 0.9 * (nss_server_max_channels > 0)
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} will soon refuse new channels: it has {{ $value }}"

@@ -28,7 +28,8 @@ function failureOf({ state, leader, cluster, troubles }: Monitored): string | un
 }
 
 function warningsOf({ cluster, troubles, streaming, limits, files, losses }: Monitored): string[] {
-  const { size } = streaming.channels;
+  // Streams do not count towards `max_channels`.
+  const size = streaming.channels.size - streaming.streams.size;
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
   return [
     ...(cluster?.alarms ?? troubles.warnings),

@@ -239,6 +239,12 @@ function serverMetrics(server: Measured, listed: Listed): string {
       "0 while clients are not served, or nothing is stored for them",
       healthOf(server).level === "error" ? 0 : 1,
     ),
+    one(
+      "nss_server_streams",
+      "gauge",
+      "Channels that are streams, which do not count towards the limit",
+      streaming.streams.size,
+    ),
     one("nss_server_subscriptions", "gauge", "Subscriptions, offline durables included", subscriptions),
     one(
       "nss_server_subscriptions_listed",

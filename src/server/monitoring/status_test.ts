@@ -9,6 +9,7 @@ import { healthOf } from "./health.ts";
 import { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
 import { Rates } from "./rates.ts";
+import { StartupProblems } from "./startup_problems.ts";
 import { statusPage } from "./status.ts";
 import { statusFile } from "./status_files.ts";
 
@@ -135,4 +136,20 @@ Deno.test("the page loads nothing from elsewhere, and its script finds all it as
   );
   for (const [, id] of script.matchAll(/byId\("([\w-]+)"\)/g)) assert.ok(page!.body.includes(`id="${id}"`), id);
   assert.equal(await statusFile("/streaming/status.txt"), undefined);
+});
+
+Deno.test("the headline warns of stalled subscriptions and start-up problems, which /healthz ignores", async () => {
+  const driver = new MachineDriver();
+  driver.connect();
+  driver.publish(3);
+  driver.sub({ position: StartPosition.first, inFlight: 1 });
+  const problems = new StartupProblems();
+  problems.report("config", [{ level: "warning", text: "withdrawn" }]);
+  problems.report("config", [{ level: "warning", text: "second" }]);
+  problems.report("store", [{ level: "error", text: "first" }]);
+  const monitored = server({ streaming: driver.machine.state, startupProblems: problems.all });
+  const { health, startup_problems: shown } = await ask(monitored, "");
+  assert.deepEqual(health, { level: "warning", text: "1 subscription is stalled; 2 problems were found at start-up" });
+  assert.deepEqual(shown.map(({ text }: { text: string }) => text), ["first", "second"]);
+  assert.equal(healthOf(monitored).level, "ok");
 });

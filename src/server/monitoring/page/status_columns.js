@@ -55,6 +55,9 @@ const streamCell = (row) => ({
   noteLevel: row.sources.some(({ error }) => error !== undefined) ? "warning" : undefined,
 });
 
+/** The server connects to its embedded NATS server under these names. */
+const isInternal = ({ name = "", lang }) => lang === "deno" && name.startsWith("_NSS-");
+
 const RATE = ["Rate", "rate", (row) => rate(row.rate)];
 const SIZE = ["Size", "bytes", (row) => size(row.bytes)];
 const LAST_WRITE = ["Last write", "newest", (row, now) => age(row.newest, now)];
@@ -108,7 +111,11 @@ export const COLUMNS = {
     [
       "Connection",
       "cid",
-      (row) => noted(row.name ?? `#${row.cid}`, joined(row.name && `#${row.cid}`, row.lang, row.version)),
+      (row) =>
+        noted(
+          row.name ?? `#${row.cid}`,
+          joined(row.name && `#${row.cid}`, ...isInternal(row) ? ["internal"] : [row.lang, row.version]),
+        ),
       "name",
     ],
     [
