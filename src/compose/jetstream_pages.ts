@@ -1,4 +1,4 @@
-/** Pages of the NATS server that tell of JetStream: streaming serves that, and fills it in. */
+/** Adds JetStream's data to the NATS server's pages, because the streaming server implements JetStream. */
 import { jsonPage, type Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { StreamingServer } from "../server/mod.ts";
@@ -7,31 +7,31 @@ import type { Nats } from "./registry.ts";
 export interface PageSources {
   readonly nats: Nats | undefined;
   readonly server: Pick<StreamingServer, "jetstream" | "leader"> | undefined;
-  /** The folder of the store; empty where it has none. */
+  /** The store directory; empty without a file store. */
   readonly folder: string;
 }
 
 type JetStreamView = NonNullable<StreamingServer["jetstream"]>;
 type Content = Record<string, unknown>;
 
-interface Question {
+interface PageRequest {
   readonly query: URLSearchParams;
-  /** Whose clients have JetStream. */
+  /** The account that has JetStream. */
   readonly account: string;
   readonly jetstream: JetStreamView;
   readonly folder: string;
-  /** As which tools know this server. */
+  /** The name by which tools identify this server. */
   serverName(): string;
 }
 
-/** By their paths: what becomes of the NATS server's answer. */
-const FILLED = new Map<string, (content: Content, question: Question) => Awaitable<Content>>([
+/** The functions that extend the NATS server's responses, by path. */
+const FILLED = new Map<string, (content: Content, request: PageRequest) => Awaitable<Content>>([
   ["/varz", fillServer],
   ["/accountz", fillAccount],
   ["/jsz", fillAll],
 ]);
 
-/** The page at `path`, where `below` is the path without the pages' common beginning. */
+/** Returns the page at `path`. `below` is that path without the base path. */
 export function natsPage(
   path: string,
   below: string,
@@ -46,7 +46,7 @@ export function natsPage(
   plain.delete("callback");
   const page = nats?.page(path, plain);
   if (page?.status !== 200) return page;
-  // Its parameters are in order.
+  // The NATS server has validated the parameters.
   if (below === "/jsz" && isOn(query, "leader-only") && server!.leader !== "here") {
     return { status: 400, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: "not leader" };
   }
@@ -54,8 +54,8 @@ export function natsPage(
     const server = nats!.page(path.replace(/jsz$/, "varz"), new URLSearchParams());
     return (JSON.parse(server!.body) as { server_name: string }).server_name;
   };
-  const question = { query, account: nats!.account ?? "", jetstream, folder, serverName };
-  const filled = Promise.resolve(fill(JSON.parse(page.body), question));
+  const request = { query, account: nats!.account ?? "", jetstream, folder, serverName };
+  const filled = Promise.resolve(fill(JSON.parse(page.body), request));
   return filled.then((content) => jsonPage(content, query.get("callback")));
 }
 
@@ -98,39 +98,39 @@ function isOn(query: URLSearchParams, name: string): boolean {
   return /^[1tT]/.test(query.get(name) ?? "");
 }
 
-const NOTHING_MORE = { accounts: false, streams: false, consumers: false, config: false };
+const TOTALS_ONLY = { accounts: false, streams: false, consumers: false, config: false };
 
-async function fillServer(content: Content, { account, jetstream, folder }: Question): Promise<Content> {
+async function fillServer(content: Content, { account, jetstream, folder }: PageRequest): Promise<Content> {
   const { config, memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api, meta_cluster } =
-    await jetstream.page(account, NOTHING_MORE) as Content;
+    await jetstream.page(account, TOTALS_ONLY) as Content;
   const stats = { memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api };
   const meta = meta_cluster === undefined ? {} : { meta: meta_cluster };
-  return { ...content, jetstream: { config: placed(config, folder), stats, ...meta } };
+  return { ...content, jetstream: { config: withStoreDir(config, folder), stats, ...meta } };
 }
 
-function fillAccount(content: Content, { account }: Question): Content {
+function fillAccount(content: Content, { account }: PageRequest): Content {
   const detail = content["account_detail"] as Content | undefined;
   if (detail === undefined) return content;
   return { ...content, account_detail: { ...detail, jetstream_enabled: detail["account_name"] === account } };
 }
 
-async function fillAll({ server_id, now }: Content, question: Question): Promise<Content> {
-  const { query, account, jetstream, folder } = question;
-  const isMeant = [null, "", account].includes(query.get("acc")) && !(Number(query.get("offset")) > 0);
-  const told = await jetstream.page(account, {
-    accounts: isMeant && (isOn(query, "accounts") || query.get("acc") === account),
-    streams: isMeant && isOn(query, "streams"),
-    consumers: isMeant && isOn(query, "consumers"),
+async function fillAll({ server_id, now }: Content, request: PageRequest): Promise<Content> {
+  const { query, account, jetstream, folder } = request;
+  const isSelected = [null, "", account].includes(query.get("acc")) && !(Number(query.get("offset")) > 0);
+  const report = await jetstream.page(account, {
+    accounts: isSelected && (isOn(query, "accounts") || query.get("acc") === account),
+    streams: isSelected && isOn(query, "streams"),
+    consumers: isSelected && isOn(query, "consumers"),
     config: isOn(query, "config"),
     raft: isOn(query, "raft"),
     streamLeaderOnly: isOn(query, "stream-leader-only"),
   }) as Content;
-  const details = told["account_details"] as { stream_detail?: Content[] }[] | undefined;
-  // Of streams that are on one server alone it is the leader.
-  for (const stream of details?.[0]?.stream_detail ?? []) stream["cluster"] ??= { leader: question.serverName() };
-  return { server_id, now, ...told, config: placed(told["config"], folder) };
+  const details = report["account_details"] as { stream_detail?: Content[] }[] | undefined;
+  // A standalone server is the leader of its streams.
+  for (const stream of details?.[0]?.stream_detail ?? []) stream["cluster"] ??= { leader: request.serverName() };
+  return { server_id, now, ...report, config: withStoreDir(report["config"], folder) };
 }
 
-function placed(config: unknown, folder: string): object {
+function withStoreDir(config: unknown, folder: string): object {
   return { ...config as object, ...(folder === "" ? {} : { store_dir: folder }) };
 }

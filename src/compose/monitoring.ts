@@ -1,4 +1,4 @@
-/** Answers the monitoring pages of one server, of its NATS part too, from its start to its end. */
+/** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
 import { BUILD, type Options, VERSION } from "../config/mod.ts";
 import { jsonPage, type Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
@@ -25,7 +25,7 @@ import type { Host } from "./running_server.ts";
 const NOT_FRESH = "this node does not lead the cluster, or cannot reach a majority: ask the leader";
 const NO_TRAFFIC = { inMessages: 0, inBytes: 0, outMessages: 0, outBytes: 0 };
 
-/** As `/connz` has it. */
+/** An entry of `/connz`. */
 interface Connection {
   readonly ip: string;
   readonly port: number;
@@ -43,7 +43,7 @@ export class Monitoring {
   /** For the status page. */
   readonly #memory: { readonly rates: Rates; readonly times: MessageTimes };
 
-  /** `part`: what may stand still, if anything of this server may. */
+  /** `part` is the part of a cluster node that pauses during a disk stall. */
   constructor(options: Options, host: Host, lifecycle: Lifecycle, part: StandingPart | undefined) {
     this.#options = options;
     this.#host = host;
@@ -60,9 +60,9 @@ export class Monitoring {
     if (path === "/") return statusFile(path, this.#natsIndex());
     if (path !== "/streaming" && !path.startsWith("/streaming/")) return this.#natsPageAt(path, query);
     if (/^\/streaming\/status[._]/.test(path)) return statusFile(path);
-    const isToBeFresh = query.get("consistent") === "1";
-    if (isToBeFresh && this.#part?.standsStill) return errorPage(503, NOT_FRESH);
-    const confirm = isToBeFresh ? server?.journal.confirm?.() : undefined;
+    const needsConsistency = query.get("consistent") === "1";
+    if (needsConsistency && this.#part?.standsStill) return errorPage(503, NOT_FRESH);
+    const confirm = needsConsistency ? server?.journal.confirm?.() : undefined;
     if (confirm !== undefined) {
       return confirm.then((fresh) => fresh ? this.#streamingPage(path, query) : errorPage(503, NOT_FRESH));
     }
@@ -71,7 +71,7 @@ export class Monitoring {
       : readable.then(() => this.#streamingPage(path, query));
   }
 
-  /** The NATS server's list of its own pages, as from the root; empty with an external one. */
+  /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */
   #natsIndex(): string {
     const { httpBasePath } = this.#options.nats;
     const path = httpBasePath === "" ? "/" : httpBasePath;
@@ -91,12 +91,12 @@ export class Monitoring {
     return this.natsPage(below, query, path);
   }
 
-  /** What `http_base_path` puts before the NATS server's pages. */
+  /** The prefix that `http_base_path` adds to the NATS server's pages. */
   get #base(): string {
     return this.#options.nats.httpBasePath.replace(/\/$/, "");
   }
 
-  /** A page of the NATS server, by its path below the common beginning. */
+  /** Returns a page of the NATS server. `below` is its path without the base path. */
   natsPage(below: string, query: URLSearchParams, path = this.#base + below): Awaitable<Page | undefined> {
     const { streaming } = this.#options;
     if (below === "/healthz") return this.#healthz(path, query);
@@ -104,7 +104,7 @@ export class Monitoring {
     return natsPage(path, below, query, { nats: this.#lifecycle.nats, server: this.#lifecycle.server, folder });
   }
 
-  /** Whether clients are served, by NATS and by streaming; with `live=1`, whether this server lives. */
+  /** Reports readiness of NATS and streaming, or only liveness with `live=1`. */
   #healthz(path: string, query: URLSearchParams): Page | undefined {
     const { nats, server } = this.#lifecycle;
     const page = nats?.page(path, query);
@@ -147,7 +147,7 @@ export class Monitoring {
     return streamingPage(path, query, this.#monitored());
   }
 
-  /** From where subscribers are connected, by a subject that each listens on; of the first connections, where there are many. */
+  /** Maps subscribed subjects to client addresses, for the first 1,024 connections. */
   #addresses(): ReadonlyMap<string, string> {
     const page = this.#lifecycle.nats?.page("/connz", new URLSearchParams({ subs: "1", limit: "1024" }));
     const { connections = [] } = JSON.parse(page?.body ?? "{}") as { connections?: readonly Connection[] };
@@ -165,7 +165,7 @@ export class Monitoring {
     const isClustered = streaming.cluster.clustered && server !== undefined;
     const cluster = isClustered ? server.journal.describe?.() : undefined;
     return {
-      // A standby has not read the store, so that it does not know whose it is.
+      // A standby has not read the store, so it does not know the store's cluster id.
       clusterId: server === undefined ? "" : streaming.clusterId,
       serverId,
       version: VERSION,

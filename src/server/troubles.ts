@@ -1,6 +1,6 @@
 /**
- * What is wrong with this server, in words: a store that takes nothing, a disk that fills up, messages that were removed
- * before a durable got them. Looked at now and then, while no client publishes, too.
+ * Detects this server's health problems: a store that rejects writes, low disk space, and messages that were removed before
+ * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
@@ -12,7 +12,7 @@ import { type Backlog, backlogsOf, type Machine } from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./requests/mod.ts";
 
-/** A folder that this server writes to, and the room on its disk. */
+/** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {
   readonly path: string;
 }
@@ -24,18 +24,18 @@ export interface TroubleParts {
   readonly refused: RefusedPublishes;
   readonly deadLetters: { readonly trouble: string };
   readonly clock: Clock;
-  /** This node's name in its cluster; empty alone. */
+  /** Empty on a standalone server. */
   readonly nodeId: string;
   readonly places: () => readonly Place[];
 }
 
-/** A disk fills up when less than this share is free, unless that is more than could be needed soon. */
-const SCARCE_SHARE = 0.05;
+/** Disk space is low when it is below both this share and `ENOUGH_BYTES`. */
+const LOW_SHARE = 0.05;
 const ENOUGH_BYTES = 1024 ** 3;
-/** Not even small messages fit any more. */
+/** A disk with less free space counts as full. */
 const FULL_BYTES = 4096;
-/** How long it is told that a durable has missed messages. */
-const MISSED_MEMORY: Millis = 3_600_000;
+/** How long the warning about missed messages stays. */
+const MISSED_WARNING_DURATION: Millis = 3_600_000;
 
 interface Missed {
   readonly backlog: Backlog;
@@ -44,23 +44,23 @@ interface Missed {
 
 export class TroubleWatch {
   readonly #parts: TroubleParts;
-  #unreached = "";
-  /** By the durable's names. */
+  #storeError = "";
+  /** Keyed by channel, client, durable and queue name. */
   #missed = new Map<string, Missed>();
 
   constructor(parts: TroubleParts) {
     this.#parts = parts;
   }
 
-  /** Finds out what would not be noticed otherwise. */
+  /** Runs the periodic checks. */
   async look(): Promise<void> {
-    this.#lookForMissed();
+    this.#checkMissed();
     try {
       await this.#parts.store.reach?.();
-      this.#unreached = "";
+      this.#storeError = "";
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
-      this.#unreached = error.message;
+      this.#storeError = error.message;
     }
   }
 
@@ -72,12 +72,12 @@ export class TroubleWatch {
     const { refused, clock, machine } = this.#parts;
     const found = this.places;
     const full = found.find(({ free }) => free < FULL_BYTES);
-    const reason = refused.storeFailure(clock.now()) ?? this.#unreached;
+    const reason = refused.storeFailure(clock.now()) ?? this.#storeError;
     const cause = reason === "" && full !== undefined ? `no room is left on the disk of ${full.path}` : reason;
-    const scarce = found.filter((place) => place !== full && isScarce(place)).map(scarceText);
+    const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
     const { trouble } = this.#parts.deadLetters;
     const letters = machine.leading && trouble !== "" ? [trouble] : [];
-    const warnings = [...scarce.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
+    const warnings = [...low.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.
     if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
@@ -89,8 +89,8 @@ export class TroubleWatch {
     return nodeId === "" ? text : `node ${JSON.stringify(nodeId)}: ${text.charAt(0).toLowerCase()}${text.slice(1)}`;
   }
 
-  /** Only a leader knows for certain what was sent. */
-  #lookForMissed(): void {
+  /** Only the leader knows exactly what was delivered. */
+  #checkMissed(): void {
     const { machine, recorder, clock } = this.#parts;
     const now = clock.now();
     const missed = new Map<string, Missed>();
@@ -100,8 +100,8 @@ export class TroubleWatch {
         if (backlog.missed === 0) continue;
         const key = JSON.stringify([channel.name, backlog.clientId, backlog.durableName, backlog.queueName]);
         const before = this.#missed.get(key);
-        const isNews = before === undefined || before.backlog.missed < backlog.missed;
-        missed.set(key, { backlog, at: isNews ? now : before.at });
+        const hasGrown = before === undefined || before.backlog.missed < backlog.missed;
+        missed.set(key, { backlog, at: hasGrown ? now : before.at });
       }
     }
     this.#missed = missed;
@@ -109,7 +109,7 @@ export class TroubleWatch {
 
   #missedText(): string[] {
     const now = this.#parts.clock.now();
-    const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_MEMORY);
+    const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_WARNING_DURATION);
     if (first === undefined) return [];
     const { channel, missed } = first.backlog;
     const more = others.length === 0 ? "" : `, and other durables missed messages too (${others.length})`;
@@ -129,10 +129,10 @@ function subscriberText({ channel, clientId, durableName, queueName }: Backlog):
     : `consumer ${JSON.stringify(consumer.name)}`;
 }
 
-function isScarce({ free, size }: Place): boolean {
-  return free < Math.min(SCARCE_SHARE * size, ENOUGH_BYTES);
+function isLow({ free, size }: Place): boolean {
+  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES);
 }
 
-function scarceText({ path, free, size }: Place): string {
+function lowSpaceText({ path, free, size }: Place): string {
   return `${formatBytes(free)} of ${formatBytes(size)} are left on the disk of ${path}`;
 }

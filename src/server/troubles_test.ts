@@ -5,7 +5,7 @@ import { StartPosition } from "../protocol/client_messages.ts";
 import { RefusedPublishes } from "./requests/refused_publishes.ts";
 import { type TroubleParts, TroubleWatch } from "./troubles.ts";
 
-Deno.test("messages that were removed before a durable got them are told for an hour", async () => {
+Deno.test("messages that were removed before delivery to a durable are reported for an hour", async () => {
   const clock = new VirtualClock();
   const driver = new MachineDriver();
   driver.connect("me");
@@ -28,7 +28,7 @@ Deno.test("messages that were removed before a durable got them are told for an 
   const text = (count: number) =>
     `${count} messages were removed from channel "foo" before delivery to durable "bills" of client "me"`;
   assert.deepEqual(watch.present.warnings, [text(5)]);
-  // It goes on behind them, and has missed them all the same.
+  // The warning stays after the durable has resumed.
   driver.sub(all);
   await clock.advance(3_599_000);
   await watch.look();

@@ -14,7 +14,7 @@ groups:
         expr: nss_server_info{state="FAILED"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has given up: see the last [FTL] line of its log"
+          summary: "{{ $labels.instance }} has failed: see the last [FTL] line of its log"
       - alert: StreamingNotServing
         expr: nss_server_serving == 0
         for: 1m
@@ -25,13 +25,13 @@ groups:
         expr: sum by (job, instance) (increase(nss_server_refused_msgs_total{reason="store"}[5m])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The store of {{ $labels.instance }} refused {{ $value | humanize }} messages in 5 minutes: is its disk full, or its database away?"
+          summary: "The store of {{ $labels.instance }} refused {{ $value | humanize }} messages in 5 minutes: is its disk full, or its database unreachable?"
       - alert: StreamingClusterWithoutLeader
         expr: sum by (job) (nss_raft_role{role="Leader"}) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "Nobody leads the cluster: it serves no clients"
+          summary: "The cluster has no leader and serves no clients"
       - alert: StreamingLeaderChangesOften
         expr: max by (job) (increase(nss_raft_elections_total[15m])) > 3
         labels: { severity: warning }
@@ -48,7 +48,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "/streaming/clusterz of every node says what you should look after"
+          summary: "The cluster has alarms: see /streaming/clusterz on any node"
       - alert: StreamingDurableBehind
         expr: max by (job, channel, client_id, durable_name, queue_name) (nss_durable_lag_seconds) > 600
         for: 10m
@@ -59,36 +59,36 @@ groups:
         expr: max by (job, channel, client_id, durable_name, queue_name) ((nss_durable_missed_msgs_total unless nss_durable_missed_msgs_total offset 1h) or increase(nss_durable_missed_msgs_total[1h])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanize }} messages of {{ $labels.channel }} were removed before durable {{ $labels.durable_name }} {{ $labels.queue_name }} got them"
+          summary: "{{ $value | humanize }} messages of {{ $labels.channel }} were removed before delivery to durable {{ $labels.durable_name }} {{ $labels.queue_name }}"
       - alert: StreamingSubscriptionFull
         expr: max by (job, channel, client_id, inbox) (nss_chan_subs_pending_count{is_offline="false"} >= nss_chan_subs_max_inflight)
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.client_id }} acknowledges nothing on {{ $labels.channel }}, and gets nothing new"
+          summary: "{{ $labels.client_id }} is stalled at its in-flight limit on {{ $labels.channel }}"
       - alert: StreamingManyRedeliveries
         expr: sum by (job, channel, client_id, durable_name, queue_name) (rate(nss_durable_redeliveries_total[10m])) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanize }} messages/s go again to {{ $labels.durable_name }} on {{ $labels.channel }}: its acks come late"
+          summary: "{{ $value | humanize }} messages/s are redelivered to {{ $labels.durable_name }} on {{ $labels.channel }}: its acks come late"
       - alert: StreamingDeadLetters
         expr: max by (job, channel) (increase(nss_chan_dead_letters_total[15m])) > 0 or sum by (job, channel) (increase(nss_chan_given_up_msgs_total[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Nobody could handle {{ $value | humanize }} messages of {{ $labels.channel }} in 15 minutes: see its dead-letter channel"
+          summary: "{{ $value | humanize }} messages of {{ $labels.channel }} reached max_deliver in 15 minutes: see its dead-letter channel"
       - alert: StreamingPublishSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(nss_publish_seconds_bucket[5m]))) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "1 of 100 messages waits longer than {{ $value | humanizeDuration }} for its ack"
+          summary: "The p99 publish latency is {{ $value | humanizeDuration }}"
       - alert: StreamingDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(nss_fsync_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync"
+          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for an fsync"
       - alert: StreamingDiskFillsUp
         expr: nss_disk_free_bytes < 0.1 * nss_disk_size_bytes
         for: 5m
@@ -104,7 +104,7 @@ groups:
         expr: nss_server_losses > 0
         labels: { severity: critical }
         annotations:
-          summary: "Messages on {{ $labels.instance }} are damaged or missing: /streaming/storez says which"
+          summary: "Messages on {{ $labels.instance }} are corrupt or missing: /streaming/storez says which"
       - alert: StreamingFilesNearLimit
         expr: nss_server_open_fds > 0.9 * (nss_server_max_fds > 0)
         labels: { severity: critical }

@@ -1,14 +1,14 @@
-/** How a server and its cluster are, in one line: the first thing that operators look for. */
+/** Summarizes the health of a server and its cluster in one line. */
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 
 export interface Health {
-  /** `error`: clients are not served. `warning`: operators should look after something. */
+  /** `error`: clients are not served. `warning`: something needs an operator's attention. */
   readonly level: "ok" | "warning" | "error";
   readonly text: string;
 }
 
-/** A limit is near when so much of it is used. */
+/** The share of a limit at which a warning appears. */
 const NEAR = 0.9;
 
 export function healthOf(server: Monitored): Health {
@@ -16,13 +16,13 @@ export function healthOf(server: Monitored): Health {
   if (failure !== undefined) return { level: "error", text: failure };
   const warnings = warningsOf(server);
   if (warnings.length > 0) return { level: "warning", text: sentence(warnings.join("; ")) };
-  return { level: "ok", text: wellText(server) };
+  return { level: "ok", text: healthyText(server) };
 }
 
 function failureOf({ state, leader, cluster, troubles }: Monitored): string | undefined {
-  if (state === "FAILED") return "This server has given up: the last [FTL] line of its log says why";
+  if (state === "FAILED") return "This server has failed: see the last [FTL] line of its log";
   if (state === "SHUTDOWN") return "This server is shutting down";
-  if (cluster !== undefined && leader === "unknown") return "No node leads the cluster: clients are not served";
+  if (cluster !== undefined && leader === "unknown") return "The cluster has no leader: clients are not served";
   const { failure = "" } = cluster ?? troubles;
   return failure === "" ? undefined : sentence(failure);
 }
@@ -48,11 +48,11 @@ function silentText([first, ...others]: readonly Client[]): string {
 }
 
 function lossesText([first, ...others]: Monitored["losses"]): string {
-  const more = others.length === 0 ? "" : `, and ${others.length} more like this: see /streaming/storez`;
-  return `the store has lost something: ${first}${more}`;
+  const more = others.length === 0 ? "" : `, and ${others.length} more: see /streaming/storez`;
+  return `the store has lost data: ${first}${more}`;
 }
 
-function wellText({ state, cluster }: Monitored): string {
+function healthyText({ state, cluster }: Monitored): string {
   if (state === "FT_STANDBY") return "Standing by: another server is active";
   if (cluster === undefined) return "All is well";
   const voters = cluster.members.filter(({ voter }) => voter).length;

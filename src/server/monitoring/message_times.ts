@@ -1,14 +1,14 @@
-/** When messages were published: read from the stores, and remembered while it is asked for the same ones. */
+/** Reads message timestamps from the stores, and caches those that consecutive requests need. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 
-/** After so many reads others get their turn. */
+/** The reader yields to other work after this many reads. */
 const READS_AT_ONCE = 32;
 
-/** A message whose time is wanted: the oldest that a durable, say, has not done with. */
-interface Wanted {
+/** Names a message, for example a durable's oldest unacknowledged one. */
+interface MessageReference {
   readonly channel: { readonly name: string };
   readonly oldest: Sequence | undefined;
 }
@@ -16,7 +16,7 @@ interface Wanted {
 type Known = WeakMap<ChannelStore, Map<Sequence, Nanos>>;
 
 export class MessageTimes {
-  /** Of the last call, by channel. */
+  /** The timestamps of the previous call, by channel. */
   #known: Known = new WeakMap();
   readonly #clock: Clock;
 
@@ -24,15 +24,15 @@ export class MessageTimes {
     this.#clock = clock;
   }
 
-  /** The time of each one's message; none where it cannot be read. */
-  async ofOldest<T extends Wanted>(
-    wanted: readonly T[],
+  /** Returns the timestamp for each reference whose message is readable. */
+  async ofOldest<T extends MessageReference>(
+    references: readonly T[],
     stores: ReadonlyMap<string, ChannelStore>,
   ): Promise<ReadonlyMap<T, Nanos>> {
     const times = new Map<T, Nanos>();
     const known: Known = new WeakMap();
     let reads = 0;
-    for (const each of wanted) {
+    for (const each of references) {
       const store = stores.get(each.channel.name);
       if (each.oldest === undefined || store === undefined) continue;
       let time = known.get(store)?.get(each.oldest) ?? this.#known.get(store)?.get(each.oldest);
@@ -59,7 +59,7 @@ async function timeOf({ messages }: ChannelStore, sequence: Sequence): Promise<N
       return false;
     });
   } catch {
-    // What is wrong with the store is told by those who need the message.
+    // The delivery path reports store errors; monitoring only omits the timestamp.
   }
   return time;
 }

@@ -1,6 +1,6 @@
 /**
- * `/metrics` for Prometheus. `nss_server_…` and `nss_chan_…` with the names and labels that NATS' exporter gave them,
- * then what it could not know. Channels and subscriptions are listed up to a limit; sums are over all.
+ * `/metrics` for Prometheus. `nss_server_…` and `nss_chan_…` keep the names and labels of the NATS exporter;
+ * the other metrics are additions. Channels and subscriptions are listed up to a limit; sums are over all.
  */
 import type { ClusterPage, Role } from "../../ports/journal.ts";
 import { Histogram } from "../../protocol/histogram.ts";
@@ -14,12 +14,12 @@ import { natsMetrics } from "./nats_metrics.ts";
 import { localTime, type Monitored, totals } from "./pages.ts";
 import { pageOf, paging } from "./paging.ts";
 
-/** Subscriptions, and durables, in one answer at most: some ten lines each. */
+/** The maximum number of subscriptions, and of durables, in one response. Each takes about ten lines. */
 const SUBSCRIPTIONS_MAX = 2048;
 
-/** What the metrics are made from, besides what all pages are. */
+/** The additional input of `/metrics`. */
 export interface Measured extends Monitored {
-  /** What stands in the label `server_id`: the address that was asked, as with the exporter. */
+  /** The value of the label `server_id`: the requested address, as with the exporter. */
   readonly address: string;
   /** The NATS server's pages by name; none with an external server. */
   readonly nats: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
@@ -30,7 +30,7 @@ export interface Measured extends Monitored {
   readonly refusals?: object;
 }
 
-/** The channels, subscriptions and durables that one answer lists. */
+/** The channels, subscriptions and durables that one response lists. */
 interface Listed {
   readonly channels: readonly Channel[];
   readonly subscriptions: readonly Subscription[];
@@ -39,7 +39,7 @@ interface Listed {
   readonly oldest: ReadonlyMap<Backlog, Nanos>;
 }
 
-/** Answers with all metrics; `offset` and `limit` choose the channels. */
+/** Returns all metrics; `offset` and `limit` choose the channels. */
 export async function metricsPage(server: Measured, query: URLSearchParams, times: MessageTimes): Promise<Page> {
   const channels = pageOf(server.streaming.channels, paging(query));
   const durables: Backlog[] = [];
@@ -91,10 +91,10 @@ function channelMetrics({ stores, address, role = "" }: Measured, channels: read
     channels,
     ({ name }) => labelText({ channel: name, server_id: address, server_role: role }),
     [
-      ["nss_chan_bytes_total", "untyped", "Bytes kept in the channel", (each) => logOf(each)?.bytes ?? 0],
-      ["nss_chan_first_seq", "gauge", "Oldest sequence kept in the channel", (each) => logOf(each)?.first ?? 0],
+      ["nss_chan_bytes_total", "untyped", "Bytes stored in the channel", (each) => logOf(each)?.bytes ?? 0],
+      ["nss_chan_first_seq", "gauge", "Oldest sequence stored in the channel", (each) => logOf(each)?.first ?? 0],
       ["nss_chan_last_seq", "gauge", "Newest sequence of the channel", (each) => logOf(each)?.last ?? 0],
-      ["nss_chan_msgs_total", "untyped", "Messages kept in the channel", (each) => logOf(each)?.count ?? 0],
+      ["nss_chan_msgs_total", "untyped", "Messages stored in the channel", (each) => logOf(each)?.count ?? 0],
       [
         "nss_chan_dead_letters_total",
         "counter",
@@ -104,7 +104,7 @@ function channelMetrics({ stores, address, role = "" }: Measured, channels: read
       [
         "nss_chan_given_up_msgs_total",
         "counter",
-        "Messages that were delivered as often as they may be, and went nowhere; from the leader",
+        "Messages that reached max_deliver without a dead-letter channel; reported by the leader",
         ({ limits, givenUp }) => limits.maxDeliver === undefined ? undefined : givenUp,
       ],
     ],
@@ -133,9 +133,9 @@ function subscriptionMetrics({ address, role = "" }: Measured, subscriptions: re
       "Newest sequence sent to the subscription",
       (each) => each.group?.placeholder === each ? each.group.lastSent : each.lastSent,
     ],
-    ["nss_chan_subs_max_inflight", "gauge", "Messages that may wait for an ack", (each) => each.maxInFlight],
+    ["nss_chan_subs_max_inflight", "gauge", "Maximum number of unacknowledged messages", (each) => each.maxInFlight],
     // By its name, this would have to be part of a histogram.
-    ["nss_chan_subs_pending_count", "untyped", "Messages that wait for an ack", (each) => each.pending.size],
+    ["nss_chan_subs_pending_count", "untyped", "Unacknowledged messages", (each) => each.pending.size],
   ]);
 }
 
@@ -173,13 +173,13 @@ function durableMetrics({ address, now, leader }: Measured, { durables, oldest }
     [
       "nss_durable_redeliveries_total",
       "counter",
-      "Messages that this server has sent to the durable again",
+      "Messages that this server has redelivered to the durable",
       ({ redelivered }) => redelivered,
     ],
     [
       "nss_durable_missed_msgs_total",
       "counter",
-      "Messages that were removed before the durable was sent them, as its server or leader knows",
+      "Messages removed before delivery to the durable; reported by the leader",
       ({ missed }) => leader === "here" ? missed : undefined,
     ],
   ]);
@@ -211,32 +211,32 @@ function serverMetrics(server: Measured, listed: Listed): string {
     ),
     one("nss_server_bytes_in", "untyped", "Bytes of publish requests", traffic.inBytes),
     one("nss_server_bytes_out", "untyped", "Bytes of deliveries", traffic.outBytes),
-    one("nss_server_bytes_total", "untyped", "Bytes kept in all channels", kept.total_bytes),
+    one("nss_server_bytes_total", "untyped", "Bytes stored in all channels", kept.total_bytes),
     one("nss_server_channels", "gauge", "Channels", streaming.channels.size),
-    one("nss_server_channels_listed", "gauge", "Channels that this answer lists", listed.channels.length),
+    one("nss_server_channels_listed", "gauge", "Channels that this response lists", listed.channels.length),
     one("nss_server_clients", "gauge", "Clients", streaming.clients.size),
-    family("nss_server_info", "gauge", "What the server is, in labels", [{ labels: info, value: 1 }]),
+    family("nss_server_info", "gauge", "Server identity, in labels", [{ labels: info, value: 1 }]),
     one(
       "nss_server_max_channels",
       "gauge",
-      "Channels that there may be, 0 without a limit",
+      "Maximum number of channels, 0 without a limit",
       server.limits.max_channels,
     ),
-    one("nss_server_max_fds", "gauge", "Files and connections that may be open, 0 where unknown", server.files.max),
+    one("nss_server_max_fds", "gauge", "File descriptor limit, 0 if unknown", server.files.max),
     one("nss_server_msgs_in", "untyped", "Publish requests", traffic.inMessages),
-    one("nss_server_msgs_out", "untyped", "Deliveries, repeated ones included", traffic.outMessages),
-    one("nss_server_msgs_total", "untyped", "Messages kept in all channels", kept.total_msgs),
-    one("nss_server_open_fds", "gauge", "Files and connections that are open, 0 where unknown", server.files.open),
+    one("nss_server_msgs_out", "untyped", "Deliveries, including redeliveries", traffic.outMessages),
+    one("nss_server_msgs_total", "untyped", "Messages stored in all channels", kept.total_msgs),
+    one("nss_server_open_fds", "gauge", "Open file descriptors, 0 if unknown", server.files.open),
     one(
       "nss_server_losses",
       "gauge",
-      "What /streaming/storez says that the store had and cannot give out any more",
+      "Data losses listed in /streaming/storez",
       server.losses.length,
     ),
     one(
       "nss_server_serving",
       "gauge",
-      "0 while clients are not served, or nothing is stored for them",
+      "0 while clients are not served, or publishes cannot be stored",
       healthOf(server).level === "error" ? 0 : 1,
     ),
     one(
@@ -249,13 +249,13 @@ function serverMetrics(server: Measured, listed: Listed): string {
     one(
       "nss_server_subscriptions_listed",
       "gauge",
-      "Subscriptions that this answer lists",
+      "Subscriptions that this response lists",
       listed.subscriptions.length,
     ),
   ].join("");
 }
 
-/** What is counted as it happens; from 0 with each start. */
+/** Counters and histograms, which reset at each start. */
 function measuredMetrics(measured: Measured): string {
   const { address, removals = {}, refusals = {}, publishing = new Histogram(), syncs } = measured;
   const labels = { server_id: address };
@@ -274,7 +274,7 @@ function measuredMetrics(measured: Measured): string {
       byReason(removals),
     ) +
     histogram("nss_publish_seconds", "Time from a publish request to its acknowledgement", labels, publishing) +
-    (syncs === undefined ? "" : histogram("nss_fsync_seconds", "Time that the disk took for a sync", labels, syncs));
+    (syncs === undefined ? "" : histogram("nss_fsync_seconds", "Duration of fsync calls", labels, syncs));
 }
 
 function diskMetrics({ places, address }: Measured): string {
@@ -282,10 +282,10 @@ function diskMetrics({ places, address }: Measured): string {
     [
       "nss_disk_free_bytes",
       "gauge",
-      "Room left on the disk of a folder that this server writes to",
+      "Free space on the disk of a directory that this server writes to",
       ({ free }) => free,
     ],
-    ["nss_disk_size_bytes", "gauge", "Room on that disk in all", ({ size }) => size],
+    ["nss_disk_size_bytes", "gauge", "Total size of that disk", ({ size }) => size],
   ]);
 }
 
@@ -301,25 +301,25 @@ function raftMetrics(cluster: ClusterPage, address: string): string {
     one(
       "nss_raft_alarms",
       "gauge",
-      "What /streaming/clusterz says that somebody should look after",
+      "Alarms listed in /streaming/clusterz",
       cluster.alarms.length,
     ),
-    one("nss_raft_applied_index", "gauge", "Newest entry that is in this node's store", cluster.applied),
+    one("nss_raft_applied_index", "gauge", "Index of the last applied entry", cluster.applied),
     one(
       "nss_raft_apply_lag",
       "gauge",
-      "Agreed entries that are not in this node's store yet",
+      "Committed entries that are not applied yet",
       cluster.commit - cluster.applied,
     ),
-    one("nss_raft_commit_index", "gauge", "Newest entry that this node knows to be agreed upon", cluster.commit),
+    one("nss_raft_commit_index", "gauge", "Index of the last entry known to be committed", cluster.commit),
     one(
       "nss_raft_commit_lag",
       "gauge",
-      "Entries of this node's log that are not agreed upon yet",
+      "Entries of this node's log that are not committed yet",
       last_index - cluster.commit,
     ),
     one("nss_raft_elections_total", "counter", "Terms that this node has seen begin", cluster.elections),
-    one("nss_raft_has_leader", "gauge", "1 while this node knows who leads", cluster.leader === "" ? 0 : 1),
+    one("nss_raft_has_leader", "gauge", "1 while this node knows a leader", cluster.leader === "" ? 0 : 1),
     one("nss_raft_log_bytes", "gauge", "Size of the log on the disk", cluster.log_bytes),
     family(
       "nss_raft_member_lag",
@@ -337,6 +337,6 @@ function raftMetrics(cluster: ClusterPage, address: string): string {
       "1 for the role that this node has",
       ROLES.map((role) => ({ labels: labelText({ ...own, role }), value: role === cluster.role ? 1 : 0 })),
     ),
-    one("nss_raft_term", "gauge", "For the how many-th time somebody leads, or wants to", cluster.term),
+    one("nss_raft_term", "gauge", "Current Raft term", cluster.term),
   ].join("");
 }

@@ -39,7 +39,7 @@ function valueOf(text: string, start: string): number {
   return Number(lines[0]!.slice(lines[0]!.lastIndexOf(" ")));
 }
 
-Deno.test("whatever a label holds, it stays one value", () => {
+Deno.test("label values are escaped", () => {
   assert.equal(labelText({ a: 'x"} 1\nevil 2 \\', b: "ü\ud800" }), '{a="x\\"} 1\\nevil 2 \\\\",b="ü\ufffd"}');
   assert.equal(labelText({}), "");
   assert.equal(family("a", "gauge", "b", []), "");
@@ -82,7 +82,7 @@ Deno.test("a durable's lag in messages and seconds, its oldest unacknowledged me
   assert.deepEqual(reads, [2], "a message's time is read once while it is the oldest");
 });
 
-Deno.test("with ten thousand channels the answer is bounded, says so, and goes on where it is asked to", async () => {
+Deno.test("with ten thousand channels the response is bounded, reports that, and supports paging", async () => {
   const state = emptyState();
   for (let i = 0; i < 10_000; i++) {
     const name = `c${String(i).padStart(5, "0")}`;

@@ -1,7 +1,7 @@
 /**
- * What the operator sees: the `/streaming` pages, and the lines that a server logs when it starts.
- * Knows the streaming state and the stores, to read them.
- * Must not know requests, agreement or who leads, but for the words it is given.
+ * Monitoring: the status page, the `/streaming` pages, metrics, and the start-up log lines.
+ * Reads the streaming state and the stores.
+ * Must not depend on request handling or consensus; the caller passes in the leadership state.
  */
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
 export { healthOf } from "./health.ts";

@@ -1,9 +1,9 @@
-/** The `gnatsd_` metrics: every number on the NATS server's pages, named after its place there. */
+/** The `gnatsd_` metrics: every number on the NATS server's pages, named after its JSON path. */
 import { family, labelText, type MetricType, type Sample } from "../../protocol/metrics_text.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** The pages that metrics are made from, by the name that they go by there. */
+/** The source pages, by their prefix in metric names. */
 export const NATS_PAGES: Readonly<Record<string, string>> = {
   connz: "/connz",
   healthz: "/healthz",
@@ -37,7 +37,7 @@ export function natsMetrics(pages: Readonly<Record<string, Json>>, serverId: str
   for (const [page, values] of Object.entries(pages)) {
     visit(page === "connz" ? summed(values) : values, `gnatsd_${page}`);
   }
-  // Alone among the pages it says how things are in a word.
+  // `/healthz` reports its status as text, which becomes a number here.
   if (pages["healthz"] !== undefined) {
     found.set("gnatsd_healthz_status", { labels, value: pages["healthz"]["status"] === "ok" ? 0 : 1 });
   }
@@ -51,7 +51,7 @@ function summed({ connections, server_id: _id, ...rest }: Json): Json {
   return { ...rest, ...Object.fromEntries(SUMS.map((key) => [key, sumOf(key)])) };
 }
 
-/** The names are older than the custom that counters, and nothing else, end in `_total`. */
+/** These names predate the convention that only counters end in `_total`. */
 function typeOf(name: string): MetricType {
   return UNTYPED.test(name) ? "untyped" : "gauge";
 }

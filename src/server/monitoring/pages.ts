@@ -1,4 +1,4 @@
-/** The `/streaming` pages: pure functions of the server's present state. */
+/** The `/streaming` pages: pure functions of the server's current state. */
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, Troubles } from "../../ports/journal.ts";
 import type { ChannelStore } from "../../ports/store.ts";
@@ -20,26 +20,26 @@ import type { StartupProblem } from "./startup_problems.ts";
 import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 
-/** What the pages are made from. */
+/** The input of all monitoring pages. */
 export interface Monitored {
   readonly clusterId: string;
   readonly serverId: string;
   readonly version: string;
-  /** What stands where the reference names its Go version. */
+  /** Reported in the field where the Go server has its Go version. */
   readonly runtime: string;
-  /** Of a release; both empty otherwise. */
+  /** Both fields are empty unless this is a release build. */
   readonly build: { readonly commit: string; readonly date: string };
   /** `STANDALONE`, `CLUSTERED`, `FT_ACTIVE`, `FT_STANDBY`, `FAILED`, `SHUTDOWN`. */
   readonly state: string;
   /** Set when clustered. */
   readonly role?: string;
   readonly nodeId?: string;
-  /** Set when clustered: what the journal says of it. */
+  /** The journal's view of the cluster; set when clustered. */
   readonly cluster?: ClusterPage;
-  /** Who leads: the others know less of subscriptions. */
+  /** Only the leader has the full state of subscriptions. */
   readonly leader: Leader;
   readonly now: Nanos;
-  /** The same moment as the machine counts it. */
+  /** `now` on the monotonic clock. */
   readonly monotonic: Millis;
   readonly startTime: Nanos;
   readonly storeType: string;
@@ -53,9 +53,9 @@ export interface Monitored {
   readonly files: { readonly open: number; readonly max: number };
   readonly streaming: State;
   readonly stores: ReadonlyMap<string, ChannelStore>;
-  /** What they had and cannot give out any more, in words. */
+  /** Descriptions of stored messages that are corrupt or missing. */
   readonly losses: readonly string[];
-  /** What is wrong with this server itself. */
+  /** The health problems of this server. */
   readonly troubles: Troubles;
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
@@ -64,11 +64,11 @@ export interface Monitored {
   readonly startupProblems?: readonly StartupProblem[];
   /** Whether users may sign in on the status page. */
   readonly hasLogin?: boolean;
-  /** Of this process, and how much it may be; absent where unknown. */
+  /** The memory use and limit of this process, if known. */
   readonly memory?: { readonly memory: number; readonly memoryLimit?: number } | undefined;
-  /** From where clients are connected, by their heartbeat inboxes; costly. Those of an external NATS server are not known. */
+  /** Client addresses by heartbeat inbox. The call is expensive, and returns none with an external NATS server. */
   readonly addresses?: () => ReadonlyMap<string, string>;
-  /** Folders that it writes to, and the room on their disks. */
+  /** The directories that the server writes to, with their disks' free space. */
   readonly places: readonly (DiskSpace & { readonly path: string })[];
 }
 

@@ -31,7 +31,7 @@ Deno.test("names are sorted by their bytes", () => {
   assert.deepEqual(page("clientsz", server(names)).clients.map(({ id }: { id: string }) => id), sorted);
 });
 
-Deno.test("any paging gives the part that was asked for, and odd values mean the default", () => {
+Deno.test("paging returns the requested range, and invalid values select the default", () => {
   const names = Array.from({ length: 30 }, (_, i) => `c${String(i).padStart(2, "0")}`);
   const number = fc.oneof(fc.integer({ min: -5, max: 40 }).map(String), fc.constantFrom("", "x", "1.5", "0x1", " 1"));
   fc.assert(fc.property(number, number, (offset, limit) => {
@@ -47,7 +47,7 @@ Deno.test("any paging gives the part that was asked for, and odd values mean the
   }));
 });
 
-Deno.test("without anything, clients are an empty list and names are absent", () => {
+Deno.test("on an empty server, clients are an empty list and names are absent", () => {
   assert.deepEqual(page("clientsz", server([])).clients, []);
   for (const query of ["", "?subs=1"]) {
     const found = page(`channelsz${query}`, server([]));
@@ -135,7 +135,7 @@ Deno.test("subscriptions of all channels are found by state, channel, client and
   assert.match(body, /^There is no state "x\\ny": it is one of idle, .*leader_changing\n$/);
 });
 
-Deno.test("unknown names are told, and unknown pages are none", () => {
+Deno.test("unknown names return 404, and unknown paths no page", () => {
   assert.deepEqual([page("clientsz?client=x", server([])).status, page("clientsz?client=x", server([])).body], [
     404,
     "Client x not found\n",

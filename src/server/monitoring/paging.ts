@@ -1,4 +1,4 @@
-/** Lists in pages, sorted by name as the reference sorts them. */
+/** Pages and sorts lists as the Go server does. */
 
 const PAGE_LIMIT = 1024;
 
@@ -7,7 +7,7 @@ export interface Paging {
   readonly limit: number;
 }
 
-/** `offset` and `limit` as the reference reads them: anything odd means the default. */
+/** Parses `offset` and `limit`. As on the Go server, an invalid value selects the default. */
 export function paging(query: URLSearchParams): Paging {
   const offset = wholeNumber(query.get("offset"));
   const limit = wholeNumber(query.get("limit"));
@@ -38,19 +38,19 @@ export function byBytes(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** Halves of surrogate pairs stand for characters above all others. */
+/** Surrogates encode code points above the basic plane, so they sort last. */
 function rank(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
 }
 
 export type Compare<T> = (a: T, b: T) => number;
 
-/** The highest first, and equals as `otherwise` says. */
+/** Sorts by `measure`, descending; `otherwise` breaks ties. */
 export function highestFirst<T>(measure: ((item: T) => number) | undefined, otherwise: Compare<T>): Compare<T> {
   return measure === undefined ? otherwise : (a, b) => measure(b) - measure(a) || otherwise(a, b);
 }
 
-/** One page of `items` in the order of `compare`. Near the beginning it costs little more than a look at each item. */
+/** One page of `items` in the order of `compare`. The first pages take about linear time. */
 export function sortedPage<T>(items: Iterable<T>, compare: Compare<T>, { offset, limit }: Paging): T[] {
   const wanted = offset + limit;
   const best: T[] = [];

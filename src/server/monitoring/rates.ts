@@ -1,9 +1,9 @@
-/** How fast counters grow: worked out only while a status page is open. */
+/** Computes the rates of counters. Samples are taken only while a status page is open. */
 import type { Millis } from "../../protocol/units.ts";
 
-/** What is asked for again within this time gets the same beginning. */
+/** The minimum time between two stored samples. */
 const SPAN: Millis = 5_000;
-/** A beginning that is older says nothing of the present. */
+/** An older sample is not used as a baseline. */
 const TOO_OLD: Millis = 30_000;
 
 interface Sample {
@@ -11,14 +11,14 @@ interface Sample {
   readonly counts: ReadonlyMap<string, number>;
 }
 
-/** How much a counter grows in a second; nothing while that is unknown. */
+/** Returns a counter's increase per second, or `undefined` while there is no baseline. */
 export type RateOf = (name: string) => number | undefined;
 
 export class Rates {
   #before: Sample | undefined;
   #latest: Sample | undefined;
 
-  /** Notes the present counts. */
+  /** Records the current counts. */
   of(counts: ReadonlyMap<string, number>, now: Millis): RateOf {
     const age = now - (this.#latest?.at ?? -Infinity);
     if (this.#latest === undefined || age >= SPAN) {
@@ -31,7 +31,7 @@ export class Rates {
     return (name) => {
       const count = counts.get(name);
       if (count === undefined) return undefined;
-      // What has come since began at nothing; what begins again, too.
+      // A new counter starts at zero, and a reset counter must not give a negative rate.
       return Math.max(0, count - (before.counts.get(name) ?? 0)) / seconds;
     };
   }

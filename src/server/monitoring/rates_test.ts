@@ -7,15 +7,15 @@ function looks(...seconds: number[]): (number | undefined)[] {
   return seconds.map((at) => rates.of(new Map([["foo", 100 + 10 * at]]), 1_000 * at)("foo"));
 }
 
-Deno.test("a rate is known from the second look on, however often somebody looks", () => {
+Deno.test("a rate is available from the second sample on, at any polling interval", () => {
   assert.deepEqual(looks(0, 1, 2, 7, 12, 12.1, 40), [undefined, 10, 10, 10, 10, 10, 10]);
 });
 
-Deno.test("after a long pause the past says nothing", () => {
+Deno.test("an old sample is discarded after a long pause", () => {
   assert.deepEqual(looks(0, 1, 60, 61), [undefined, 10, undefined, 10]);
 });
 
-Deno.test("what is new began at nothing, and what was replaced does not shrink", () => {
+Deno.test("a new counter starts at zero, and a reset counter gives no negative rate", () => {
   const rates = new Rates();
   rates.of(new Map([["old", 100]]), 0);
   const rateOf = rates.of(new Map([["old", 50], ["new", 20]]), 2_000);

@@ -1,7 +1,7 @@
-/** The files of the status page. They are read with the first request for them: no start waits for them. */
+/** The files of the status page. They load on first request, so that they do not delay start-up. */
 import type { Page } from "../../protocol/json_page.ts";
 
-/** Nothing from elsewhere, and no script but the page's own, whatever a name may hold. */
+/** Allows only the page's own resources, as a second defence against markup in names. */
 const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
   "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -24,7 +24,7 @@ const files = new Map<string, readonly [type: string, read: () => Promise<{ read
   ["/streaming/status_text.js", ["text/javascript", () => import("./page/status_text.js", { with: { type: "text" } })]],
 ]);
 
-/** Answers the page itself at `/`, and what it loads. `index`: a page whose links stand on this one as well. */
+/** Returns the page at `/` or one of its resources. The links in the HTML page `index` go into the footer. */
 export async function statusFile(path: string, index = ""): Promise<Page | undefined> {
   const file = files.get(path);
   if (file === undefined) return undefined;

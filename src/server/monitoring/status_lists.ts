@@ -1,5 +1,5 @@
 /**
- * The lists of the status page. They may be long: they are searched and sorted here, and what goes out fits on a screen.
+ * The status page's lists of channels, subscriptions, consumers and clients. The server searches, sorts and pages them.
  * Times are Unix milliseconds.
  */
 import type { ChannelStore } from "../../ports/store.ts";
@@ -40,13 +40,13 @@ export async function channelRows(
     bytes: (channel) => logOf(channel)?.bytes ?? 0,
     newest: ({ lastTimestamp }) => millisOf(lastTimestamp) ?? 0,
     subscriptions: ({ subscriptions }) => subscriptions.size,
-    behind: (channel) => mostBehind(channel, logOf(channel)),
+    behind: (channel) => maxLag(channel, logOf(channel)),
   };
   const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(a.name, b.name));
   return { total: found.length, rows: await rowsOf(sortedPage(found, compare, query), stores, rateOf, times) };
 }
 
-/** One channel by its name; `undefined` where there is none. */
+/** Returns `undefined` if the channel does not exist. */
 export async function channelRow(
   { streaming, stores }: Monitored,
   name: string,
@@ -79,14 +79,14 @@ async function rowsOf(
     newest: millisOf(each.channel.lastTimestamp),
     oldest: millisOf(oldest.get(each)),
     subscriptions: each.channel.subscriptions.size,
-    behind: mostBehind(each.channel, each.log),
-    /** Since this server started; absent: none. */
+    behind: maxLag(each.channel, each.log),
+    /** Messages that reached `max_deliver` since this server started; absent if there are none. */
     exhausted: (each.channel.deadLetters + each.channel.givenUp) || undefined,
   }));
 }
 
-/** The messages that the slowest subscription has not done with. */
-function mostBehind({ subscriptions }: Channel, log: ChannelStore["messages"] | undefined): number {
+/** The lag of the slowest subscription. */
+function maxLag({ subscriptions }: Channel, log: ChannelStore["messages"] | undefined): number {
   let most = 0;
   for (const subscription of subscriptions.values()) {
     most = Math.max(most, undeliveredTo(subscription, log?.first ?? 0) + subscription.pending.size);

@@ -1,4 +1,4 @@
-/** What the status page is told, and its files. */
+/** The status page's data and files. */
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { monitoredServer as server } from "../../../tests/support/monitored_server.ts";
@@ -33,7 +33,7 @@ async function ask(monitored: Monitored, query: string, remembered = memory()): 
   return JSON.parse((await statusPage(new URLSearchParams(query), monitored, remembered)).body);
 }
 
-Deno.test("health: what keeps clients from being served comes before what somebody should look after", () => {
+Deno.test("health: errors take precedence over warnings", () => {
   const driver = new MachineDriver();
   for (const id of ["ann", "ben"]) driver.connect(id);
   const { state } = driver.machine;
@@ -52,8 +52,8 @@ Deno.test("health: what keeps clients from being served comes before what somebo
     textOf({ cluster: { ...cluster, alarms: ["the disk of node c is full"] } }),
     "warning: The disk of node c is full; client ann and 1 other do not answer heartbeats",
   );
-  assert.match(textOf({ cluster, leader: "unknown" }), /^error: No node leads the cluster/);
-  assert.match(textOf({ state: "FAILED" }), /^error: This server has given up/);
+  assert.match(textOf({ cluster, leader: "unknown" }), /^error: The cluster has no leader/);
+  assert.match(textOf({ state: "FAILED" }), /^error: This server has failed/);
 });
 
 Deno.test("nodes are shown as this one sees them", async () => {
@@ -65,7 +65,7 @@ Deno.test("nodes are shown as this one sees them", async () => {
   ]);
 });
 
-Deno.test("subscriptions that stand still come first, and each list is sorted by what is asked", async () => {
+Deno.test("stalled subscriptions come first, and each list sorts by the requested column", async () => {
   const driver = new MachineDriver();
   driver.connect("ann");
   const all = { client: "ann", position: StartPosition.first };
@@ -103,7 +103,7 @@ Deno.test("the busiest channel comes first when rates are known", async () => {
   assert.deepEqual(rows.map(({ name, rate }: { name: string; rate: number }) => [name, rate]), [["b", 10], ["a", 0]]);
 });
 
-Deno.test("of ten thousand channels a screenful goes out, of whatever place", async () => {
+Deno.test("ten thousand channels are paged on the server, at any offset", async () => {
   const streaming = emptyState();
   for (let i = 9_999; i >= 0; i--) {
     const name = `c${String(i).padStart(5, "0")}`;
@@ -120,7 +120,7 @@ Deno.test("of ten thousand channels a screenful goes out, of whatever place", as
   assert.deepEqual(await names("offset=10000"), [0, undefined, undefined, 10_000]);
 });
 
-Deno.test("the page loads nothing from elsewhere, and its script finds all it asks for", async () => {
+Deno.test("the page loads nothing from elsewhere, and has every element that its scripts use", async () => {
   const page = await statusFile("/", `<a href="./varz">General</a><br/><a href="/x" onclick="y">no</a>`);
   assert.match(page!.headers["Content-Security-Policy"]!, /^default-src 'none'; script-src 'self'; style-src 'self';/);
   assert.ok(page!.body.includes(`<a href="./varz">General</a>`));

@@ -1,9 +1,9 @@
-/** Finds subscriptions among those of all channels, and counts in which conditions they are. */
+/** Searches the subscriptions of all channels, and counts them by condition. */
 import { type ConditionName, conditionNameOf, ownerOf, type Subscription, undeliveredTo } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes } from "./paging.ts";
 
-/** Which subscriptions are wanted; empty means any. */
+/** An empty field matches every subscription. */
 export interface SubscriptionFilter {
   readonly channel: string;
   readonly client: string;
@@ -17,14 +17,14 @@ export interface SubscriptionFilter {
 export interface FoundSubscription {
   readonly subscription: Subscription;
   readonly state: ConditionName;
-  /** Messages that it, or its group, has not been sent, and those that it has not acknowledged. */
+  /** Undelivered plus unacknowledged messages. */
   readonly lag: number;
 }
 
-/** What is found, in the order of channels, and how many there are in each condition. */
+/** The matches, sorted by channel, and their number in each condition. */
 export interface FoundSubscriptions {
   readonly found: readonly FoundSubscription[];
-  /** Whatever `state` is wanted. */
+  /** These counts ignore the `state` filter. */
   readonly states: Readonly<Partial<Record<ConditionName, number>>>;
 }
 
