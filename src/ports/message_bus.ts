@@ -61,12 +61,16 @@ export interface MessageBus {
   /** Absent where no network lies between. */
   readonly way?: WayToNats | undefined;
 
+  /**
+   * An invalid subject (whitespace, an empty token, `>` before the end) never reaches a wire. The in-process bus logs it
+   * and delivers nothing; the client bus, which subscribes to no subject that a user chose, throws.
+   */
   subscribe(subject: string, handler: Handler): BusSubscription;
 
   /**
    * Sends `payload[start, end)`, copied before the call returns; goes out at the end of the turn at the latest.
    * Returns `false`, and sends nothing, when disconnected or larger than `maxPayload`, or when `subject` cannot be
-   * published to (empty, white space, wildcards).
+   * published to (empty, white space, wildcards). Every method refuses whitespace in every subject and reply subject.
    */
   publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number): boolean;
 

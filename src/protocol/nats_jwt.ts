@@ -1,4 +1,5 @@
 /** The tokens by which NATS operators, accounts and users say what they may do: JSON that is signed by an nkey. */
+import { parseClientJson } from "./client_json.ts";
 import { isObject } from "./unchecked_fields.ts";
 
 /** Why a text is no such token. */
@@ -16,6 +17,8 @@ export interface Claims {
   readonly expires: number;
   readonly notBefore: number;
   readonly kind: string;
+  /** The format version of the claims. */
+  readonly version: 1 | 2;
   /** What depends on {@link kind}; nobody has checked its types. */
   readonly nats: Readonly<Record<string, unknown>>;
 }
@@ -40,7 +43,14 @@ export function parseJwt(text: string): Jwt {
   const said = objectIn(body);
   const nats = isObject(said["nats"]) ? said["nats"] : {};
   const word = (value: unknown) => typeof value === "string" ? value : "";
-  const seconds = (value: unknown) => typeof value === "number" && Number.isFinite(value) ? value : 0;
+  const seconds = (value: unknown): number => {
+    if (typeof value !== "number" && value !== undefined && value !== null) {
+      throw new BadJwt("a time in the JWT is not a number");
+    }
+    return value ?? 0;
+  };
+  // A newer format may restrict in ways that are unknown here.
+  if (Number(nats["version"]) > 2) throw new BadJwt("the JWT has a newer format than version 2");
   const claims: Claims = {
     issuer: word(said["iss"]),
     subject: word(said["sub"]),
@@ -49,6 +59,7 @@ export function parseJwt(text: string): Jwt {
     expires: seconds(said["exp"]),
     notBefore: seconds(said["nbf"]),
     kind: word(nats["type"] ?? said["type"]),
+    version: word(said["type"]) === "" ? 2 : 1,
     nats,
   };
   // The first version signed the claims alone.
@@ -64,7 +75,7 @@ function objectIn(part: string): Record<string, unknown> {
   try {
     const binary = atob(part.replaceAll("-", "+").replaceAll("_", "/"));
     const bytes = Uint8Array.from(binary, (character) => character.charCodeAt(0));
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+    const value: unknown = parseClientJson(new TextDecoder().decode(bytes));
     if (isObject(value)) return value;
   } catch {
     // Said below, without the text: it may be a secret.

@@ -79,7 +79,7 @@ Deno.test("client port: a change of topology is told after the first PONG, to pr
   await withClients({ cluster: { name: "c", host: "127.0.0.1", port: 0 } }, 3, async ([early, modern, old], server) => {
     await modern!.ask(quietConnect({ protocol: 1 }));
     await old!.ask(quietConnect({ protocol: 0 }));
-    server.setCluster({
+    server.peers.setCluster({
       name: "c",
       peerUrls: ["10.0.0.2:4222"],
       peerWebSocketUrls: [],
@@ -94,7 +94,7 @@ Deno.test("client port: a change of topology is told after the first PONG, to pr
     await early!.send(quietConnect({ protocol: 1 }) + "PING\r\n");
     const answer = await early!.until((text) => text.includes("INFO"));
     assert.match(answer, /^PONG\r\nINFO \{/);
-    server.setCluster({ name: "c", peerUrls: [], peerWebSocketUrls: [], peerLeafUrls: [], hadPeers: true });
+    server.peers.setCluster({ name: "c", peerUrls: [], peerWebSocketUrls: [], peerLeafUrls: [], hadPeers: true });
     const shrunk = await early!.until((text) => text.split("INFO").length === 3);
     assert.deepEqual(JSON.parse(shrunk.slice(shrunk.lastIndexOf("INFO ") + 5)).connect_urls.length, 1);
   });

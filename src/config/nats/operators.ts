@@ -1,5 +1,6 @@
 /** Reads who may say which accounts and users there are: operators, and where accounts' tokens are kept. */
 import { BadJwt, type Claims, jwtIn, parseJwt } from "../../protocol/nats_jwt.ts";
+import { isOlderVersion, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
 import { Fields } from "../../protocol/unchecked_fields.ts";
 import type { NatsOptions, NatsResolverOptions } from "../nats_options.ts";
 import { type ConfigIo, ConfigMap, type Entry, natsKind, parseDuration, quoted } from "../language/mod.ts";
@@ -18,6 +19,12 @@ export function readOperators(entry: Entry, nats: NatsOptions, problems: NatsPro
     try {
       const claims = claimsIn(node.value, io);
       const said = new Fields(claims.nats);
+      const needed = said.text("assert_server_version");
+      if (isOlderVersion(JETSTREAM_NATS_VERSION, needed)) {
+        throw new BadJwt(
+          `"assert_server_version" requires ${needed}, and this server implements ${JETSTREAM_NATS_VERSION}`,
+        );
+      }
       const isStrict = said.isSet("strict_signing_key_usage");
       const keys = [...(isStrict ? [] : [claims.subject]), ...said.texts("signing_keys")];
       operators.keys.push(...keys);

@@ -1,7 +1,6 @@
 /** Puts what options and tokens say of accounts into effect: limits, mappings, and what they share. */
 import type { AccountExport } from "../../protocol/account_sharing.ts";
 import { SubjectMappings } from "../../protocol/subject_mappings.ts";
-import type { ClusterView } from "./cluster_view.ts";
 import type { Account } from "./delivery/mod.ts";
 import type { AccountOptions } from "./embedded_nats_options.ts";
 import { Sharing, type SharingHost } from "./sharing/mod.ts";
@@ -9,7 +8,8 @@ import { systemImports } from "./system_imports.ts";
 
 export interface AccountSetupHost extends SharingHost {
   readonly accounts: ReadonlyMap<string, Account>;
-  readonly cluster: ClusterView;
+  /** Empty outside a cluster. */
+  clusterName(): string;
 }
 
 const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) => ({
@@ -43,9 +43,7 @@ export class AccountSetup {
       account.limits = options;
       account.said = { options, since: this.#host.clock.wall() };
       const rules = new SubjectMappings(mappings, (bound) => this.#host.random.below(bound));
-      account.map = mappings.length === 0
-        ? undefined
-        : (subject) => rules.apply(subject, this.#host.cluster.name ?? "");
+      account.map = mappings.length === 0 ? undefined : (subject) => rules.apply(subject, this.#host.clusterName());
     }
     const system = this.#system();
     if (system === undefined) return this.#sharing.change(changed, (name) => all.get(name));

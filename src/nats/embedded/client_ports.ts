@@ -117,6 +117,7 @@ export class ClientPorts implements Entrance {
     const request = this.#credentialsOf(client);
     return this.#gateFor(client).check({
       ...{ request, nonce, certificate: connection.tls?.peer, address: connection.remote.host },
+      explain: (reason) => client.refusalReason = reason,
     });
   }
 

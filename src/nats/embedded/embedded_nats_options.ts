@@ -109,6 +109,8 @@ export interface AccountOptions extends SharingAccount {
   readonly maxSubscriptions?: number;
   /** Bytes. */
   readonly maxPayload?: number;
+  /** What the account's JWT grants of JetStream, and the names of the quotas that it sets. Absent without a JWT. */
+  readonly jetStream?: { readonly enabled: boolean; readonly quotas: readonly string[] };
   /** The operator's word for all this, where there is one. */
   readonly jwt?: string;
 }

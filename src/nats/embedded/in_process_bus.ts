@@ -17,6 +17,7 @@ import type {
   WayToNats,
 } from "../../ports/message_bus.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { LimitedLog } from "../../ports/limited_log.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import {
@@ -36,6 +37,9 @@ export interface BusHost {
   readonly delivery: Delivery;
   /** The account and user that the server's own connections count as. */
   readonly own: { readonly account: Account; readonly user: string };
+  /** While true, subscriptions to `$JS.…` receive nothing and announce no interest. */
+  readonly isJetStreamSuspended: boolean;
+  readonly violations: LimitedLog;
   readonly url: string;
   readonly way: WayToNats;
   readonly limits: { readonly maxPayload: number; readonly maxPending: number };
@@ -106,6 +110,7 @@ export class InProcessBus implements MessageBus, Target {
   /** Whether what was sent last reached a subscription. */
   #heard = false;
   #account: Account;
+  #isJetStreamSuspended: boolean;
   readonly #atEnd = () => this.#endBatch();
 
   constructor(name: string, id: number, host: BusHost) {
@@ -115,6 +120,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#startedAt = this.#activeAt = host.clock.now();
     this.#host = host;
     this.#account = host.own.account;
+    this.#isJetStreamSuspended = host.isJetStreamSuspended;
     this.#message.origin = this;
     this.#requests = new BusRequests(this, host.clock, host.uniqueId());
     host.turn.onEnd(this.#atEnd);
@@ -154,11 +160,13 @@ export class InProcessBus implements MessageBus, Target {
 
   subscribe(subject: string, handler: Handler): Listening {
     const bytes = utf8(subject);
-    if (!validSubject(bytes)) throw new RangeError(`${JSON.stringify(subject)} is not a subject`);
-    if (!this.#open) return { unsubscribe() {} };
+    const isValid = validSubject(bytes);
+    // The subject may come from stored data, so throwing would end the server at every start.
+    if (!isValid) this.#host.violations.error(() => `Cannot subscribe to ${JSON.stringify(subject)}: invalid subject`);
+    if (!this.#open || !isValid) return { unsubscribe() {} };
     const subscription = new BusSubscription(this, bytes, String(++this.#lastSid), handler);
     this.#subscriptions.add(subscription);
-    this.#account.add(subscription);
+    this.#register(subscription);
     return {
       unsubscribe: () => {
         if (this.#subscriptions.delete(subscription)) this.#account.remove(subscription);
@@ -175,7 +183,7 @@ export class InProcessBus implements MessageBus, Target {
     data: number,
     end: number,
   ): boolean {
-    if (!isSingleField(subject)) return false;
+    if (!isSingleField(subject) || (reply.length > 0 && !isSingleField(reply))) return false;
     return this.#send(to, reply, payload, start, end, data - start, subject) && this.#heard;
   }
 
@@ -244,11 +252,16 @@ export class InProcessBus implements MessageBus, Target {
 
   /** Moves with its subscriptions to where the server's own connections belong now. */
   enterAccount(): void {
-    const { account } = this.#host.own;
-    if (!this.#open || account === this.#account) return;
+    const { own: { account }, isJetStreamSuspended } = this.#host;
+    if (!this.#open || (account === this.#account && isJetStreamSuspended === this.#isJetStreamSuspended)) return;
+    this.#isJetStreamSuspended = isJetStreamSuspended;
     this.#account.removeAll(this.#subscriptions);
     this.#account = account;
-    for (const subscription of this.#subscriptions) account.add(subscription);
+    for (const subscription of this.#subscriptions) this.#register(subscription);
+  }
+
+  #register(subscription: BusSubscription): void {
+    if (!this.#isJetStreamSuspended || !subscription.subject.startsWith("$JS.")) this.#account.add(subscription);
   }
 
   /** The server has a route to one more. */

@@ -25,7 +25,8 @@ export type {
   WebSocketPortOptions,
 } from "./embedded_nats_options.ts";
 export type { OwnLogin } from "./security/mod.ts";
-export { NatsServer, type NatsServerPorts } from "./nats_server.ts";
+export { NatsServer } from "./nats_server.ts";
+export type { NatsServerPorts } from "./server_component.ts";
 export { startNatsServer, unusedNatsServer } from "./startup.ts";
 export { LeafPortFailed } from "./leaves/mod.ts";
 export { RoutePortFailed } from "./routes/mod.ts";

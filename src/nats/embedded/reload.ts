@@ -119,6 +119,9 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   if (admission === undefined) return session.refuse();
   if (admission.account !== session.account) return part("its user belongs to another account now");
   session.admit(admission);
+  if (session.subscriptions.size > session.claimedSubscriptionLimit) {
+    return session.fail("maximum subscriptions exceeded", "Maximum Subscriptions Exceeded");
+  }
   for (const subscription of [...session.subscriptions.values()]) {
     if (session.permissions?.maySubscribe(subscription.subject, subscription.queue) ?? true) continue;
     session.endSubscription(subscription);

@@ -2,8 +2,8 @@
 import type { Listener } from "../../ports/network.ts";
 import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { checkLeafNodes, listenForLeaves } from "./leaves/mod.ts";
-import { NatsServer, type NatsServerPorts } from "./nats_server.ts";
-import { openRoutes } from "./routes/mod.ts";
+import { NatsServer } from "./nats_server.ts";
+import type { NatsServerPorts } from "./server_component.ts";
 import { openFrom } from "./waiting_room.ts";
 import { listenForWebSockets } from "./web_socket_port.ts";
 
@@ -25,15 +25,15 @@ export async function startNatsServer(
   try {
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);
-      server.entrance.openWebSocketPort({ ...port, listener: openFrom(opening, port.listener) });
+      server.clients.entrance.openWebSocketPort({ ...port, listener: openFrom(opening, port.listener) });
     }
     const { leafNodes } = options;
     if (leafNodes !== undefined) {
       checkLeafNodes(leafNodes);
       const { port } = leafNodes;
-      server.openLeaves(leafNodes, port === undefined ? undefined : await listenForLeaves(port, server));
+      server.peers.openLeaves(leafNodes, port === undefined ? undefined : await listenForLeaves(port, server.peers));
     }
-    if (options.cluster !== undefined) server.join(await openRoutes(options.cluster, server, ports.passwords));
+    if (options.cluster !== undefined) await server.peers.joinCluster(options.cluster, ports.passwords);
   } catch (error) {
     await server.close();
     throw error;

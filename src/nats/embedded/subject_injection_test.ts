@@ -4,7 +4,7 @@ import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../tests/support/leaves.ts";
 import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
 import { mappingFault } from "../../protocol/subject_mappings.ts";
-import { utf8 } from "../wire/frames.ts";
+import { latin1Bytes, utf8 } from "../wire/frames.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "./mod.ts";
 
 /** Runs `test` with a client and with a leaf connection that has subscribed to everything. */
@@ -48,6 +48,23 @@ Deno.test("no trace report is sent to a destination with whitespace", async () =
   await withLeaf({}, async (client, leaf) => {
     const headers = "NATS/1.0\r\nNats-Trace-Dest: d 0\n\nLMSG x\r\nNats-Trace-Only: true\r\n\r\n";
     await client.ask(`HPUB a ${headers.length} ${headers.length}\r\n${headers}\r\n`);
+    assert.equal(await leaf.ask(""), "");
+  });
+});
+
+Deno.test("the in-process bus refuses whitespace in every subject that it is given", async () => {
+  await withLeaf({}, async (_client, leaf, server) => {
+    const bus = server.openBus("test");
+    const [ok, none] = [latin1Bytes("ok"), new Uint8Array(0)];
+    for (const text of ["a b", "a\tb", "a\r", "a\r\nLS+ b"]) {
+      const bad = latin1Bytes(text);
+      bus.subscribe(text, () => assert.fail("nothing has this subject"));
+      assert.equal(bus.publish(bad, none), false);
+      assert.equal(bus.publishRequest(ok, bad, none), false);
+      for (const [to, subject, reply] of [[bad, ok, ok], [ok, bad, ok], [ok, ok, bad]] as const) {
+        assert.equal(bus.publishAs!(to, subject, reply, none, 0, 0, 0), false);
+      }
+    }
     assert.equal(await leaf.ask(""), "");
   });
 });

@@ -63,6 +63,8 @@ export interface ClientHost extends SessionHost {
   readonly traceView: string;
   /** Counts up with each change that clients are told of. */
   readonly infoVersion: number;
+  /** Whether the server has JetStream, but not for this account. */
+  lacksJetStream(account: Account): boolean;
   slowConsumer(client: Client): void;
   /** Called once a client has said who it is, and is taken or refused for that. */
   clientAdmitted(client: Client): void;
@@ -81,6 +83,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   readonly subscriptions = new Map<string, NatsSubscription>();
   /** The challenge for nkey signatures, when INFO carried one. */
   readonly nonce: string;
+  /** What the log adds if the login is refused. */
+  refusalReason = "";
   /** Whether the log wants to see what is said here. */
   protected readonly traced: boolean;
   #account: Account;
@@ -195,7 +199,14 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   /** Takes over the limits of its account and its server as they are now. */
   applyLimits(): void {
-    this.#limits = this.parser.limits = within(this.#account.limitsWithin(this.server.limits), this.#ownLimits);
+    const limits = this.#account.limitsWithin(this.server.limits);
+    const maxPayload = this.#ownLimits?.maxPayload ?? Infinity;
+    this.#limits = this.parser.limits = maxPayload < limits.maxPayload ? { ...limits, maxPayload } : limits;
+  }
+
+  /** The number of subscriptions that its JWT and its account's JWT allow. */
+  get claimedSubscriptionLimit(): number {
+    return this.#ownLimits?.maxSubscriptions ?? Infinity;
   }
 
   /** When it has to go, on the monotonic clock; `undefined`: never. */
@@ -260,7 +271,8 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** Its credentials are not taken. */
   override refuse(): void {
     if (!this.closed) this.server.clientRefused(this);
-    this.fail("Authorization Violation", "Authentication Failure", this.server.entrance.refusalOf(this));
+    const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
+    this.fail("Authorization Violation", "Authentication Failure", this.server.entrance.refusalOf(this) + reason);
   }
 
   protected override noteFailure(reason: string, logged: string): void {
@@ -301,16 +313,4 @@ export abstract class Client extends Session<ClientHost> implements Target {
     const { host, port } = this.connection.remote;
     return `${hostPort(host, port)} - ${this.connection.isWebSocket === true ? "wid" : "cid"}:${this.id}`;
   }
-}
-
-function within(limits: ClientLimits, own: Admission["limits"]): ClientLimits {
-  const { maxSubscriptions = 0, maxPayload = 0 } = own ?? {};
-  if (maxSubscriptions <= 0 && maxPayload <= 0) return limits;
-  const stricter = (one: number, other: number) =>
-    one > 0 && other > 0 ? Math.min(one, other) : Math.max(one, other, 0);
-  return {
-    ...limits,
-    maxSubscriptions: stricter(limits.maxSubscriptions, maxSubscriptions),
-    maxPayload: stricter(limits.maxPayload, maxPayload),
-  };
 }

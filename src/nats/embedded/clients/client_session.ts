@@ -2,6 +2,7 @@
  * What a client's commands do. Each has taken full effect, messages queued to routes included, before the next is looked at:
  * clients' `flush` counts on a PONG telling just that.
  */
+import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isLater } from "../../../protocol/units.ts";
 import { OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
@@ -22,6 +23,10 @@ import { TracedDelivery, type TracedEnd, traceOrderOf } from "./message_trace.ts
 
 /** Prefixes of reply subjects that belong to servers. */
 const RESERVED_REPLIES = ["_R_.", "$JS.ACK.", "_GR_."];
+
+const NO_JETSTREAM = JSON.stringify({
+  error: { code: 503, err_code: 10039, description: "JetStream not enabled for account" },
+});
 
 const nothing = new Uint8Array(0);
 
@@ -133,7 +138,10 @@ export class ClientSession extends Client {
     if (maxSubTokens > 0 && subject.split(".").length > maxSubTokens) {
       return this.complain(`Permissions Violation for Subscription to ${quoted(subject)}, too many tokens`);
     }
-    if (maxSubscriptions > 0 && this.subscriptions.size >= maxSubscriptions) {
+    if (
+      this.subscriptions.size >=
+        Math.min(maxSubscriptions > 0 ? maxSubscriptions : Infinity, this.claimedSubscriptionLimit)
+    ) {
       return this.complain("maximum subscriptions exceeded");
     }
     // A second SUB with a live sid changes nothing.
@@ -172,7 +180,7 @@ export class ClientSession extends Client {
     const delivered = message.headerSize > 0
       ? this.#deliverWithHeaders(interested, message)
       : this.server.delivery.fromClient(account.name, interested, message);
-    if (!delivered && message.hasReply) this.#unheard(message);
+    if (!delivered && message.hasReply) this.#unheard(message, interested);
   }
 
   #deliverWithHeaders(interested: Interested, message: Message): boolean {
@@ -200,9 +208,15 @@ export class ClientSession extends Client {
   }
 
   /** Nobody got a request. What clients ask about themselves is for their own server, and no subscription. */
-  #unheard(message: Message): void {
-    if (message.subjectText === USER_INFO) {
+  #unheard(message: Message, { locals, remotes }: Interested): void {
+    const subject = message.subjectText;
+    if (subject === USER_INFO) {
       this.#tell(textMessage(message.replyText, utf8(this.server.userInfoOf(this))));
+    } else if (
+      // An account that imports the API has interest in it, and must see "no responders" during an election.
+      subject.startsWith("$JS.API.") && locals.length + remotes.length === 0 && this.server.lacksJetStream(this.account)
+    ) {
+      this.#tell(textMessage(message.replyText, NO_JETSTREAM));
     } else if (this.request.noResponders) this.#noResponders(message);
   }
 
@@ -299,7 +313,7 @@ function wholeNumber(text: string): number {
 
 function isJson(parser: FrameParser): boolean {
   try {
-    JSON.parse(new TextDecoder().decode(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd)));
+    parseClientJson(new TextDecoder().decode(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd)));
     return true;
   } catch {
     return false;

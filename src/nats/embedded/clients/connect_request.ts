@@ -1,4 +1,5 @@
 /** Reads the JSON of CONNECT. */
+import { parseClientJson } from "../../../protocol/client_json.ts";
 
 /** What a client asked for; the values before its first CONNECT are the protocol's defaults. */
 export class ConnectRequest {
@@ -53,7 +54,7 @@ const decoder = new TextDecoder();
 export function readConnect(json: Uint8Array, request: ConnectRequest): string | undefined {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(decoder.decode(json));
+    parsed = parseClientJson(decoder.decode(json));
   } catch {
     // What the runtime says of it quotes the text, which may hold a password.
     return "invalid JSON in CONNECT";

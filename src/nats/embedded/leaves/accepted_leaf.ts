@@ -1,6 +1,7 @@
 /** A leaf connection that another server has dialed: it has to say who it is, and is told what it may do. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
+import { isOlderVersion } from "../../../protocol/nats_version.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
 import { quoted, utf8 } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
@@ -33,6 +34,8 @@ export class AcceptedLeaf extends Leaf {
   #permissions: Permissions | undefined;
   /** What it has said of itself, once it is taken in. */
   #introduction: LeafConnect | undefined;
+  /** The permissions and limits in effect, as text for comparison. */
+  #rights = "";
   #isKnown = false;
   #end: Cancel = () => {};
   #tellKnown: () => void = () => {};
@@ -79,7 +82,7 @@ export class AcceptedLeaf extends Leaf {
     // The name becomes an argument of the lines that are sent on routes.
     if (hasWhitespace(cluster)) return "cluster name cannot contain spaces";
     const { minVersion } = this.#door;
-    if (minVersion !== undefined && isOlder(version, minVersion)) {
+    if (minVersion !== undefined && isOlderVersion(version, minVersion)) {
       return `connection rejected since minimum version required is ${quoted(minVersion)}`;
     }
     const isSame = cluster !== "" && cluster === this.server.cluster.name;
@@ -92,8 +95,10 @@ export class AcceptedLeaf extends Leaf {
     const admission = this.#door.admission(this, this.#introduction);
     const go = (answer: Admission | undefined) => {
       if (this.closed) return;
-      if (answer?.account !== this.account) this.refuse();
-      else this.#expectEnd(answer?.until);
+      if (answer === undefined || answer.account !== this.account) this.refuse();
+      // Both sides learn the permissions during the handshake, so a change needs a new connection.
+      else if (rightsOf(answer) !== this.#rights) this.close("Authentication Expired");
+      else this.#expectEnd(answer.until);
     };
     if (isLater(admission)) void admission.then(go);
     else go(admission);
@@ -114,7 +119,8 @@ export class AcceptedLeaf extends Leaf {
     super.left(reason);
   }
 
-  #welcome(connect: LeafConnect, { account, permissions, until }: Admission): void {
+  #welcome(connect: LeafConnect, admission: Admission): void {
+    const { account, permissions, limits, until } = admission;
     if (account.isFullOfLeaves) {
       return this.fail("maximum account active connections exceeded", "Maximum Account Connections Exceeded");
     }
@@ -123,6 +129,7 @@ export class AcceptedLeaf extends Leaf {
     this.#expectEnd(until);
     this.#tellKnown();
     this.#permissions = permissions;
+    this.#rights = rightsOf(admission);
     this.remoteName = connect.serverName;
     const rules = permissions?.rules;
     this.write(this.#door.hello(this, { account: account.name, rules }));
@@ -133,6 +140,7 @@ export class AcceptedLeaf extends Leaf {
       cluster: connect.cluster,
       headers: this.server.headers && connect.headers,
       maxPayload: Infinity,
+      userLimits: limits,
       incoming: new Passage(rules?.publish ?? {}, { deny: own }),
       outgoing: new Passage(rules?.subscribe ?? {}, { deny: [...own, ...connect.denied] }),
     });
@@ -155,9 +163,6 @@ export class AcceptedLeaf extends Leaf {
   }
 }
 
-/** Whether a release comes before another; one that names no numbers does. */
-function isOlder(version: string, other: string): boolean {
-  const [own, wanted] = [version, other].map((text) => (/(\d+)\.(\d+)\.(\d+)/.exec(text)?.slice(1) ?? []).map(Number));
-  const at = wanted!.findIndex((number, index) => number !== own![index]);
-  return at >= 0 && (own![at] ?? -1) < wanted![at]!;
+function rightsOf({ permissions, limits }: Admission): string {
+  return JSON.stringify([permissions?.rules, limits]);
 }

@@ -11,6 +11,7 @@ import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
 import { mapped } from "../readdressed.ts";
+import type { Admission } from "../security/mod.ts";
 import { GENEROUS, Session } from "../sessions/mod.ts";
 import { type Interest, USER_INFO, validSubject } from "../subjects/mod.ts";
 import type { LeafHost } from "./leaf_host.ts";
@@ -52,6 +53,8 @@ export interface Agreement {
   readonly headers: boolean;
   /** Bytes that the other side takes in one message. */
   readonly maxPayload: number;
+  /** The limits of the user that the other side has logged in as. */
+  readonly userLimits?: Admission["limits"];
   readonly incoming: Passage;
   readonly outgoing: Passage;
 }
@@ -116,7 +119,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.relation = relation;
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
     // What a hub takes from its own clients is not for its leaves to refuse.
-    const maxPayload = relation === "hub" ? Infinity : this.server.limits.maxPayload;
+    const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
+    const maxPayload = Math.min(serverLimit, agreement.userLimits?.maxPayload ?? Infinity);
     this.parser.limits = { maxPayload, maxControlLine: MAX_CONTROL_LINE };
     account.count(1, 1);
     account.watchers.add(this.#told);
@@ -247,6 +251,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       if (!validSubject(subject)) return this.complain("Invalid Subscription");
       const weight = queue === undefined ? 1 : Number.parseInt(token(parser, 2), 10) || 0;
       this.#wanted.add(account, subject, queue, Math.max(weight, 0));
+      if (this.#wanted.size > (this.#agreement!.userLimits?.maxSubscriptions ?? Infinity)) {
+        this.#wanted.remove(account, subject, queue);
+        this.complain("maximum subscriptions exceeded");
+      }
     }
     if (++this.#changes % CHANGES_PER_TURN !== 0) return;
     this.waitFor(new Promise((resolve) => this.server.clock.soon(resolve)));

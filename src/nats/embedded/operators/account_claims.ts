@@ -3,8 +3,9 @@ import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/account_sharing.ts";
 import { mappingFault, type SubjectMapping } from "../../../protocol/subject_mappings.ts";
-import { covers } from "../../../protocol/subjects.ts";
+import { covers, hasWildcard } from "../../../protocol/subjects.ts";
 import type { AccountOptions, PermissionRules } from "../embedded_nats_options.ts";
+import { ACCOUNT_CLAIMS } from "./claim_types.ts";
 import { rulesOf } from "./user_rules.ts";
 
 /** An export, as the token has it. */
@@ -35,40 +36,84 @@ export interface AccountClaims {
   readonly revoked: ReadonlyMap<string, number>;
   readonly takesBearers: boolean;
   readonly defaultPermissions: PermissionRules | undefined;
-  readonly options: Pick<AccountOptions, "maxConnections" | "maxSubscriptions" | "maxPayload" | "maxLeafNodes">;
+  /** The users that bypass the account's auth callout; empty if it has no callout. */
+  readonly calloutUsers: readonly string[];
+  /** The limits of each connection; `Infinity` means unlimited. */
+  readonly connectionLimits: { readonly maxSubscriptions: number; readonly maxPayload: number };
+  readonly options: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "jetStream">;
   readonly imports: readonly ClaimedImport[];
   readonly exports: readonly ClaimedExport[];
   readonly mappings: readonly SubjectMapping[];
 }
 
-/** `isStrict`: the account's own key signs no users. */
-export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims {
+/** The JetStream limits that are quotas rather than a switch. */
+const QUOTAS = [
+  ...["mem_storage", "disk_storage", "streams", "consumer", "max_ack_pending"],
+  ...["mem_max_stream_bytes", "disk_max_stream_bytes"],
+];
+
+/** Returns the claims of an authentic JWT, or why they are invalid. `isStrict`: the account's own key signs no users. */
+export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | string {
   const { subject: key, name, nats, expires } = jwt.claims;
-  const said = new Fields(nats);
-  const limits = said.fields("limits");
+  const claims = new Fields(nats);
+  const fault = ACCOUNT_CLAIMS(nats, "nats") ?? sharingLimitFault(claims) ?? mappingsFault(claims);
+  if (fault !== undefined) return `the account's JWT is invalid: ${fault}`;
+  const limits = claims.fields("limits");
   const signers = new Map<string, Fields | undefined>(isStrict ? [] : [[key, undefined]]);
-  for (const signer of said.list("signing_keys")) {
+  for (const signer of claims.list("signing_keys")) {
     if (typeof signer === "string") signers.set(signer, undefined);
-    else if (new Fields(signer).text("kind") === "user_scope") {
-      signers.set(new Fields(signer).text("key"), new Fields(signer).fields("template"));
-    }
+    else signers.set(new Fields(signer).text("key"), new Fields(signer).fields("template"));
   }
-  const limit = (name: string) => limits.number(name) < 0 ? undefined : limits.number(name);
-  const [maxConnections, maxPayload, maxLeafNodes] = [limit("conn"), limit("payload"), limit("leaf")];
+  const [maxConnections, maxLeafNodes] = [limitOf(limits, "conn"), limitOf(limits, "leaf")];
   return {
-    ...{ jwt, key, name, expires, signers, tags: said.texts("tags"), revoked: timesOf(said, "revocations") },
+    ...{ jwt, key, name, expires, signers, tags: claims.texts("tags"), revoked: timesOf(claims, "revocations") },
     takesBearers: !limits.isSet("disallow_bearer"),
-    defaultPermissions: rulesOf(said.fields("default_permissions")),
+    defaultPermissions: rulesOf(claims.fields("default_permissions")),
+    calloutUsers: claims.fields("authorization").texts("auth_users"),
+    connectionLimits: { maxSubscriptions: limitOf(limits, "subs"), maxPayload: limitOf(limits, "payload") },
     options: {
-      ...(maxConnections === undefined ? {} : { maxConnections }),
-      ...(maxPayload === undefined ? {} : { maxPayload }),
-      ...(maxLeafNodes === undefined ? {} : { maxLeafNodes }),
-      ...(limits.number("subs") > 0 ? { maxSubscriptions: limits.number("subs") } : {}),
+      ...(maxConnections === Infinity ? {} : { maxConnections }),
+      ...(maxLeafNodes === Infinity ? {} : { maxLeafNodes }),
+      jetStream: jetStreamOf(limits),
     },
-    imports: said.list("imports").map((each) => importOf(new Fields(each))),
-    exports: said.list("exports").map((each) => exportOf(new Fields(each))),
-    mappings: said.entries("mappings").map(mappingOf).filter((mapping) => mappingFault(mapping) === undefined),
+    imports: claims.list("imports").map((each) => importOf(new Fields(each))),
+    exports: claims.list("exports").map((each) => exportOf(new Fields(each))),
+    mappings: claims.entries("mappings").map(mappingOf),
   };
+}
+
+/** Reads a limit: a negative one is unlimited, and an absent one is 0. */
+export function limitOf(claims: Fields, name: string): number {
+  return claims.number(name) < 0 ? Infinity : claims.number(name);
+}
+
+function jetStreamOf(limits: Fields): NonNullable<AccountOptions["jetStream"]> {
+  const tiers = limits.entries("tiered_limits").map(([, tier]) => new Fields(tier));
+  const all = tiers.length > 0 ? tiers : [limits];
+  const quotas = QUOTAS.filter((name) => all.some((tier) => tier.number(name) > 0));
+  if (all.some((tier) => tier.isSet("max_bytes_required"))) quotas.push("max_bytes_required");
+  return { enabled: all.some((tier) => tier.number("mem_storage") !== 0 || tier.number("disk_storage") !== 0), quotas };
+}
+
+/** An account signs for its own imports and exports, within the limits that the operator has set. */
+function sharingLimitFault(claims: Fields): string | undefined {
+  const limits = claims.fields("limits");
+  for (const name of ["imports", "exports"]) {
+    const [count, limit] = [claims.list(name).length, limitOf(limits, name)];
+    if (count > limit) return `it has ${count} ${name}, and "limits.${name}" allows ${limit}`;
+  }
+  // As in nats-server, "wildcards" applies only together with a limit on exports.
+  if (limits.isSet("wildcards") || limitOf(limits, "exports") === Infinity) return undefined;
+  const wide = claims.list("exports").map((each) => new Fields(each).text("subject")).find(hasWildcard);
+  return wide && `it exports ${JSON.stringify(wide)}, and "limits.wildcards" is not set`;
+}
+
+function mappingsFault(claims: Fields): string | undefined {
+  for (const mapping of claims.entries("mappings").map(mappingOf)) {
+    const fault = mappingFault(mapping);
+    if (fault !== undefined) return `the mapping of ${JSON.stringify(mapping.subject)} ${fault}`;
+  }
+  return undefined;
 }
 
 function timesOf(said: Fields, name: string): Map<string, number> {
@@ -161,6 +206,7 @@ function isActivation(
     const jwt = parseJwt(activation);
     const { claims } = jwt;
     const said = new Fields(claims.nats);
+    if (claims.kind !== "activation") return false;
     const isSigners = claims.issuer === key || (said.text("issuer_account") === key && signers.has(claims.issuer));
     return isSigners && claims.subject === importer && said.text("kind") === kind &&
       covers(said.text("subject"), subject) && isCurrent(claims, now) &&

@@ -1,38 +1,42 @@
-/** Lets users in who show a token that their account has signed. */
+/** Authenticates users by a JWT that their account has signed. A claim that cannot be enforced refuses the login. */
 import type { Clock } from "../../../ports/clock.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { Admission, Applicant, Gate } from "../security/mod.ts";
+import type { PermissionRules } from "../embedded_nats_options.ts";
+import type { Admission, Applicant, ConnectionType, Gate } from "../security/mod.ts";
 import { Permissions, withoutReserved } from "../security/mod.ts";
-import { type AccountClaims, isCurrent, isRevoked } from "./account_claims.ts";
+import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
 import { isAddressWithin } from "./address_ranges.ts";
+import { USER_CLAIMS } from "./claim_types.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
 
-export interface JwtAuthorizationParts {
+/** Only servers may publish auth callout requests. */
+const CALLOUT_SUBJECT = "$SYS.REQ.USER.AUTH";
+
+export interface JwtAuthorizationDependencies {
   readonly clock: Clock;
   readonly accounts: ClaimedAccounts;
   account(name: string): Account;
-  /** How connections come here, as tokens call it. */
-  readonly connectionType: "STANDARD" | "WEBSOCKET" | "LEAFNODE";
-  /** Subjects for few, as {@link AuthorizationOptions.reserved}. */
+  readonly connectionType: ConnectionType;
+  /** See {@link AuthorizationOptions.reserved}. */
   readonly reserved: string | undefined;
 }
 
 export class JwtAuthorization implements Gate {
+  readonly configured = true;
   readonly required = true;
   readonly challenges = true;
-  readonly hasUsers = true;
   readonly inhabited = [];
-  readonly #parts: JwtAuthorizationParts;
+  readonly #dependencies: JwtAuthorizationDependencies;
 
-  constructor(parts: JwtAuthorizationParts) {
-    this.#parts = parts;
+  constructor(dependencies: JwtAuthorizationDependencies) {
+    this.#dependencies = dependencies;
   }
 
-  /** Users are known by their tokens alone. */
+  /** The server has no list of users, so any name may exist. */
   knows(): boolean {
     return true;
   }
@@ -45,67 +49,104 @@ export class JwtAuthorization implements Gate {
     return undefined;
   }
 
-  /** Nobody knows what tokens there are. */
+  /** The server cannot know which JWTs have been issued. */
   someoneMayPublish(): boolean {
     return true;
   }
 
   async check(applicant: Applicant): Promise<Admission | undefined> {
-    const { jwt: text = "" } = applicant.request;
-    if (text === "") return undefined;
+    let result: Admission | string | undefined;
     try {
-      return await this.#admit(parseJwt(text), applicant);
+      const jwt = parseJwt(applicant.request.jwt ?? "");
+      const account = await this.#issuingAccount(jwt);
+      result = account && await this.#admit(jwt, account, applicant);
     } catch (cause) {
-      // A subject that is denied may be none for this user.
-      if (cause instanceof BadJwt || cause instanceof RangeError) return undefined;
-      throw cause;
+      if (cause instanceof RangeError) result = cause.message;
+      else if (!(cause instanceof BadJwt)) throw cause;
     }
+    if (typeof result !== "string") return result;
+    applicant.explain?.(result);
+    return undefined;
   }
 
-  async #admit(jwt: Jwt, { request, nonce, address }: Applicant): Promise<Admission | undefined> {
-    const { accounts, clock, connectionType, reserved } = this.#parts;
-    const { claims } = jwt;
-    const said = new Fields(claims.nats);
-    const key = said.text("issuer_account") || claims.issuer;
+  /** Returns the trusted account that has signed the user's JWT, if there is one. */
+  async #issuingAccount({ claims, signed, signature }: Jwt): Promise<AccountClaims | undefined> {
+    const { accounts } = this.#dependencies;
+    const key = new Fields(claims.nats).text("issuer_account") || claims.issuer;
     if (claims.kind !== "user" || !claims.subject.startsWith("U") || !isCurrent(claims, accounts.now)) return undefined;
     if (!accounts.admits(key)) return undefined;
     const verify = await accounts.verifier();
-    if (!verify(claims.issuer, jwt.signed, jwt.signature)) return undefined;
+    if (!verify(claims.issuer, signed, signature)) return undefined;
     const account = await accounts.find(key);
-    if (account === undefined || !account.signers.has(claims.issuer)) return undefined;
-    const template = account.signers.get(claims.issuer);
-    if (template !== undefined && !isBare(said)) return undefined;
-    const rights = template ?? said;
+    return account?.signers.has(claims.issuer) === true ? account : undefined;
+  }
+
+  /** Applies the claims of an authentic JWT. Returns the reason for a refusal as a string. */
+  async #admit({ claims }: Jwt, account: AccountClaims, applicant: Applicant): Promise<Admission | string> {
+    const { accounts, clock } = this.#dependencies;
+    const invalid = USER_CLAIMS(claims.nats, "nats");
+    if (invalid !== undefined) return `the user's JWT is invalid: ${invalid}`;
+    const own = new Fields(claims.nats);
+    const scope = account.signers.get(claims.issuer);
+    if (scope !== undefined && hasOwnRights(own)) {
+      return "a user of a scoped signing key must have no rights of its own";
+    }
+    const rights = scope ?? own;
     if (!rights.isSet("bearer_token")) {
-      if (!verify(claims.subject, nonce, request.signature)) return undefined;
-    } else if (!account.takesBearers) return undefined;
-    if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return undefined;
-    const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
-    if (types.length > 0 && !types.some((type) => type.toUpperCase() === connectionType)) return undefined;
-    if (ranges.length > 0 && !ranges.some((range) => isAddressWithin(address ?? "", range))) return undefined;
-    const untilEvening = secondsLeft(rights, clock.wall());
-    if (untilEvening <= 0) return undefined;
-    const person = { name: claims.name, subject: claims.subject, tags: said.texts("tags"), account: personOf(account) };
-    const rules = rulesOf(rights, template === undefined ? undefined : person) ?? account.defaultPermissions;
-    const kept = rules === undefined || reserved === undefined ? rules : withoutReserved(rules, reserved);
-    const left = Math.min(untilEvening, claims.expires === 0 ? Infinity : claims.expires - accounts.now);
+      const verify = await accounts.verifier();
+      if (!verify(claims.subject, applicant.nonce, applicant.request.signature)) return "the nonce is not signed";
+    } else if (!account.takesBearers) return "the account does not allow bearer tokens";
+    if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return "the user is revoked";
+    if (account.calloutUsers.length > 0 && !account.calloutUsers.includes(claims.subject)) {
+      return 'the account requires an auth callout, which this server does not support: remove its "authorization"';
+    }
+    const restriction = this.#connectionFault(rights, applicant);
+    if (restriction !== undefined) return restriction;
+    const allowedTime = secondsLeft(rights, clock.wall());
+    if (allowedTime <= 0) return 'the time of day is outside the user\'s "times"';
+    const values = { name: claims.name, subject: claims.subject, tags: own.texts("tags"), account };
+    const rules = rulesOf(rights, scope === undefined ? undefined : values) ?? account.defaultPermissions;
+    const seconds = Math.min(allowedTime, claims.expires === 0 ? Infinity : claims.expires - accounts.now);
+    // A limit that is absent is 0 in a user's own JWT, and unlimited in a scope or in a JWT of version 1.
+    const limit = (name: string) =>
+      !rights.has(name) && (scope !== undefined || claims.version === 1) ? Infinity : limitOf(rights, name);
     return {
-      account: this.#parts.account(key),
-      permissions: kept === undefined ? undefined : new Permissions(kept, clock),
+      account: this.#dependencies.account(account.key),
+      permissions: this.#permissions(rules, account),
       user: claims.subject,
-      limits: { maxSubscriptions: rights.number("subs"), maxPayload: rights.number("payload") },
-      ...(left === Infinity ? {} : { until: clock.now() + left * 1_000 }),
+      limits: {
+        maxSubscriptions: Math.min(limit("subs"), account.connectionLimits.maxSubscriptions),
+        maxPayload: Math.min(limit("payload"), account.connectionLimits.maxPayload),
+      },
+      ...(seconds === Infinity ? {} : { until: clock.now() + seconds * 1_000 }),
     };
+  }
+
+  #connectionFault(rights: Fields, { address = "" }: Applicant): string | undefined {
+    const { connectionType } = this.#dependencies;
+    if (rights.isSet("proxy_required")) {
+      return 'the user has "proxy_required", and this server does not support trusted proxies';
+    }
+    const [types, ranges] = [rights.texts("allowed_connection_types"), rights.texts("src")];
+    if (types.length > 0 && !types.some((type) => type.toUpperCase() === connectionType)) {
+      return `the user's "allowed_connection_types" lacks ${connectionType}`;
+    }
+    const isAllowed = ranges.length === 0 || ranges.some((range) => isAddressWithin(address, range));
+    return isAllowed ? undefined : 'the address is outside the user\'s "src"';
+  }
+
+  #permissions(rules: PermissionRules | undefined, { calloutUsers }: AccountClaims): Permissions | undefined {
+    const { reserved, clock } = this.#dependencies;
+    const kept = rules === undefined || reserved === undefined ? rules : withoutReserved(rules, reserved);
+    if (calloutUsers.length === 0) return kept && new Permissions(kept, clock);
+    const publish = { ...kept?.publish, deny: [...kept?.publish?.deny ?? [], CALLOUT_SUBJECT] };
+    return new Permissions({ ...kept, publish }, clock);
   }
 }
 
-function personOf({ name, key, tags }: AccountClaims) {
-  return { name, key, tags };
-}
-
-/** Whether a user has no rights of their own: those of a signing key with rights must not. */
-function isBare(said: Fields): boolean {
-  const isUnlimited = ["subs", "data", "payload"].every((name) => said.number(name) === 0);
-  const lists = ["src", "times", "allowed_connection_types"].flatMap((name) => said.list(name));
-  return isUnlimited && lists.length === 0 && !said.isSet("bearer_token") && rulesOf(said) === undefined;
+function hasOwnRights(claims: Fields): boolean {
+  return ["subs", "data", "payload"].some((name) => claims.number(name) !== 0) ||
+    ["src", "allowed_connection_types"].some((name) => claims.texts(name).length > 0) ||
+    ["bearer_token", "proxy_required"].some((name) => claims.isSet(name)) ||
+    claims.list("times").length > 0 || claims.text("times_location") !== "" || rulesOf(claims) !== undefined;
 }

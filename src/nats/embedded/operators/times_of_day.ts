@@ -29,10 +29,18 @@ function timeOfDay(wall: Nanos, place: string): number {
   try {
     const format = new Intl.DateTimeFormat("en-GB", {
       ...{ hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" } as const,
-      ...(place === "" ? {} : { timeZone: place }),
+      ...(place === "" || place === "Local" ? {} : { timeZone: place }),
     });
     return secondsOf(format.format(new Date(Number(wall / 1_000_000n))));
   } catch {
     return NaN;
   }
+}
+
+export function isTimeOfDay(text: string): boolean {
+  return /^([01]?\d|2[0-3]):[0-5]\d:[0-5]\d$/.test(text);
+}
+
+export function isTimeZone(name: string): boolean {
+  return !Number.isNaN(timeOfDay(0n, name));
 }

@@ -19,6 +19,11 @@ Deno.test("addresses are in a range, or not", () => {
     ["", "0.0.0.0/0", false],
     ["10.1.2.3", "nonsense", false],
     ["10.1.2.3", "10.0.0.0", false],
+    ["10.1.2.3", "10.0.0.0/", false],
+    ["10.1.2.3", "10.1.2.3/-1", false],
+    ["10.1.2.3", "10.1.2.3/33", false],
+    ["10.1.2.3", "::ffff:10.0.0.0/104", true],
+    ["10.1.2.3", "300.0.0.0/0", false],
   ];
   for (const [address, range, isIn] of cases) {
     assert.equal(isAddressWithin(address, range), isIn, `${address} ${range}`);
@@ -54,4 +59,6 @@ Deno.test("placeholders stand for the user, each value of a tag for itself", () 
   assert.deepEqual(rules(["{{tag(none)}}.x"]), { allow: [], deny: [">"] });
   assert.throws(() => rules(["x"], ["{{tag(none)}}"]), RangeError);
   assert.throws(() => rules(["x"], ["{{unknown()}}"]), RangeError);
+  assert.deepEqual(rules(["x"], ["of-{{ name() }}-in-{{tag(dept)}}"])?.deny, ["of-ann-in-a", "of-ann-in-b"]);
+  assert.throws(() => rules(["{{tag(dept)}}".repeat(13)]), /more than 4096/);
 });

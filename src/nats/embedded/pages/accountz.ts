@@ -87,6 +87,6 @@ export function trafficOf(server: ShownServer, account: Account) {
 /** Clients, and the listed buses of this process. */
 function connectionsOf(server: ShownServer, account: Account): Traffic[] {
   const sessions = [...server.sessions.values()].filter((session) => session.account === account);
-  const buses = [...server.buses].filter(({ id, accountName }) => id > 0 && accountName === account.name);
+  const buses = [...server.localBuses.all].filter(({ id, accountName }) => id > 0 && accountName === account.name);
   return [...sessions, ...buses];
 }

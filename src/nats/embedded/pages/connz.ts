@@ -109,10 +109,10 @@ function isWanted(row: ConnectionView, query: URLSearchParams, subject: string):
 function rowsOf(server: ShownServer, state: "open" | "closed" | "any"): ConnectionView[] {
   const rows: ConnectionView[] = [];
   if (state !== "closed") {
-    for (const bus of server.buses) if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
+    for (const bus of server.localBuses.all) if (bus.id > 0) rows.push(viewOfBus(bus, server.address, server.version));
     for (const session of server.sessions.values()) rows.push(viewOfSession(session));
   }
-  if (state !== "open") rows.push(...server.closedClients.list());
+  if (state !== "open") rows.push(...server.clients.closedClients.list());
   return rows;
 }
 

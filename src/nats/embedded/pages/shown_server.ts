@@ -10,6 +10,7 @@ import type { InProcessBus } from "../in_process_bus.ts";
 import type { LeafTable } from "../leaves/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { RouteTable } from "../routes/mod.ts";
+import type { Gate } from "../security/mod.ts";
 import type { Totals } from "../totals.ts";
 
 export interface ShownServer {
@@ -23,8 +24,6 @@ export interface ShownServer {
   readonly address: Address;
   /** Where browsers do; `undefined` when they cannot. */
   readonly webSocketAddress: Address | undefined;
-  /** Whether a connection must say who it is. */
-  readonly credentialsRequired: boolean;
   /** Wall time of the start, and of the last change of the options. */
   readonly started: Nanos;
   readonly configured: Nanos;
@@ -33,8 +32,8 @@ export interface ShownServer {
   readonly cluster: ClusterView;
   readonly accounts: ReadonlyMap<string, Account>;
   readonly sessions: ReadonlyMap<number, Client>;
-  readonly closedClients: ClosedClients;
-  readonly buses: ReadonlySet<InProcessBus>;
+  readonly clients: { readonly closedClients: ClosedClients; readonly entrance: { readonly gate: Gate } };
+  readonly localBuses: { readonly all: ReadonlySet<InProcessBus> };
   readonly routes: RouteTable;
   readonly leaves: LeafTable;
   /** Counts the pages that are asked for, too. */

@@ -23,7 +23,7 @@ function identity(server: ShownServer) {
     options,
     port: server.address.port,
     maxPayload: server.limits.maxPayload,
-    authRequired: server.credentialsRequired,
+    authRequired: server.clients.entrance.gate.required,
     cluster: server.cluster,
     lameDuck: server.lameDuckMode,
   }, { id: 0, address: "", nonce: undefined }) as Record<string, unknown>;
@@ -136,8 +136,8 @@ function counters(server: ShownServer) {
   const routes = server.routes.list();
   const leaves = server.leaves.list();
   const others = [...routes, server.routes.past, ...leaves, server.leaves.past];
-  const sum = server.totals.plus([...server.sessions.values(), ...server.buses, ...others]);
-  const listed = [...server.buses].filter((bus) => bus.id > 0).length;
+  const sum = server.totals.plus([...server.sessions.values(), ...server.localBuses.all, ...others]);
+  const listed = [...server.localBuses.all].filter((bus) => bus.id > 0).length;
   let subscriptions = 0;
   for (const account of server.accounts.values()) subscriptions += account.tree.localCount + account.tree.remoteCount;
   return {

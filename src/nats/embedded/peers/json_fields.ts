@@ -1,4 +1,5 @@
 /** Reads the JSON by which servers introduce themselves: what is missing or of another kind counts as empty. */
+import { parseClientJson } from "../../../protocol/client_json.ts";
 
 const decoder = new TextDecoder();
 
@@ -7,7 +8,7 @@ export type JsonFields = Readonly<Record<string, unknown>>;
 /** `undefined` when the bytes are no JSON object. */
 export function readFields(json: Uint8Array): JsonFields | undefined {
   try {
-    const value: unknown = JSON.parse(decoder.decode(json));
+    const value: unknown = parseClientJson(decoder.decode(json));
     return typeof value === "object" && value !== null && !Array.isArray(value) ? value as JsonFields : undefined;
   } catch {
     return undefined;

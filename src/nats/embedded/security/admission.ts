@@ -8,6 +8,9 @@ import type { Permissions } from "./permissions.ts";
 export const USER_EXPIRED = ["User Authentication Expired", "Authentication Expired"] as const;
 export const ACCOUNT_EXPIRED = ["Account Authentication Expired", "Authentication Expired"] as const;
 
+/** How a peer connects, in the terms of `allowed_connection_types`. */
+export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_WS";
+
 /** What CONNECT says of who the client is; empty where it says nothing. */
 export interface Credentials {
   readonly user: string;
@@ -35,12 +38,12 @@ export interface Applicant {
 
 /** Decides who may come in. */
 export interface Gate {
+  /** Whether any credentials are configured, even if `no_auth_user` makes them optional. */
+  readonly configured: boolean;
   /** Whether a connection must say who it is; what INFO calls `auth_required`. */
   readonly required: boolean;
   /** Whether INFO carries a challenge. */
   readonly challenges: boolean;
-  /** Whether there are several users, or keys. */
-  readonly hasUsers: boolean;
   /** The accounts whose users may connect, in the order of the configuration, as far as anybody knows. */
   readonly inhabited: readonly Account[];
   /** Whether there can be a user or key of this name. */
@@ -73,7 +76,7 @@ export interface Admission {
   readonly permissions: Permissions | undefined;
   /** As monitoring shows it; empty when no credentials were asked for. */
   readonly user: string;
-  /** Its own, beside its account's; 0 or less: none. */
+  /** Limits from the user's and the account's JWT. `Infinity` means unlimited, and 0 allows nothing. */
   readonly limits?: { readonly maxSubscriptions: number; readonly maxPayload: number };
   /** When it has to go, on the monotonic clock. */
   readonly until?: Millis;

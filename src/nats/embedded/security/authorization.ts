@@ -45,11 +45,6 @@ export class Authorization implements Gate {
       this.#nkeys.size > 0;
   }
 
-  /** Whether there are several users, or keys. */
-  get hasUsers(): boolean {
-    return this.#users.size > 0 || this.#nkeys.size > 0;
-  }
-
   /** Whether a connection must say who it is; what INFO calls `auth_required`. */
   get required(): boolean {
     return this.configured && this.#guest === undefined;

@@ -2,6 +2,7 @@
  * Answers that come from other servers, where a service's latency is measured: the server that the service is connected to says
  * who has answered, and how long that took there.
  */
+import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
@@ -149,7 +150,7 @@ export class MeasuredAnswers implements Target {
 
 function fieldsIn(text: string): Fields {
   try {
-    return new Fields(JSON.parse(text));
+    return new Fields(parseClientJson(text));
   } catch {
     return new Fields({});
   }

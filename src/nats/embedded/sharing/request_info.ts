@@ -1,4 +1,6 @@
 /** Tells a service of another account who asks, in a header of the request. */
+import { parseClientJson } from "../../../protocol/client_json.ts";
+import { isObject } from "../../../protocol/unchecked_fields.ts";
 import { latin1Bytes, readable, textOf, utf8 } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
 
@@ -14,7 +16,8 @@ export function requestInfoIn({ payload, payloadStart, headerSize }: Message): o
     ? undefined
     : HEADER.exec(readable(textOf(payload, payloadStart, payloadStart + headerSize)));
   try {
-    return line ? JSON.parse(line[1]!) : undefined;
+    const info = line && parseClientJson(line[1]!);
+    return isObject(info) ? info : undefined;
   } catch {
     return undefined;
   }

@@ -24,6 +24,8 @@ export interface SystemHost extends ShownServer {
   /** The next unique id. */
   uniqueId(): string;
   readonly measures: MeasuredAnswers;
+  /** Reads the configuration file again; rejects with the reason for a refusal. */
+  readonly reloadConfiguration: (() => Promise<void>) | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -254,7 +256,12 @@ export class SystemAccount {
   #statistics(): string {
     const server = this.#server;
     const routes = server.routes.list();
-    const now = server.totals.plus([...server.sessions.values(), ...server.buses, ...routes, server.routes.past]);
+    const now = server.totals.plus([
+      ...server.sessions.values(),
+      ...server.localBuses.all,
+      ...routes,
+      server.routes.past,
+    ]);
     const usage = server.options.usage?.() ?? { memory: 0, cores: 1, cpu: 0 };
     const accounts = [...server.accounts.values()];
     const statsz = {

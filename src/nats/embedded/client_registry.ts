@@ -1,0 +1,94 @@
+/** The client connections of one server, open and recently closed, and the ports that they arrive on. */
+import type { Cancel } from "../../ports/clock.ts";
+import type { Listener } from "../../ports/network.ts";
+import type { Authority } from "./authority.ts";
+import { ClientPorts, type ServerWithPorts } from "./client_ports.ts";
+import type { Client } from "./clients/mod.ts";
+import type { Account } from "./delivery/mod.ts";
+import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
+import { ServerComponent } from "./server_component.ts";
+import { serverView, userView } from "./system_account/mod.ts";
+
+export interface ClientRegistryDependencies {
+  readonly listener: Listener;
+  readonly authority: Authority;
+  readonly globalAccount: Account;
+  lacksJetStream(account: Account): boolean;
+}
+
+export class ClientRegistry extends ServerComponent implements ServerWithPorts {
+  readonly sessions = new Map<number, Client>();
+  readonly closedClients = new ClosedClients();
+  readonly globalAccount: Account;
+  readonly entrance: ClientPorts;
+  readonly lacksJetStream: (account: Account) => boolean;
+  infoVersion = 0;
+  readonly #server: ShownServer;
+  readonly #authority: Authority;
+  #nextSweep: Cancel | undefined;
+
+  constructor(server: ServerComponent & ShownServer, dependencies: ClientRegistryDependencies) {
+    super(server);
+    this.#server = server;
+    this.#authority = dependencies.authority;
+    this.globalAccount = dependencies.globalAccount;
+    this.lacksJetStream = dependencies.lacksJetStream;
+    this.entrance = new ClientPorts(dependencies.listener, this, dependencies.authority);
+    this.#sweep();
+  }
+
+  userInfoOf(client: Client): string {
+    return JSON.stringify({ server: serverView(this.#server, 0), data: userView(client, this.#server) });
+  }
+
+  get traceView(): string {
+    return JSON.stringify(serverView(this.#server, 0));
+  }
+
+  clientAdmitted(client: Client): void {
+    this.#authority.systemAccount?.connected(client);
+  }
+
+  clientRefused(client: Client): void {
+    this.#authority.systemAccount?.refused(client);
+  }
+
+  slowConsumer(client: Client): void {
+    this.totals.slowConsumers++;
+    this.log.notice(`${client} - Slow Consumer Detected: MaxPending of ${this.limits.maxPending} Exceeded`);
+  }
+
+  clientLeft(client: Client): void {
+    this.closedClients.add(viewOfSession(client), this.limits.maxClosedClients);
+    if (this.sessions.delete(client.id)) this.totals.add(client);
+    this.#authority.systemAccount?.disconnected(client);
+  }
+
+  /** Sends the current INFO to every client that accepts updates. */
+  broadcastInfo(): void {
+    this.infoVersion++;
+    for (const session of this.sessions.values()) session.tellInfo();
+  }
+
+  /** Closes all connections after flushing their output, which takes a second at most. */
+  async closeAll(): Promise<void> {
+    this.#nextSweep?.();
+    const sessions = [...this.sessions.values()];
+    for (const session of sessions) session.close("Server Shutdown", true);
+    await Promise.all(sessions.map((session) => session.ended));
+  }
+
+  /** Closes the clients whose write has exceeded the write deadline. */
+  #sweep(): void {
+    const { writeDeadline } = this.limits;
+    const now = this.clock.now();
+    for (const session of this.sessions.values()) {
+      const since = session.outbox.writingSince;
+      if (since === 0 || now - since < writeDeadline) continue;
+      this.totals.slowConsumers++;
+      this.log.notice(`${session} - Slow Consumer Detected: WriteDeadline of ${writeDeadline / 1000}s exceeded`);
+      session.close("Slow Consumer (Write Deadline)");
+    }
+    this.#nextSweep = this.clock.wakeAt(now + Math.min(1_000, writeDeadline / 4), () => this.#sweep());
+  }
+}

@@ -1,0 +1,112 @@
+/** The in-process buses of one server, and the account and user that they are logged in as. */
+import type { MessageBus, WayToNats } from "../../ports/message_bus.ts";
+import { hostPort } from "../../protocol/addresses.ts";
+import type { AccountRegistry } from "./account_registry.ts";
+import type { ClientPorts } from "./client_ports.ts";
+import type { Account } from "./delivery/mod.ts";
+import { newNonce } from "./identity.ts";
+import { type BusHost, InProcessBus } from "./in_process_bus.ts";
+import { isNobody, type OwnLogin } from "./security/mod.ts";
+import { ServerComponent } from "./server_component.ts";
+
+export class LocalBuses extends ServerComponent implements BusHost {
+  readonly all = new Set<InProcessBus>();
+  /** Anonymous in the global account until {@link logIn}. */
+  own: BusHost["own"];
+  /** True while the JWT of the buses' account does not grant JetStream. */
+  isJetStreamSuspended = false;
+  readonly #accounts: AccountRegistry;
+  readonly #ports: () => ClientPorts;
+  /** The last warning about the account's JetStream claims, so that it is logged once. */
+  #warning = "";
+
+  constructor(server: ServerComponent, accounts: AccountRegistry, ports: () => ClientPorts) {
+    super(server);
+    this.#accounts = accounts;
+    this.#ports = ports;
+    this.own = { account: accounts.global, user: "" };
+  }
+
+  /** For example `nats://127.0.0.1:4222`. */
+  get url(): string {
+    const { host, port } = this.#ports().address;
+    return `nats://${hostPort(host, port)}`;
+  }
+
+  /** The interface on which other nodes reach this server: the route port's, or else the client port's. */
+  get way(): WayToNats {
+    const { cluster, host, tls } = this.options;
+    return { host: cluster?.host ?? host, encrypted: tls !== undefined || cluster?.tls !== undefined };
+  }
+
+  /** Opens a bus. Monitoring shows a `listed` bus among the connections. */
+  open(name: string, listed: boolean): MessageBus {
+    const bus = new InProcessBus(name, listed ? this.nextConnectionId() : 0, this);
+    this.all.add(bus);
+    return bus;
+  }
+
+  busClosed(bus: InProcessBus): void {
+    if (this.all.delete(bus)) this.totals.add(bus);
+  }
+
+  /**
+   * Moves all present and future buses to the account that `login` proves. A login without credentials gets the first
+   * account that has users. Returns `false`, and changes nothing, if the login is refused. The user's permissions do not
+   * apply to buses.
+   */
+  async logIn(login: OwnLogin): Promise<boolean> {
+    const nonce = newNonce(this.random);
+    const request = { user: "", password: "", token: "", nkey: "", signature: "", ...login.answer(nonce) };
+    const { certificate, homes = [] } = login;
+    const isAnonymous = this.options.operators === undefined && isNobody(request) && certificate === undefined;
+    const explain = (reason: string) => this.log.error(`The login of streaming is refused: ${reason}`);
+    const admission = await this.#ports().gate.check({ request, nonce, certificate, explain }) ??
+      (isAnonymous ? { account: this.#candidates[0]!, user: "" } : undefined);
+    if (admission === undefined) return false;
+    const isAtHome = !isAnonymous || homes.length === 0 || homes.includes(admission.account.name);
+    const own = isAtHome ? admission : { account: this.#accounts.get(homes[0]), user: "" };
+    if (login.owner !== undefined && own.account.name !== login.owner) return false;
+    this.own = own;
+    this.applyAccount();
+    return true;
+  }
+
+  /** Applies the current account and its JetStream claims to all buses. */
+  applyAccount(): void {
+    const { name, said } = this.own.account;
+    const { enabled = true, quotas = [] } = (this.options.jetstream === true && said?.options.jetStream) || {};
+    this.isJetStreamSuspended = !enabled;
+    for (const bus of this.all) bus.enterAccount();
+    const warning = !enabled
+      ? `JetStream is off for account "${name}", because its JWT grants no storage: ` +
+        'run "nsc edit account --js-disk-storage -1" and push the account'
+      : quotas.length > 0
+      ? `The JetStream limits in the JWT of account "${name}" are not enforced: ${quotas.join(", ")}`
+      : "";
+    if (warning !== "" && warning !== this.#warning) this.log.warn(warning);
+    this.#warning = warning;
+  }
+
+  /** Whether the server has JetStream, but not for this account. */
+  lacksJetStream(account: Account): boolean {
+    return this.options.jetstream === true && (account !== this.own.account || this.isJetStreamSuspended);
+  }
+
+  /** The names of the accounts whose users cannot reach the buses. */
+  get otherAccounts(): readonly string[] {
+    return this.#candidates.filter((account) => account !== this.own.account).map(({ name }) => name);
+  }
+
+  /** Whether any client may publish to a subject in the buses' account. */
+  isReachable(subject: string): boolean {
+    return this.#ports().gates.some((gate) => gate.someoneMayPublish(subject, this.own.account));
+  }
+
+  /** The accounts that streaming could serve: those with users, except the system account. */
+  get #candidates(): readonly Account[] {
+    const inhabited = this.#ports().gates.flatMap((gate) => gate.inhabited);
+    const candidates = [...new Set(inhabited)].filter(({ name }) => name !== this.options.systemAccount);
+    return candidates.length > 0 ? candidates : [this.#accounts.global];
+  }
+}

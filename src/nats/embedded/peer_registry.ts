@@ -1,0 +1,96 @@
+/** The connections of one server to other servers: routes within its cluster, and leaf connections. */
+import type { Listener } from "../../ports/network.ts";
+import type { AccountRegistry } from "./account_registry.ts";
+import type { Authority } from "./authority.ts";
+import type { ClientRegistry } from "./client_registry.ts";
+import type { ClusterView } from "./cluster_view.ts";
+import type { Account } from "./delivery/mod.ts";
+import type { ClusterOptions, LeafNodeOptions } from "./embedded_nats_options.ts";
+import { type LeafHost, type LeafTable, Leaves, noLeaves } from "./leaves/mod.ts";
+import type { LocalBuses } from "./local_buses.ts";
+import type { PasswordHasher } from "../../ports/password_hasher.ts";
+import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
+import { ServerComponent } from "./server_component.ts";
+import type { MeasuredAnswers } from "./sharing/mod.ts";
+
+export interface PeerRegistryDependencies {
+  readonly accounts: AccountRegistry;
+  readonly authority: Authority;
+  readonly clients: ClientRegistry;
+  readonly buses: LocalBuses;
+  readonly measures: MeasuredAnswers;
+}
+
+export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost {
+  readonly accounts: ReadonlyMap<string, Account>;
+  readonly measures: MeasuredAnswers;
+  routes: RouteTable = noRoutes;
+  leaves: LeafTable = noLeaves;
+  readonly #dependencies: PeerRegistryDependencies;
+
+  constructor(server: ServerComponent, dependencies: PeerRegistryDependencies) {
+    super(server);
+    this.#dependencies = dependencies;
+    this.accounts = dependencies.accounts.all;
+    this.measures = dependencies.measures;
+  }
+
+  /** Opens the route port and dials the configured routes. Rejects with RoutePortFailed. */
+  async joinCluster(options: ClusterOptions, passwords: PasswordHasher | undefined): Promise<void> {
+    const routes = this.routes = await openRoutes(options, this, passwords);
+    this.#dependencies.accounts.onInterestChange = routes.localInterestChanged;
+    routes.start();
+  }
+
+  /** Accepts leaf nodes on `listener`, if there is one, and dials the configured hubs. */
+  openLeaves(options: LeafNodeOptions, listener: Listener | undefined): void {
+    const { jetstream = false, jetstreamDomain: domain = "", localAddresses = [] } = this.options;
+    const { authority } = this.#dependencies;
+    const leaves = this.leaves = new Leaves(options, this, {
+      ...{ jetstream, domain, localAddresses },
+      authorizationOf: ({ tls, authorization, account }) =>
+        authority.gateOf({ authorization, ...(tls === undefined ? {} : { tls }) }, "LEAFNODE", account),
+    }, listener);
+    leaves.start();
+  }
+
+  /** Applies the server's current options. */
+  reload(): void {
+    const { cluster, leafNodes } = this.options;
+    if (cluster !== undefined) this.routes.reload(cluster);
+    if (this.leaves !== noLeaves) this.leaves.reload(leafNodes ?? {});
+    else if (leafNodes !== undefined) this.openLeaves(leafNodes, undefined);
+  }
+
+  accountOf(name: string | undefined): Account {
+    return this.#dependencies.accounts.get(name);
+  }
+
+  /** In operator mode, a peer may name an account before this server has loaded it. */
+  accountOfPeer(name: string): Account | undefined {
+    return this.accounts.get(name) ?? (this.#dependencies.authority.mayExist(name) ? this.accountOf(name) : undefined);
+  }
+
+  get clientUrls(): string[] {
+    return this.#dependencies.clients.entrance.urls;
+  }
+
+  get webSocketUrls(): string[] {
+    return this.#dependencies.clients.entrance.webSocketUrls;
+  }
+
+  get leafUrls(): readonly string[] {
+    return this.leaves.urls;
+  }
+
+  /** Clients and leaf nodes learn of the change at once. */
+  setCluster(cluster: ClusterView): void {
+    this.shared.cluster = cluster;
+    this.leaves.clusterChanged();
+    this.#dependencies.clients.broadcastInfo();
+  }
+
+  routeAdded(): void {
+    for (const bus of this.#dependencies.buses.all) bus.tellTopology();
+  }
+}
