@@ -69,7 +69,7 @@ Deno.test("a leaf node has what the account that it gets into imports", async ()
       await Promise.all([leafed(hub), leafed(leaf)]);
       const below = leaf.openBus("below");
       const [news, all] = [gather(below, "a.news.x"), gather(below, "a.>")];
-      hub.own = { account: hub.account("A"), user: "" };
+      hub.localBuses.own = { account: hub.account("A"), user: "" };
       const above = hub.openBus("above");
       await eventually(() => hub.account("A").tree.localCount === 2 || undefined, "the leaf's interest");
       for (const subject of ["news.x", "news.y.z", "other"]) above.publish(bytes(subject), bytes(subject));

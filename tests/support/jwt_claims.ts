@@ -87,7 +87,8 @@ const ROWS: readonly Row[] = [
   ["revocations", { account: { revocations: { [user.getPublicKey()]: now + 10 } } }, REFUSED],
   ["revocations of the wrong type", { account: { revocations: { "*": "now" } } }, REFUSED],
   ["default_permissions", { account: { default_permissions: { pub: { deny: ["of-ann"] } } } }, NO_PUBLISH],
-  ["mappings", { account: { mappings: { "of-ann": [{ subject: "a" }] } } }, "a; a"],
+  // nats-server does not map what arrives in the same packet as CONNECT.
+  ["mappings", { account: { mappings: { "of-ann": [{ subject: "a" }] } } }, "a; a", null],
   ["mappings that are invalid", { account: { mappings: { a: [{ subject: "b", weight: 101 }] } } }, REFUSED],
   // nats-server waits for the callout service before it refuses.
   ["authorization", { account: { authorization: { auth_users: [createUser().getPublicKey()] } } }, REFUSED, null],

@@ -42,7 +42,7 @@ export class Authority {
       uniqueId: () => server.uniqueId(),
       account: (name) => dependencies.accounts.get(name),
       clusterName: () => server.cluster.name ?? "",
-    }, () => this.#systemName);
+    }, () => server.options.systemAccount);
     setup.setAll(options.accounts ?? []);
     this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
       ...{ clock, log, recheckClients: dependencies.accountChanged, expired: dependencies.accountExpired },
@@ -88,7 +88,7 @@ export class Authority {
   /** Starts serving the system account, if there is one and it is not served yet. */
   openSystemAccount(): void {
     const server = this.#server;
-    const name = this.#systemName;
+    const name = server.options.systemAccount;
     if (this.systemAccount !== undefined || name === undefined || server.options.unused === true) return;
     const { clock, turn, delivery, limits, violations } = server;
     const { accounts, buses } = this.#dependencies;
@@ -111,12 +111,6 @@ export class Authority {
     this.#claims?.close();
     this.#exchange?.close();
     this.systemAccount?.leaving("SHUTDOWN");
-  }
-
-  /** `undefined` if there are no accounts, so that nobody could use it. */
-  get #systemName(): string | undefined {
-    const { systemAccount: name, accounts = [], operators } = this.#server.options;
-    return operators !== undefined || accounts.some((account) => account.name !== GLOBAL_ACCOUNT) ? name : undefined;
   }
 
   /** An account that this server's directory lacks is requested from the other servers. */

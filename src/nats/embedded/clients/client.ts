@@ -49,6 +49,7 @@ export interface Entrance {
 /** What a client asks of its server. */
 export interface ClientHost extends SessionHost {
   readonly entrance: Entrance;
+  readonly options: { readonly jetstream?: boolean };
   /** Hears of clients that do what they may not. */
   readonly violations: LimitedLog;
   readonly delivery: Delivery;
@@ -167,8 +168,17 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   /** Tells a client that can take it what has changed. Not before its first PONG: nats.go would hang up. */
   tellInfo(): void {
-    if (this.closed || !this.#firstPongSent || this.request.protocol < 1) return;
-    if (this.#toldInfoVersion !== this.server.infoVersion) this.greet();
+    if (this.#acceptsInfo && this.#toldInfoVersion !== this.server.infoVersion) this.greet();
+  }
+
+  /** Sends an INFO that says lame duck mode to this client only. Returns whether the client accepts one. */
+  announceLameDuck(): boolean {
+    if (this.#acceptsInfo) this.write(infoFrame({ ...this.server.entrance.infoFor(this), ldm: true }));
+    return this.#acceptsInfo;
+  }
+
+  get #acceptsInfo(): boolean {
+    return !this.closed && this.#firstPongSent && this.request.protocol >= 1;
   }
 
   /** Answers a ping. Clients send the first one right after CONNECT. */

@@ -1,6 +1,6 @@
 /** A message as a client gets it: prefix, tail, and the cases in which either has to be put together. */
 import { copyBytes } from "../../../protocol/bytes.ts";
-import { NO_RESPONDERS, writeNumber } from "../../wire/frames.ts";
+import { writeNumber } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
 import { writeSizeAndPayload } from "../message_output.ts";
 import type { Outbox } from "../output/mod.ts";
@@ -69,25 +69,30 @@ function writeTail(message: Message, withHeader: boolean, out: Uint8Array, from:
 }
 
 /** Bytes of a {@link writeNoResponders} at most. */
-export function noRespondersSize({ sidBytes }: NatsSubscription, message: Message): number {
-  return message.replyEnd - message.replyStart + sidBytes.length + NO_RESPONDERS.length + EXTRA_ROOM;
+export function noRespondersSize({ sidBytes }: NatsSubscription, message: Message, status: Uint8Array): number {
+  return message.replyEnd - message.replyStart + sidBytes.length + status.length + EXTRA_ROOM;
 }
 
 /** The status "nobody listens", to the client's own subscription on the reply subject. It does not count against a maximum. */
-export function writeNoResponders(outbox: Outbox, subscription: NatsSubscription, message: Message): void {
-  outbox.reserve(noRespondersSize(subscription, message));
+export function writeNoResponders(
+  outbox: Outbox,
+  subscription: NatsSubscription,
+  message: Message,
+  status: Uint8Array,
+): void {
+  outbox.reserve(noRespondersSize(subscription, message, status));
   const out = outbox.buffer;
   let at = copyBytes(VERB, 0, VERB.length, out, outbox.length);
   at = copyBytes(message.buffer, message.replyStart, message.replyEnd, out, at);
   out[at++] = SPACE;
   at = copyBytes(subscription.sidBytes, 0, subscription.sidBytes.length, out, at);
   out[at++] = SPACE;
-  at = writeNumber(NO_RESPONDERS.length, out, at);
+  at = writeNumber(status.length, out, at);
   out[at++] = SPACE;
-  at = writeNumber(NO_RESPONDERS.length, out, at);
+  at = writeNumber(status.length, out, at);
   out[at++] = CR;
   out[at++] = LF;
-  at = copyBytes(NO_RESPONDERS, 0, NO_RESPONDERS.length, out, at);
+  at = copyBytes(status, 0, status.length, out, at);
   out[at++] = CR;
   out[at++] = LF;
   outbox.length = at;

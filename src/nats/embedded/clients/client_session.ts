@@ -5,7 +5,7 @@
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isLater } from "../../../protocol/units.ts";
-import { OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
+import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
 import { type Interested, RecentSubject } from "../delivery/mod.ts";
@@ -284,8 +284,13 @@ export class ClientSession extends Client {
   #noResponders(message: Message): void {
     const { locals } = this.account.cache.find(message.buffer, message.replyStart, message.replyEnd);
     const own = locals.find((subscription) => subscription.target === this && subscription.active);
-    if (own === undefined || this.swamped(noRespondersSize(own, message))) return;
-    writeNoResponders(this.outbox, own, message);
+    if (own === undefined) return;
+    // Without JetStream the server reports version 2.9, whose status does not name the subject.
+    const status = this.server.options.jetstream === true
+      ? latin1Bytes(`NATS/1.0 503\r\nNats-Subject: ${message.subjectText}\r\n\r\n`)
+      : NO_RESPONDERS;
+    if (this.swamped(noRespondersSize(own, message, status))) return;
+    writeNoResponders(this.outbox, own, message, status);
     this.server.turn.mark(this.outbox);
   }
 }

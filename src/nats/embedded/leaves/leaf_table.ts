@@ -22,6 +22,7 @@ export interface LeafView {
   readonly outBytes: number;
   /** What the other server wants. */
   readonly interests: readonly Interest[];
+  close(reason: string, flush: boolean): void;
 }
 
 export interface LeafTable {

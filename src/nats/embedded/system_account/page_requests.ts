@@ -32,8 +32,9 @@ const STATES = ["open", "closed", "any"];
 const SWITCHES = new Map([
   ...[["auth", "auth"], ["include_unused", "unused"], ["accounts", "accounts"], ["streams", "streams"]] as const,
   ...[["consumer", "consumers"], ["config", "config"], ["leader_only", "leader-only"]] as const,
+  ...[["raft", "raft"], ["stream_leader_only", "stream-leader-only"]] as const,
 ]);
-const VALUES = ["sort", "cid", "user", "acc", "offset", "limit", "test", "filter_subject"];
+const VALUES = ["sort", "cid", "user", "acc", "offset", "limit", "test", "filter_subject", "stream", "consumer"];
 
 /** `page`: with its own parameters, if it has any. */
 export function parametersOf(page: string, options: Fields, account?: string): URLSearchParams {

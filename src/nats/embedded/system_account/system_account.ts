@@ -1,31 +1,32 @@
 /** Answers in the system account, and tells there what happens. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
+import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Page } from "../../../protocol/json_page.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, textOf } from "../../wire/frames.ts";
 import type { Client } from "../clients/mod.ts";
-import type { Account } from "../delivery/mod.ts";
+import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
 import { AccountConnections } from "./account_connections.ts";
 import type { MeasuredAnswers } from "../sharing/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import { clientView, serverView } from "./event_texts.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
+import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
+import { statistics } from "./statistics.ts";
 
 /** Between two statistics that are told without being asked for. */
 const STATISTICS_INTERVAL: Millis = 30_000;
 const TYPE_PREFIX = "io.nats.server.advisory.v1.";
 
-export interface SystemHost extends ShownServer {
+export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadConfiguration"> {
   /** A monitoring page, by its path without the pages' common beginning. */
   readonly pages: (path: string, query: URLSearchParams) => Awaitable<Page | undefined>;
   /** The next unique id. */
   uniqueId(): string;
   readonly measures: MeasuredAnswers;
-  /** Reads the configuration file again; rejects with the reason for a refusal. */
-  readonly reloadConfiguration: (() => Promise<void>) | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -46,9 +47,20 @@ export class SystemAccount {
     this.answer("$SYS.REQ.SERVER.PING", () => this.#statistics());
     for (const whom of ["PING", serverId]) {
       this.answer(`$SYS.REQ.SERVER.${whom}.STATSZ`, () => this.#statistics());
+      this.answer(`$SYS.REQ.SERVER.${whom}.IDZ`, () => {
+        return JSON.stringify({ name: server.serverName, host: server.address.host, id: serverId });
+      });
       for (const [name, path] of PAGES) {
         this.answer(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
       }
+    }
+    for (const [name, command] of SERVER_COMMANDS) {
+      this.answer(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
+        const error = await command(server, request);
+        return error === undefined
+          ? JSON.stringify({ server: serverView(server, ++this.#said) })
+          : this.#refused(error);
+      });
     }
     for (const [name, path] of ACCOUNT_PAGES) {
       this.answer(`$SYS.REQ.ACCOUNT.*.${name}`, (options, subject) => {
@@ -93,7 +105,8 @@ export class SystemAccount {
 
   /** Somebody has come to an account, or left it. */
   crowdChanged(account: Account): void {
-    this.#connections.changed(account);
+    // The global account has no limits, so its connections are not counted across the cluster.
+    if (account.name !== GLOBAL_ACCOUNT) this.#connections.changed(account);
   }
 
   /**
@@ -174,7 +187,9 @@ export class SystemAccount {
   #tellStatistics(): void {
     const { clock, serverId } = this.#server;
     const subject = latin1Bytes(`$SYS.SERVER.${serverId}.STATSZ`);
-    if (this.#bus.isHeard(subject)) this.#bus.publish(subject, encoder.encode(this.#statistics()));
+    if (this.#bus.isHeard(subject)) {
+      void Promise.resolve(this.#statistics()).then((text) => this.#bus.publish(subject, encoder.encode(text)));
+    }
     this.#connections.repeat();
     this.#next = clock.wakeAt(clock.now() + STATISTICS_INTERVAL, () => this.#tellStatistics());
   }
@@ -201,7 +216,7 @@ export class SystemAccount {
 
   #tellOf(client: Client, what: string, type: string, more: () => object): void {
     // As in the reference, of those who need no account nothing is told.
-    if (client.account.name !== "$G") this.#tell(`$SYS.ACCOUNT.${client.account.name}.${what}`, type, more);
+    if (client.account.name !== GLOBAL_ACCOUNT) this.#tell(`$SYS.ACCOUNT.${client.account.name}.${what}`, type, more);
   }
 
   #tell(subject: string, type: string, more: () => object): void {
@@ -222,7 +237,8 @@ export class SystemAccount {
   #page(path: string, options: Fields, account?: string, part?: string): Awaitable<string | undefined> {
     const page = this.#server.pages(path.split("?")[0]!, parametersOf(path, options, account));
     const answer = (page: Page | undefined) => {
-      if (page === undefined) return undefined;
+      // With `leader_only`, tools take the first reply, so a follower must send none.
+      if (page === undefined || (page.status === 400 && page.body.trim() === "not leader")) return undefined;
       if (path === "/healthz") return this.enveloped(healthOf(page), "data");
       if (page.status !== 200) return this.#refused(page.body, page.status);
       // One line: tools take each for an answer. Texts in JSON hold no line ends.
@@ -247,41 +263,19 @@ export class SystemAccount {
   #isMeant(options: Fields): boolean {
     const { serverName, address, cluster, options: { serverTags = [], jetstreamDomain = "" } } = this.#server;
     const tags = serverTags.map((tag) => tag.toLowerCase());
-    return serverName.includes(options.text("server_name")) && address.host.includes(options.text("host")) &&
-      (cluster.name ?? "").includes(options.text("cluster")) &&
+    const fits = (own: string, filter: string) =>
+      options.isSet("exact_match") ? ["", own].includes(options.text(filter)) : own.includes(options.text(filter));
+    return fits(serverName, "server_name") && fits(address.host, "host") && fits(cluster.name ?? "", "cluster") &&
       options.texts("tags").every((tag) => tags.includes(tag.toLowerCase())) &&
       [jetstreamDomain, ""].includes(options.text("domain"));
   }
 
-  #statistics(): string {
+  #statistics(): Awaitable<string> {
     const server = this.#server;
-    const routes = server.routes.list();
-    const now = server.totals.plus([
-      ...server.sessions.values(),
-      ...server.localBuses.all,
-      ...routes,
-      server.routes.past,
-    ]);
-    const usage = server.options.usage?.() ?? { memory: 0, cores: 1, cpu: 0 };
-    const accounts = [...server.accounts.values()];
-    const statsz = {
-      ...{ start: timeText(server.started), mem: usage.memory, cores: usage.cores, cpu: usage.cpu },
-      ...{ connections: server.sessions.size, total_connections: server.totals.connections },
-      active_accounts: accounts.filter(({ connections }) => connections > 0).length,
-      subscriptions: accounts.reduce((sum, { tree }) => sum + tree.localCount + tree.remoteCount, 0),
-      sent: { msgs: now.outMessages, bytes: now.outBytes },
-      received: { msgs: now.inMessages, bytes: now.inBytes },
-      slow_consumers: server.totals.slowConsumers,
-      ...(routes.length === 0 ? {} : {
-        routes: routes.map((route) => ({
-          ...{ rid: route.id, name: route.remoteName, pending: route.pendingBytes },
-          sent: { msgs: route.outMessages, bytes: route.outBytes },
-          received: { msgs: route.inMessages, bytes: route.inBytes },
-        })),
-      }),
-      active_servers: routes.length + 1,
-    };
-    return JSON.stringify({ server: serverView(server, ++this.#said), statsz });
+    const jsz = server.options.jetstream === true ? server.pages("/jsz", new URLSearchParams()) : undefined;
+    const text = (page: Page | undefined) =>
+      JSON.stringify({ server: serverView(server, ++this.#said), statsz: statistics(server, page) });
+    return isLater(jsz) ? jsz.then(text) : text(jsz);
   }
 }
 
@@ -306,7 +300,7 @@ function payloadOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
 /** `undefined`: there are some, but they are no JSON. */
 function optionsIn(text: string): Fields | undefined {
   try {
-    return new Fields(text === "" ? {} : JSON.parse(text));
+    return new Fields(text === "" ? {} : parseClientJson(text));
   } catch {
     return undefined;
   }
