@@ -2,7 +2,6 @@
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { AccountRegistry } from "./account_registry.ts";
 import { AccountSetup } from "./account_setup.ts";
-import { GLOBAL_ACCOUNT } from "./delivery/mod.ts";
 import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_options.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
