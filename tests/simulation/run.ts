@@ -22,7 +22,13 @@ const PROGRESS_EVERY_MS = 30_000;
 const SEEDS = 1_000;
 const MINUTES = 60;
 /** By the name of the world. */
-const CI_SEEDS: Readonly<Record<string, number>> = { raft: 10_000, servers: 2_500, hosts: 20, jetstream: 50 };
+const CI_SEEDS: Readonly<Record<string, number>> = {
+  raft: 10_000,
+  servers: 2_500,
+  hosts: 20,
+  jetstream: 50,
+  streams: 50,
+};
 const CI_MINUTES = 4;
 
 interface Series {

@@ -29,6 +29,14 @@ export const INVARIANTS = [
   "damage is noticed",
   "no false alarm",
   "recovery",
+  "ordered dispatch",
+  "only sent messages are pending",
+  "removed messages are not pending",
+  "copies are complete",
+  "push needs a subscriber",
+  "no message blocks a consumer",
+  "a restart changes nothing",
+  "every reply is final",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];

@@ -4,10 +4,12 @@ import { jetStreamSimulation } from "./servers/jetstream_world.ts";
 import { raftSimulation } from "./raft_world.ts";
 import { serverSimulation } from "./servers/server_world.ts";
 import type { Simulation } from "./simulation.ts";
+import { streamSimulation } from "./streams/stream_simulation.ts";
 
 export const SIMULATIONS: readonly Simulation[] = [
   raftSimulation,
   serverSimulation,
   hostSimulation,
   jetStreamSimulation,
+  streamSimulation,
 ];

@@ -1,0 +1,123 @@
+/** JetStream as its clients see it, on standalone servers and clusters that are stopped, killed and partitioned. */
+import type { Millis } from "../../../src/protocol/units.ts";
+import { inMacrotask } from "../../support/microtasks.ts";
+import { SeededRandom } from "../../support/seeded_random.ts";
+import { VirtualClock } from "../../support/virtual_clock.ts";
+import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
+import { DispatchWorkload } from "./dispatch_workload.ts";
+import { cutLink, injectFault } from "./faults.ts";
+import { FinalityWorkload } from "./finality_workload.ts";
+import { MirrorWorkload } from "./mirror_workload.ts";
+import { RemovalWorkload } from "./removal_workload.ts";
+import { RestartWorkload } from "./restart_workload.ts";
+import { loadServerModules, type ServerModules, Site } from "./site.ts";
+import { processOf, SiteNet, siteOf } from "./site_net.ts";
+import type { Environment, Workload } from "./workload.ts";
+
+/** The last digit of a seed selects the workload and the topology: 0 to 4 are standalone, 5 to 9 clustered. */
+const WORKLOADS = [DispatchWorkload, RemovalWorkload, MirrorWorkload, RestartWorkload, FinalityWorkload];
+const FAULTS = 5;
+const TIME_LIMIT: Millis = 600_000;
+
+class StreamSimulation {
+  readonly trace: string[] = [];
+  events = 0;
+  digest = 0;
+  failure: unknown;
+  readonly environment: Environment;
+  readonly #sites = new Map<string, Site>();
+  #isFaulty = true;
+
+  constructor(readonly seed: number, readonly modules: ServerModules, isTraced: boolean) {
+    const clock = new VirtualClock();
+    const net = new SiteNet(clock);
+    const random = new SeededRandom(seed);
+    const delays = random.fork();
+    net.delay = () => delays.between(1, 30) / 10;
+    const fail = (error: unknown) => void (this.failure ??= error);
+    this.environment = {
+      ...{ clock, net, random, fail },
+      isFaulty: () => this.#isFaulty,
+      termOf: (bus) => this.#sites.get(siteOf(bus))!.termOf(processOf(bus)),
+      spawn: (task) => task().catch(fail),
+      sleep: (time) => new Promise((resolve) => void clock.wakeAt(clock.now() + time, resolve)),
+      note: (text) => {
+        const line = `${clock.now().toFixed(1).padStart(8)}  ${text}`;
+        for (let i = 0; i < line.length; i++) {
+          this.digest = Math.imul(this.digest ^ line.charCodeAt(i), 0x01000193) >>> 0;
+        }
+        this.events++;
+        if (isTraced) this.trace.push(line);
+      },
+    };
+  }
+
+  async run(): Promise<void> {
+    const { environment, seed } = this;
+    const { random, sleep, note } = environment;
+    const workload: Workload = new WORKLOADS[seed % WORKLOADS.length]!(environment);
+    const isClustered = seed % (2 * WORKLOADS.length) >= WORKLOADS.length;
+    const hasHub = workload instanceof MirrorWorkload;
+    const isHubClustered = hasHub && isClustered && random.chance(0.5);
+    const edge = this.#addSite("edge", isClustered && !isHubClustered);
+    const hub = hasHub ? this.#addSite("hub", isHubClustered) : undefined;
+    note(`${workload.constructor.name}, ${isClustered ? "clustered" : "standalone"}`);
+    await this.#leaders();
+    await workload.start();
+    for (let i = 0; i < FAULTS; i++) {
+      await sleep(random.between(100, 2_000));
+      const afterFault = random.chance(0.7) ? await workload.beforeFault?.() : undefined;
+      await this.#leaders();
+      if (hub !== undefined && random.chance(0.25)) await cutLink(edge);
+      else await injectFault(hub !== undefined && random.chance(0.5) ? hub : edge);
+      await this.#leaders();
+      await afterFault?.();
+    }
+    await sleep(random.between(100, 1_000));
+    this.#isFaulty = false;
+    await workload.verify();
+  }
+
+  stop(): void {
+    for (const site of this.#sites.values()) for (const process of site.processes.values()) process.crash(false);
+  }
+
+  /** The warnings and errors that the last process of each node has logged. */
+  warnings(): string[] {
+    return [...this.#sites.values()].flatMap(({ processes }) => [...processes.values()]).flatMap(({ name, log }) =>
+      log.lines.filter((line) => /^(WRN|ERR|FTL)/.test(line)).map((line) => `${name}: ${line}`)
+    );
+  }
+
+  #addSite(name: string, isClustered: boolean): Site {
+    const site = new Site(this.environment, this.modules, name, isClustered);
+    this.#sites.set(name, site);
+    return site;
+  }
+
+  async #leaders(): Promise<void> {
+    while ([...this.#sites.values()].some(({ leader }) => leader === undefined)) await this.environment.sleep(10);
+  }
+}
+
+/** Runs one seed. `modules` replaces the production code. */
+export async function simulateStreams(seed: number, trace = false, modules?: ServerModules): Promise<SimulationResult> {
+  const simulation = new StreamSimulation(seed, modules ?? await loadServerModules(), trace);
+  const { clock, spawn, fail } = simulation.environment;
+  await inMacrotask(() => {
+    let isOver = false;
+    void spawn(() => simulation.run()).then(() => isOver = true);
+    clock.settleNow();
+    while (!isOver && simulation.failure === undefined) {
+      if (clock.now() >= TIME_LIMIT) throw new Violation("recovery", `clients still wait after ${TIME_LIMIT} ms`);
+      clock.step(TIME_LIMIT);
+    }
+  }).catch(fail);
+  simulation.stop();
+  if (trace) simulation.trace.push(...simulation.warnings());
+  const { events, digest, failure } = simulation;
+  const error = failure === undefined || failure instanceof Error ? failure : new Error(String(failure));
+  return { seed, events, digest, failure: error, trace: simulation.trace };
+}
+
+export const streamSimulation: Simulation = { name: "streams", run: (seed, { trace }) => simulateStreams(seed, trace) };
