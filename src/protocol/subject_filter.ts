@@ -13,12 +13,21 @@ export function subjectFilter(pattern: string): SubjectFilter {
     const prefix = pattern.slice(0, -1);
     return (subject) => subject.length > prefix.length && subject.startsWith(prefix);
   }
-  const expression = tokens.map((token, i) => {
-    if (token === "*") return "[^.]+";
-    return token === ">" && i === tokens.length - 1 ? ".+" : RegExp.escape(token);
-  });
-  const compiled = new RegExp(`^${expression.join("\\.")}$`, "s");
-  return (subject) => compiled.test(subject);
+  // Not a regular expression: compiling one fails for the long patterns that a client can send.
+  const isOpen = tokens.at(-1) === ">";
+  if (isOpen) tokens.pop();
+  return (subject) => {
+    let start = 0;
+    for (const token of tokens) {
+      const dot = subject.indexOf(".", start);
+      const end = dot < 0 ? subject.length : dot;
+      if (token === "*" ? end <= start : end - start !== token.length || !subject.startsWith(token, start)) {
+        return false;
+      }
+      start = end + 1;
+    }
+    return isOpen ? start < subject.length : start > subject.length;
+  };
 }
 
 /** As {@link SubjectFilter}, for subjects in bytes: nothing is made of them. */
