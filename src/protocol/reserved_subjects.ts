@@ -19,6 +19,7 @@ const decoder = new TextDecoder();
 const PRIVATE_BYTES = PRIVATE_PREFIXES.map((prefix) => encoder.encode(prefix));
 const SERVER_BYTES = SERVER_PREFIXES.map((prefix) => encoder.encode(prefix));
 const JETSTREAM_BYTES = encoder.encode("$JS.");
+const FLOW_CONTROL_BYTES = encoder.encode("$JS.FC.");
 const UPPER_S = 0x53;
 
 /** Whether `bytes[start, end)` is an admin or Raft subject. */
@@ -34,6 +35,10 @@ export function isServerSubject(subject: Uint8Array): boolean {
 /** Whether this is a subject of the JetStream API, of acks or of flow control, in any domain. */
 export function isJetStreamCommand(subject: Uint8Array): boolean {
   return startsWith(JETSTREAM_BYTES, subject, 0, subject.length) && JETSTREAM_COMMAND.test(decoder.decode(subject));
+}
+
+export function isFlowControl(subject: Uint8Array): boolean {
+  return startsWith(FLOW_CONTROL_BYTES, subject, 0, subject.length);
 }
 
 /** Whether a destination that a user names is reserved, whatever replaces its wildcards. */

@@ -5,7 +5,13 @@
 import { hasWildcard } from "./subjects.ts";
 
 /** One token of a destination: a text to be taken as it is, or something made from tokens of the source. */
-type Part = string | ((wildcards: readonly string[]) => string);
+type Part = string | ((wildcards: readonly string[], subject: string) => string);
+
+/**
+ * `mapping`: the rules of NATS 2.9, under which a destination uses every wildcard. `stream`: the rules of current NATS
+ * servers, under which it may drop wildcards and has more functions.
+ */
+export type TransformRules = "mapping" | "stream";
 
 /** What stands for a wildcard's token, by its number from 1 on; `undefined` for any other token. */
 function placeholder(token: string): number | undefined {
@@ -17,6 +23,8 @@ function placeholder(token: string): number | undefined {
 export class BadTransform extends Error {}
 
 const BAD = "invalid mapping destination";
+/** `partition(n)` without wildcards hashes the whole subject. */
+const WHOLE_PARTITION = /^\{\{\s*partition\s*\(\s*([1-9]\d{0,8})\s*\)\s*\}\}$/i;
 
 export class SubjectTransform {
   readonly source: string;
@@ -28,7 +36,7 @@ export class SubjectTransform {
   readonly #wildcards: readonly number[];
 
   /** Throws BadTransform. */
-  constructor(source: string, destination: string) {
+  constructor(source: string, destination: string, rules: TransformRules = "mapping") {
     this.source = source;
     this.destination = destination;
     const from = source.split(".");
@@ -38,15 +46,22 @@ export class SubjectTransform {
     if (to.includes("")) throw new BadTransform(`${BAD}: invalid subject in `);
     if ((to.at(-1) === ">") !== (this.#head >= 0) || to.includes("*")) throw new BadTransform("invalid subject");
     // Without a wildcard in the source everything is taken as it is.
-    if (!hasWildcard(source)) this.#parts = [destination];
-    else {
+    if (!hasWildcard(source)) {
+      const isCall = (token: string) => rules === "stream" && WHOLE_PARTITION.test(token);
+      this.#parts = to.map((token) => isCall(token) ? partOf(token, 0, [], rules) : token);
+    } else {
       const used: number[] = [];
       const tokens = this.#head >= 0 ? to.slice(0, -1) : to;
-      this.#parts = tokens.map((token) => partOf(token, this.#wildcards.length, used));
-      if (used.length < this.#wildcards.length) {
+      this.#parts = tokens.map((token) => partOf(token, this.#wildcards.length, used, rules));
+      if (rules === "mapping" && used.length < this.#wildcards.length) {
         throw new BadTransform(`${BAD}: not using all of the token wildcard(s)`);
       }
     }
+  }
+
+  /** Throws BadTransform for a placeholder that stays literal text because the source has no wildcard. */
+  checkPlaceholders(): void {
+    for (const part of this.#parts) if (typeof part === "string") partOf(part, this.#wildcards.length, [], "stream");
   }
 
   /** The new subject of one that matches the source. */
@@ -54,7 +69,7 @@ export class SubjectTransform {
     if (this.source === this.destination) return subject;
     const tokens = subject.split(".");
     const wildcards = this.#wildcards.map((index) => tokens[index]!);
-    const parts = this.#parts.map((part) => typeof part === "string" ? part : part(wildcards));
+    const parts = this.#parts.map((part) => typeof part === "string" ? part : part(wildcards, subject));
     return (this.#head < 0 ? parts : [...parts, ...tokens.slice(this.#head)]).join(".");
   }
 }
@@ -68,6 +83,13 @@ export function numbered(pattern: string): string {
 /** The other way round: which subjects a destination makes, as a pattern. Each `$n` may be any token. */
 export function patternOf(destination: string): string {
   return destination.split(".").map((token) => placeholder(token) === undefined ? token : "*").join(".");
+}
+
+/** A pattern that matches every subject that a destination can produce. A function may produce several tokens. */
+export function rangeOf(destination: string): string {
+  const tokens = patternOf(destination).split(".");
+  const call = tokens.findIndex((token) => token.startsWith("{{"));
+  return (call < 0 ? tokens : [...tokens.slice(0, call), ">"]).join(".");
 }
 
 /** What leads back from {@link patternOf} a destination to the source. Throws BadTransform where functions forbid that. */
@@ -98,7 +120,7 @@ export function intersection(a: string, b: string): string | undefined {
 }
 
 /** Reads one token of a destination; notes the wildcards it needs in `used`. */
-function partOf(token: string, wildcards: number, used: number[]): Part {
+function partOf(token: string, wildcards: number, used: number[], rules: TransformRules): Part {
   const take = (number: number): number => {
     if (number < 1 || number > wildcards) {
       throw new BadTransform(`${BAD}: wildcard index out of range in ${token}: [${number}]`);
@@ -112,9 +134,13 @@ function partOf(token: string, wildcards: number, used: number[]): Part {
     return (tokens) => tokens[index]!;
   }
   if (!token.startsWith("{{") || !token.endsWith("}}")) return token;
+  const partitions = rules === "stream" ? WHOLE_PARTITION.exec(token)?.[1] : undefined;
+  if (partitions !== undefined) return (_, subject) => String(hash(subject) % Number(partitions));
   const call = /^\{\{\s*(\w+)\s*\((.*)\)\s*\}\}$/.exec(token);
   const make = FUNCTIONS.get(call?.[1]?.toLowerCase() ?? "");
-  if (make === undefined) throw new BadTransform(`${BAD}: unknown function in ${token}`);
+  if (make === undefined || (make.rules ?? rules) !== rules) {
+    throw new BadTransform(`${BAD}: unknown function in ${token}`);
+  }
   const texts = call![2]!.split(",").map((text) => text.trim());
   const bad = (why: string): never => {
     throw new BadTransform(`${BAD}: ${why} in ${token}`);
@@ -163,7 +189,12 @@ function partition(given: Arguments): Part {
 }
 
 /** The functions of destinations, by their names in lower case. */
-const FUNCTIONS = new Map<string, { readonly of: (given: Arguments) => Part; readonly isList?: true }>([
+const FUNCTIONS = new Map<
+  string,
+  { readonly of: (given: Arguments) => Part; readonly isList?: true; readonly rules?: TransformRules }
+>([
+  ["left", { of: ofToken((token, size) => token.slice(0, size)), rules: "stream" }],
+  ["right", { of: ofToken((token, size) => token.slice(-size)), rules: "stream" }],
   ["partition", { of: partition, isList: true }],
   ["split", { of: split }],
   ["splitfromleft", { of: ofToken((token, at) => `${token.slice(0, at)}.${token.slice(at)}`) }],

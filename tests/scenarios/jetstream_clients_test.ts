@@ -1,6 +1,6 @@
 /** Official JetStream clients, and STAN clients on the same channels at the same time. */
 import assert from "node:assert/strict";
-import { AckPolicy, jetstream, type JetStreamClient, jetstreamManager, ReplayPolicy } from "@nats-io/jetstream";
+import { AckPolicy, jetstream, type JetStreamClient, jetstreamManager } from "@nats-io/jetstream";
 import type { JetStreamManager } from "@nats-io/jetstream";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
@@ -190,9 +190,8 @@ test("one client gets all messages until another is to, and hears that", async (
 });
 
 test("what is not there is refused by its name", async ({ manager }) => {
-  await manager.streams.add({ name: "slow" });
-  const slowly = manager.consumers.add("slow", { durable_name: "c", replay_policy: ReplayPolicy.Original });
-  await assert.rejects(slowly, /this server does not support replay policy "original"/);
+  const counting = manager.streams.add({ name: "counter", allow_msg_counter: true });
+  await assert.rejects(counting, /does not support the stream option "allow_msg_counter"/);
 });
 
 scenario("streams and consumers are what they were when a server alone was killed", async (world) => {

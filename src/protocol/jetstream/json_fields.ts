@@ -1,64 +1,109 @@
-/** The fields of a JSON object that a client sent: each is asked for once by name and type, what is left over was not understood. */
+/** Typed access to the fields of a JSON object from a client. Each field is read once; the rest are unknown fields. */
+import { parseApiTime } from "./api_time.ts";
 
-/** The JSON is not of the form that is asked for. */
+/** A field has the wrong type or is out of range. The message is the field's name. */
 export class WrongField extends Error {
   override readonly name = "WrongField";
 }
 
+/** The message of a WrongField for a value that should have been an object. */
+export const NOT_AN_OBJECT = "not an object";
+
+/** The largest double below 2^63. Go clients send 2^63 - 1 for "forever", and could not decode it rounded up. */
+const INT64_MAX = 2 ** 63 - 1024;
+
 export class JsonFields {
   readonly #fields: Map<string, unknown>;
 
-  /** Throws WrongField for anything but an object. Fields that are null are as good as absent. */
+  /** Throws WrongField for anything but an object. A null field counts as absent. */
   constructor(value: unknown) {
-    if (typeof value !== "object" || value === null || Array.isArray(value)) throw new WrongField("not an object");
+    if (typeof value !== "object" || value === null || Array.isArray(value)) throw new WrongField(NOT_AN_OBJECT);
     this.#fields = new Map(Object.entries(value).filter(([, field]) => field !== null));
   }
 
   text(name: string): string | undefined {
-    return this.#take(name, (value) => typeof value === "string") as string | undefined;
+    return this.#take(name, isText);
   }
 
+  /** A signed 64-bit integer. */
   whole(name: string): number | undefined {
-    return this.#take(name, Number.isInteger) as number | undefined;
+    const value = this.#take(name, isInt64);
+    return value === undefined ? undefined : clamp(value);
+  }
+
+  /** An unsigned 64-bit integer. No stream reaches 2^53, so larger values become the largest safe integer. */
+  sequence(name: string): number | undefined {
+    const value = this.#take(name, isUint64);
+    return value === undefined ? undefined : Math.min(value, Number.MAX_SAFE_INTEGER);
+  }
+
+  /** A timestamp in RFC 3339, as the client wrote it. An empty string counts as absent. */
+  time(name: string): string | undefined {
+    const text = this.text(name) || undefined;
+    if (text !== undefined && parseApiTime(text) === undefined) throw new WrongField(name);
+    return text;
+  }
+
+  /** One of `choices`; the first is the default. */
+  choice<T extends string>(name: string, choices: readonly [T, ...T[]]): T {
+    return this.#take(name, (value): value is T => choices.includes(value as T)) ?? choices[0];
   }
 
   flag(name: string): boolean {
-    return this.#take(name, (value) => typeof value === "boolean") as boolean | undefined ?? false;
+    return this.#take(name, (value) => typeof value === "boolean") ?? false;
   }
 
   texts(name: string): string[] | undefined {
-    return this.#take(name, (value) => isListOf(value, (each) => typeof each === "string")) as string[] | undefined;
+    return this.#take(name, (value) => isListOf(value, isText));
   }
 
   wholes(name: string): number[] | undefined {
-    return this.#take(name, (value) => isListOf(value, Number.isInteger)) as number[] | undefined;
+    return this.#take(name, (value) => isListOf(value, isInt64))?.map(clamp);
   }
 
-  /** Anything. */
+  /** A value of any type. */
   value(name: string): unknown {
-    return this.#take(name, () => true);
+    return this.#take(name, (_value): _value is unknown => true);
   }
 
-  /** The first field that nobody asked for and that asks for something; `undefined`: there is none. */
+  /** The first field that has not been read and has no default value. */
   get unknown(): string | undefined {
-    for (const [name, value] of this.#fields) if (!saysNothing(value)) return name;
+    for (const [name, value] of this.#fields) if (!isDefault(value)) return name;
     return undefined;
   }
 
-  #take(name: string, fits: (value: unknown) => boolean): unknown {
+  #take<T>(name: string, isValid: (value: unknown) => value is T): T | undefined {
     const value = this.#fields.get(name);
-    if (value !== undefined && !fits(value)) throw new WrongField(name);
     this.#fields.delete(name);
+    if (value === undefined) return undefined;
+    if (!isValid(value)) throw new WrongField(name);
     return value;
   }
 }
 
-function isListOf(value: unknown, fits: (each: unknown) => boolean): boolean {
-  return Array.isArray(value) && value.every(fits);
+function isText(value: unknown): value is string {
+  return typeof value === "string";
 }
 
-/** What clients of newer servers send although nobody asked them for it. */
-function saysNothing(value: unknown): boolean {
-  if (typeof value === "object") return Object.values(value!).every(saysNothing);
+function isInt64(value: unknown): value is number {
+  return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63;
+}
+
+function isUint64(value: unknown): value is number {
+  return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 2 ** 64;
+}
+
+function clamp(value: number): number {
+  return Math.max(-INT64_MAX, Math.min(value, INT64_MAX));
+}
+
+function isListOf<T>(value: unknown, isValid: (each: unknown) => each is T): value is T[] {
+  return Array.isArray(value) && value.every(isValid);
+}
+
+/** Clients written for newer servers send the default values of options that their users never set. */
+function isDefault(value: unknown): boolean {
+  if (value === null) return true;
+  if (typeof value === "object") return Object.values(value).every(isDefault);
   return value === false || value === 0 || value === "" || value === "none";
 }

@@ -1,32 +1,24 @@
 /**
- * The words of the JetStream API: what streams and consumers are like, what publishers ask for, and which errors there are.
- * Knows JSON, headers and texts.
- * Must not know channels, nor what is done with any of it.
+ * The vocabulary of the JetStream API: stream and consumer configurations, their validation, publish headers and errors.
+ * Knows JSON, headers and subjects.
+ * Must not know channels, or how a request is carried out.
  */
 export * from "./api_error.ts";
-export {
-  changedByLimits,
-  type ConsumerConfig,
-  pauseLeft,
-  readConsumerConfig,
-  refusalToChangeConsumer,
-} from "./consumer_config.ts";
+export { parseApiTime } from "./api_time.ts";
+export { type ConsumerConfig, pauseLeft, refusalToChangeConsumer, samplePercent } from "./consumer_config.ts";
+export { changedByLimits, consumerNamesProblem, readConsumerConfig } from "./consumer_request.ts";
+export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
+export { readStreamConfig } from "./stream_request.ts";
+export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
+export { headersProblem, keywordRanges } from "./header_admission.ts";
+export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";
 export { type Priorities, type PriorityWish, readWish, refusalOfWish } from "./priority_groups.ts";
 export { JsonFields, WrongField } from "./json_fields.ts";
-export { isName, MILLISECOND, SECOND } from "./names.ts";
+export { isLiteralSubject, isName, isSubject, MILLISECOND, SECOND, SUBJECTS_MAX } from "./names.ts";
 export { type Origin, originKey, SOURCE_HEADER } from "./origins.ts";
 export { type PublishConditions, readPublishConditions, refusalToStore, type StreamEnd } from "./publish_headers.ts";
-export {
-  APART,
-  channelOf,
-  isChannel,
-  messageLimit,
-  readStreamConfig,
-  refusalToChange,
-  type StreamConfig,
-  takesIn,
-} from "./stream_config.ts";
-export { type SubjectRule, transformOf } from "./stream_additions.ts";
+export { APART, channelOf, isChannel, messageLimit, type StreamConfig, takesIn } from "./stream_config.ts";
+export { type RepublishRule, type SubjectRule, transformOf } from "./stream_additions.ts";
 export { readTtl } from "./message_ttl.ts";
 export { Names } from "./unique_names.ts";
 export { notedLimits, STREAM_KEY, streamLimits } from "./stream_limits.ts";

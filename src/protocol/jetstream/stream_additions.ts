@@ -1,39 +1,42 @@
-/** What a stream's configuration can have besides: subjects written anew, copies for plain subscribers, limits of consumers. */
+/** The optional parts of a stream's configuration: metadata, subject transform, republish, TTLs and consumer limits. */
 import { BadTransform, SubjectTransform } from "../subject_transform.ts";
-import { type ApiError, invalidStream } from "./api_error.ts";
+import { type ApiError, invalidStream, invalidTransform, type TransformOwner } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
+import { isSubject, METADATA_MAX } from "./names.ts";
 
 export interface SubjectRule {
-  /** Those that match; all where it is empty. */
+  /** Empty means all subjects. */
   readonly src: string;
   readonly dest: string;
 }
 
+export type RepublishRule = SubjectRule & { readonly headers_only?: true };
+
 export interface StreamAdditions {
   readonly metadata?: Readonly<Record<string, string>>;
-  /** As it was asked for: files are not compressed. */
+  /** As requested. No store compresses, so replies always say `none`. */
   readonly compression: "none" | "s2";
-  /** The number of its first message. */
   readonly first_seq?: number;
-  /** Under which subjects messages are stored. */
+  /** Changes a message's subject before the message is stored. */
   readonly subject_transform?: SubjectRule;
-  /** Under which subjects stored messages go out to plain subscribers. */
-  readonly republish?: SubjectRule & { readonly headers_only?: true };
-  /** Publishers may say how long a message is to stay. */
+  /** Publishes each stored message to core NATS subscribers. */
+  readonly republish?: RepublishRule;
   readonly allow_msg_ttl?: true;
-  /** How long a marker stays that the last message of a subject leaves when its time is up; absent: there is none. */
+  /** The TTL of the marker that replaces a subject's last message when it expires. Absent: no marker is written. */
   readonly subject_delete_marker_ttl?: number;
-  /** What consumers have unless they ask for less. */
+  /** The defaults and maxima for the stream's consumers. */
   readonly consumer_limits?: { readonly max_ack_pending?: number; readonly inactive_threshold?: number };
-  /** Where its messages are wanted: each node of a cluster has all of them. */
+  /** Only the cluster name is checked: every node holds every stream. */
   readonly placement?: { readonly cluster?: string; readonly tags?: readonly string[] };
 }
 
+/** The server sets these keys in every reply, and clients send them back with updates. */
+const SERVER_METADATA: readonly string[] = ["_nats.ver", "_nats.level", "_nats.req.level"];
+
+/** Throws WrongField. */
 export function readAdditions(fields: JsonFields): StreamAdditions {
   const metadata = readMetadata(fields);
-  const compression = fields.text("compression") ?? "none";
-  if (compression !== "none" && compression !== "s2") throw new WrongField("compression");
-  const first = fields.whole("first_seq") ?? 0;
+  const first = fields.sequence("first_seq") ?? 0;
   const transform = readRule(fields.value("subject_transform"));
   const republish = readRule(fields.value("republish"));
   const limits = new JsonFields(fields.value("consumer_limits") ?? {});
@@ -45,9 +48,9 @@ export function readAdditions(fields: JsonFields): StreamAdditions {
   };
   return {
     ...(metadata === undefined ? {} : { metadata }),
-    ...readEnds(fields),
-    compression,
-    ...(first > 1 ? { first_seq: first } : {}),
+    ...readTtlOptions(fields),
+    compression: fields.choice("compression", ["none", "s2"]),
+    ...(first > 0 ? { first_seq: first } : {}),
     ...(transform === undefined ? {} : { subject_transform: { src: transform.src, dest: transform.dest } }),
     ...(republish === undefined ? {} : { republish }),
     ...readPlacement(fields),
@@ -55,13 +58,13 @@ export function readAdditions(fields: JsonFields): StreamAdditions {
   };
 }
 
-/** Markers take the place of what was there, and have times themselves. */
-function readEnds(fields: JsonFields) {
-  const hasOwnTimes = fields.flag("allow_msg_ttl");
-  const markers = fields.whole("subject_delete_marker_ttl") ?? 0;
-  if (markers === 0) return hasOwnTimes ? { allow_msg_ttl: true as const } : {};
-  const needed = { allow_msg_ttl: true as const, allow_rollup_hdrs: true, deny_purge: false };
-  return { ...needed, subject_delete_marker_ttl: markers };
+/** A delete marker is a rollup with a TTL, so markers enable both. */
+function readTtlOptions(fields: JsonFields) {
+  const allowsTtl = fields.flag("allow_msg_ttl");
+  const markerTtl = fields.whole("subject_delete_marker_ttl") ?? 0;
+  if (markerTtl === 0) return allowsTtl ? { allow_msg_ttl: true as const } : {};
+  const implied = { allow_msg_ttl: true as const, allow_rollup_hdrs: true, deny_purge: false };
+  return { ...implied, subject_delete_marker_ttl: markerTtl };
 }
 
 function readPlacement(fields: JsonFields): Pick<StreamAdditions, "placement"> {
@@ -72,16 +75,26 @@ function readPlacement(fields: JsonFields): Pick<StreamAdditions, "placement"> {
   return { placement: { ...(cluster === "" ? {} : { cluster }), ...(tags.length === 0 ? {} : { tags }) } };
 }
 
-/** What users note about a stream, or a consumer; `undefined`: nothing. */
+/** Returns the user's metadata of a stream or a consumer, if there is any. Throws WrongField. */
 export function readMetadata(fields: JsonFields): Record<string, string> | undefined {
   const metadata = fields.value("metadata") ?? {};
-  const isRight = typeof metadata === "object" && Object.values(metadata).every((each) => typeof each === "string");
-  if (!isRight) throw new WrongField("metadata");
-  return Object.keys(metadata).length === 0 ? undefined : metadata as Record<string, string>;
+  const isValid = typeof metadata === "object" && Object.values(metadata).every((each) => typeof each === "string");
+  if (!isValid) throw new WrongField("metadata");
+  return userMetadata(metadata as Record<string, string>);
 }
 
-/** `undefined`: nothing is asked for. */
-export function readRule(given: unknown): StreamAdditions["republish"] {
+/** Removes the keys that the server sets. */
+export function userMetadata(metadata: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
+  const entries = Object.entries(metadata).filter(([key]) => !SERVER_METADATA.includes(key));
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+}
+
+export function isMetadataTooLarge(metadata: Readonly<Record<string, string>> = {}): boolean {
+  return new TextEncoder().encode(Object.entries(metadata).flat().join("")).length > METADATA_MAX;
+}
+
+/** Returns `undefined` for an absent or empty rule. Throws WrongField. */
+export function readRule(given: unknown): RepublishRule | undefined {
   if (given === undefined) return undefined;
   const rule = new JsonFields(given);
   const [src, dest] = [rule.text("src") ?? "", rule.text("dest") ?? ""];
@@ -91,21 +104,31 @@ export function readRule(given: unknown): StreamAdditions["republish"] {
 
 /** Throws BadTransform. */
 export function transformOf({ src, dest }: SubjectRule): SubjectTransform {
-  return new SubjectTransform(src || ">", dest);
+  return new SubjectTransform(src || ">", dest, "stream");
 }
 
-export function additionsProblem({ subject_transform: transform, republish }: StreamAdditions): ApiError | undefined {
-  return ruleProblem("subject transform", transform) ?? ruleProblem("republish", republish);
-}
-
-/** Why no subject can be written anew so; one without a destination leaves it as it is. */
-export function ruleProblem(what: string, rule: SubjectRule | undefined): ApiError | undefined {
-  if (rule === undefined || rule.dest === "") return undefined;
+/** Validates a subject transform. A rule without a destination is valid: it leaves subjects unchanged. */
+export function ruleProblem(owner: TransformOwner | string, rule: SubjectRule | undefined): ApiError | undefined {
+  if (rule === undefined) return undefined;
+  const { src, dest } = rule;
+  const refuse = (part: "source" | "destination", reason: string): ApiError =>
+    owner === "stream" || owner === "mirror" || owner === "source"
+      ? invalidTransform(owner, part, reason)
+      : invalidStream(
+        `stream configuration for ${owner} with transform from '${src}' to '${dest}' not valid: ${reason}`,
+      );
+  if (src !== "" && !isSubject(src)) return refuse("source", `invalid subject ${src}`);
+  if (dest === "") return undefined;
+  // Spaces are allowed only inside a function's braces.
+  const plain = dest.split(".").map((token) => /^\{\{.*\}\}$/.test(token) ? token.replaceAll(" ", "") : token).join(
+    ".",
+  );
+  if (!isSubject(plain)) return refuse("destination", "invalid mapping destination: invalid subject");
   try {
-    transformOf(rule);
+    transformOf(rule).checkPlaceholders();
     return undefined;
   } catch (error) {
     if (!(error instanceof BadTransform)) throw error;
-    return invalidStream(`stream configuration for ${what} is not valid: ${error.message}`);
+    return refuse("destination", error.message);
   }
 }

@@ -1,18 +1,25 @@
-/** Refusals of the streaming machine as the JetStream API puts them. */
+/** Turns the state machine's refusals, and a cluster that is not fully upgraded, into errors of the JetStream API. */
 import type { Journal } from "../../ports/journal.ts";
 import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 
 const known = new Map(Object.values(ApiErrors).map((error) => [error.description, error]));
 
-/** `other`: makes the error of a text that is none of the API's own. */
+/** `other` builds the error for a text that is not one of the API's own. */
 export function errorOf({ text }: Refusal, other: (text: string) => ApiError): ApiError {
   return known.get(text) ?? other(text);
 }
 
-/** Why nothing can be agreed upon that only JetStream needs: a node would not understand it, and stop. */
+/** Refuses every JetStream operation while a member has no JetStream: it would stop at the entry. */
 export function refusalByAge({ outdatedMembers: [node] = [] }: Journal): ApiError | undefined {
   if (node === undefined) return undefined;
   const description = `node ${JSON.stringify(node)} is of an older release, which has no JetStream: replace it first`;
+  return { ...ApiErrors.notLeader, description };
+}
+
+/** Refuses `setting` until every member has announced the operations version that introduced it. */
+export function refusalByVersion(journal: Journal, version: number, setting: string): ApiError | undefined {
+  if ((journal.operationsVersion ?? version) >= version) return undefined;
+  const description = `${setting} needs every node of the cluster to be upgraded and reachable`;
   return { ...ApiErrors.notLeader, description };
 }

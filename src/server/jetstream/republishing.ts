@@ -1,30 +1,50 @@
-/** Subjects that a stream writes anew, and copies of its messages for plain subscribers. */
+/** Applies a stream's subject transform, and republishes its stored messages to core NATS subscribers. */
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { type SubjectRule, transformOf } from "../../protocol/jetstream/mod.ts";
+import {
+  isSubject,
+  type RepublishRule,
+  type SubjectRule,
+  timesRepublishedBy,
+  transformOf,
+} from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
-import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter.ts";
-import type { SubjectTransform } from "../../protocol/subject_transform.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
+import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter.ts";
+import { BadTransform, type SubjectTransform } from "../../protocol/subject_transform.ts";
+import type { Nanos } from "../../protocol/units.ts";
+import { apiTime } from "./stored_copy.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const HEADERS_BEGIN = "NATS/1.0\r\n";
-const LINE_END = 2;
+const NONE = new Uint8Array(0);
+const EMPTY_HEADERS = encoder.encode("NATS/1.0\r\n\r\n");
+const CRLF_LENGTH = 2;
+/**
+ * Ends cycles that lead through mirrors, sources or other servers. It is above 1 because streams in different domains may
+ * have the same name.
+ */
+const REPUBLISHES_MAX = 2;
 
 export class SubjectRewriting {
-  readonly #isMeant: SubjectFilter;
-  readonly #transform: SubjectTransform;
+  readonly #matches: SubjectFilter;
+  readonly #transform: SubjectTransform | undefined;
 
+  /** Never throws: an earlier release committed rules without a destination, and such a rule matches nothing. */
   constructor(rule: SubjectRule) {
-    this.#isMeant = subjectFilter(rule.src || ">");
-    this.#transform = transformOf(rule);
+    this.#matches = subjectFilter(rule.src || ">");
+    try {
+      this.#transform = transformOf(rule);
+    } catch (error) {
+      if (!(error instanceof BadTransform)) throw error;
+    }
   }
 
-  /** `undefined`: it is none of those that are written anew. */
+  /** Returns `undefined` if the rule does not match, or if the result is not a subject, as for `split` of a lone delimiter. */
   apply(subject: Uint8Array): Uint8Array | undefined {
     const text = decoder.decode(subject);
-    return this.#isMeant(text) ? encoder.encode(this.#transform.apply(text)) : undefined;
+    const result = this.#matches(text) ? this.#transform?.apply(text) : undefined;
+    return result !== undefined && isSubject(result) ? encoder.encode(result) : undefined;
   }
 }
 
@@ -35,33 +55,39 @@ export class Republishing {
   readonly #headersOnly: boolean;
   readonly #parts = new MessageParts();
 
-  constructor(bus: MessageBus, stream: string, rule: SubjectRule & { readonly headers_only?: true }) {
+  constructor(bus: MessageBus, stream: string, rule: RepublishRule) {
     this.#bus = bus;
     this.#stream = stream;
     this.#rewriting = new SubjectRewriting(rule);
     this.#headersOnly = rule.headers_only === true;
   }
 
-  /** Message `i` was stored. */
-  send({ bytes, bounds }: PackedMessages, i: number, { sequence, previous = 0 }: Stored): void {
+  /** Republishes message `i`, which was stored at `time`. */
+  send({ bytes, bounds }: PackedMessages, i: number, { sequence, previous = 0 }: Stored, time?: Nanos): void {
     const parts = this.#parts;
     parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
     const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);
     const to = this.#rewriting.apply(subject);
     if (to === undefined) return;
-    const name = decoder.decode(subject);
-    const own = parts.headersEnd > parts.headersStart
-      ? decoder.decode(bytes.subarray(parts.headersStart, parts.headersEnd - LINE_END))
-      : HEADERS_BEGIN;
-    const size = parts.dataEnd - parts.dataStart;
-    const headers = encoder.encode(
-      `${own}Nats-Stream: ${this.#stream}\r\nNats-Subject: ${name}\r\nNats-Sequence: ${sequence}\r\n` +
-        `Nats-Last-Sequence: ${previous}\r\n${this.#headersOnly ? `Nats-Msg-Size: ${size}\r\n` : ""}\r\n`,
-    );
-    const data = this.#headersOnly ? new Uint8Array(0) : bytes.subarray(parts.dataStart, parts.dataEnd);
-    const payload = new Uint8Array(headers.length + data.length);
-    payload.set(headers);
-    payload.set(data, headers.length);
-    this.#bus.publishAs!(to, to, new Uint8Array(0), payload, 0, headers.length, payload.length);
+    const headers = bytes.subarray(parts.headersStart, parts.headersEnd);
+    if (headers.length > 0 && timesRepublishedBy(this.#stream, decoder.decode(headers)) >= REPUBLISHES_MAX) return;
+    const lines = `Nats-Stream: ${this.#stream}\r\nNats-Subject: ${decoder.decode(subject)}\r\n` +
+      `Nats-Sequence: ${sequence}\r\n${time === undefined ? "" : `Nats-Time-Stamp: ${apiTime(time)}\r\n`}` +
+      `Nats-Last-Sequence: ${previous}\r\n` +
+      (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
+    const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
+    const payload = withAddedHeaders(headers, lines, data);
+    this.#bus.publishAs!(to, to, NONE, payload, 0, payload.length - data.length, payload.length);
   }
+}
+
+/** Returns a message's header block, which may be empty, extended by `lines` and followed by `data`. */
+export function withAddedHeaders(headers: Uint8Array, lines: string, data: Uint8Array): Uint8Array {
+  const own = (headers.length === 0 ? EMPTY_HEADERS : headers).subarray(0, -CRLF_LENGTH);
+  const added = encoder.encode(`${lines}\r\n`);
+  const payload = new Uint8Array(own.length + added.length + data.length);
+  payload.set(own);
+  payload.set(added, own.length);
+  payload.set(data, own.length + added.length);
+  return payload;
 }

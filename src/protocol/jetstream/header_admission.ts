@@ -1,0 +1,48 @@
+/**
+ * The checks of publish headers that the leader makes before it proposes a message. They cannot be part of `refusalToStore`:
+ * every node runs that function on the log, so its results must stay the same in every release.
+ */
+import type { Sequence } from "../units.ts";
+import { type ApiError, ApiErrors, badRequest, wrongLastSequence } from "./api_error.ts";
+import { isSubject } from "./names.ts";
+
+export interface HeaderContext {
+  readonly last: Sequence;
+  /** The last sequence of `pattern`, or of the message's own subject if there is no pattern. */
+  lastOf(pattern: string | undefined): Sequence;
+}
+
+/** Returns the reason to refuse a message with this header block, if there is one. */
+export function headersProblem(headers: string, context: HeaderContext): ApiError | undefined {
+  const values = new Map<string, string>();
+  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Schedule|Expected-Last-[\w-]+)):([^\r]*)/g)) {
+    if (value!.trim() !== "") values.set(name!, value!.trim());
+  }
+  if (values.has("Nats-Incr")) return ApiErrors.countersDisabled;
+  return values.has("Nats-Schedule") ? ApiErrors.schedulesDisabled : conditionProblem(values, context);
+}
+
+/**
+ * Finds the keywords that have capital letters. nats-server ignores their case, but `refusalToStore` knows them only in lower
+ * case, so the leader converts them.
+ */
+export function keywordRanges(headers: string): [start: number, end: number][] {
+  const ranges: [number, number][] = [];
+  for (const { 1: head, 2: word, index } of headers.matchAll(/(\r\nNats-(?:Rollup|TTL): *)([A-Za-z]+)/g)) {
+    const start = index + head!.length;
+    if (/^(all|sub|never)$/i.test(word!) && /[A-Z]/.test(word!)) ranges.push([start, start + word!.length]);
+  }
+  return ranges;
+}
+
+/** A sequence that is not a number matches no stream. */
+function conditionProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
+  const isMalformed = (name: string) => !/^\d+$/.test(values.get(name) ?? "0");
+  const pattern = values.get("Nats-Expected-Last-Subject-Sequence-Subject");
+  if (pattern !== undefined) {
+    if (!values.has("Nats-Expected-Last-Subject-Sequence")) return ApiErrors.expectedSubjectWithoutSequence;
+    if (!isSubject(pattern)) return badRequest("invalid subject in Nats-Expected-Last-Subject-Sequence-Subject");
+  }
+  if (isMalformed("Nats-Expected-Last-Subject-Sequence")) return wrongLastSequence(context.lastOf(pattern));
+  return isMalformed("Nats-Expected-Last-Sequence") ? wrongLastSequence(context.last) : undefined;
+}

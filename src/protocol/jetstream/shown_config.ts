@@ -1,0 +1,60 @@
+/** Stream and consumer configurations as replies show them, and as repeated create requests compare them. */
+import { API_LEVEL, JETSTREAM_VERSION } from "../jetstream_level.ts";
+import type { ConsumerConfig } from "./consumer_config.ts";
+import { userMetadata } from "./stream_additions.ts";
+import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
+
+/** The configuration that is in effect. No store compresses, whatever the request asked for. */
+export function shownStreamConfig(config: StreamConfig): object {
+  const { subjects, republish } = config;
+  return {
+    ...config,
+    subjects: subjects.length === 0 ? undefined : subjects,
+    duplicate_window: config.duplicate_window || undefined,
+    compression: "none",
+    allow_msg_ttl: config.allow_msg_ttl === true,
+    republish: republish && { ...republish, src: republish.src || ">" },
+    consumer_limits: config.consumer_limits ?? {},
+    metadata: withServerMetadata(config.metadata, config.allow_msg_ttl === true ? 1 : 0),
+  };
+}
+
+export function shownConsumerConfig(config: ConsumerConfig): object {
+  const needsLevel1 = config.pause_until !== undefined || config.priority_policy !== undefined;
+  return { ...config, metadata: withServerMetadata(config.metadata, needsLevel1 ? 1 : 0) };
+}
+
+/** Whether two configurations have the same effect, even if different releases stored them. */
+export function isSameStream(a: StreamConfig, b: StreamConfig): boolean {
+  const canonical = (config: StreamConfig) =>
+    canonicalJson({
+      ...shownStreamConfig(config),
+      duplicate_window: config.duplicate_window || defaultDuplicateWindow(config.max_age),
+      first_seq: config.first_seq ?? 1,
+      mirror_direct: undefined,
+    });
+  return canonical(a) === canonical(b);
+}
+
+/** As {@link isSameStream}. */
+export function isSameConsumer(a: ConsumerConfig, b: ConsumerConfig): boolean {
+  return canonicalJson(shownConsumerConfig(a)) === canonicalJson(shownConsumerConfig(b));
+}
+
+function withServerMetadata(metadata: StreamConfig["metadata"], requiredLevel: number): Record<string, string> {
+  return {
+    ...userMetadata(metadata),
+    "_nats.level": String(API_LEVEL),
+    "_nats.req.level": String(requiredLevel),
+    "_nats.ver": JETSTREAM_VERSION,
+  };
+}
+
+/** JSON with sorted keys, in which every negative limit is -1. */
+function canonicalJson(value: object): string {
+  return JSON.stringify(value, (_key, each: unknown) => {
+    if (typeof each === "number") return Math.max(-1, each);
+    if (typeof each !== "object" || each === null || Array.isArray(each)) return each;
+    return Object.fromEntries(Object.entries(each).sort(([a], [b]) => a < b ? -1 : 1));
+  });
+}

@@ -1,0 +1,240 @@
+/** Reads and validates the configuration in a request that creates or updates a stream. */
+import { isPrivatePattern, isReservedDestination } from "../reserved_subjects.ts";
+import { SubjectMap } from "../subject_map.ts";
+import { covers, overlap } from "../subjects.ts";
+import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "./api_error.ts";
+import { JsonFields, WrongField } from "./json_fields.ts";
+import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
+import { readOrigins } from "./origins.ts";
+import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
+import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
+
+export interface StreamSurroundings {
+  /** The number of voting nodes; 1 on a standalone server. */
+  readonly replicas: number;
+  readonly isClustered?: boolean;
+  /** The name of the NATS cluster, if it has one. */
+  readonly clusterName?: string;
+  /** The stream of this name, if it exists. It may keep subjects and replicas that a new stream could not have. */
+  readonly present?: StreamConfig | undefined;
+}
+
+const SHORTEST_DURATION = SECOND / 10;
+/** nats-server's maximum. A cluster with more nodes accepts more. */
+const REPLICAS_MAX = 5;
+/** Leaves room for 2^52 messages before sequences stop being exact. */
+const FIRST_SEQUENCE_MAX = 2 ** 52;
+const LIMITS = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_msg_size", "max_consumers"] as const;
+
+/**
+ * Returns the configuration with its defaults, or the reason to refuse it. Every node must be able to apply a configuration
+ * that this function returns.
+ */
+export function readStreamConfig(request: unknown, surroundings: StreamSurroundings): StreamConfig | ApiError {
+  try {
+    const fields = new JsonFields(request);
+    const isPedantic = fields.flag("pedantic");
+    const config = read(fields);
+    if ("err_code" in config) return config;
+    return identityProblem(config) ?? replicasProblem(config, surroundings) ??
+      (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
+      retentionProblem(config) ?? mirrorProblem(config) ?? unsupportedOption(fields) ??
+      subjectsProblem(config, surroundings) ??
+      transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
+  } catch (error) {
+    if (error instanceof WrongField) return invalidJson(error);
+    throw error;
+  }
+}
+
+function read(fields: JsonFields): StreamConfig | ApiError {
+  const name = fields.text("name") ?? "";
+  const description = fields.text("description") ?? "";
+  const subjects = fields.texts("subjects") ?? [];
+  const maxAge = fields.whole("max_age") ?? 0;
+  const limit = (name: (typeof LIMITS)[number]): number => Math.max(-1, fields.whole(name) || -1);
+  const origins = readOrigins(fields);
+  if ("err_code" in origins) return origins;
+  const hasOrigin = origins.mirror !== undefined || origins.sources !== undefined;
+  const config: StreamConfig = {
+    name,
+    ...(description === "" ? {} : { description }),
+    subjects: subjects.length === 0 && !hasOrigin ? [name] : subjects,
+    retention: fields.choice("retention", ["limits", "interest", "workqueue"]),
+    max_consumers: limit("max_consumers"),
+    max_msgs: limit("max_msgs"),
+    max_bytes: limit("max_bytes"),
+    max_age: maxAge,
+    max_msgs_per_subject: limit("max_msgs_per_subject"),
+    max_msg_size: limit("max_msg_size"),
+    discard: fields.choice("discard", ["old", "new"]),
+    ...(fields.flag("discard_new_per_subject") ? { discard_new_per_subject: true } : {}),
+    storage: fields.choice("storage", ["file", "memory"]),
+    num_replicas: fields.whole("num_replicas") || 1,
+    ...(fields.flag("no_ack") ? { no_ack: true } : {}),
+    duplicate_window: fields.whole("duplicate_window") ||
+      (hasOrigin && subjects.length === 0 ? 0 : defaultDuplicateWindow(maxAge)),
+    allow_direct: fields.flag("allow_direct"),
+    mirror_direct: fields.flag("mirror_direct"),
+    sealed: fields.flag("sealed"),
+    deny_delete: fields.flag("deny_delete"),
+    deny_purge: fields.flag("deny_purge"),
+    allow_rollup_hdrs: fields.flag("allow_rollup_hdrs"),
+    ...origins,
+    ...readAdditions(fields),
+  };
+  // Go clients decode this field as a 32-bit integer.
+  if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
+  return config;
+}
+
+function identityProblem({ name, description = "", metadata }: StreamConfig): ApiError | undefined {
+  if (/[/\\]/.test(name)) return ApiErrors.streamNameHasSeparators;
+  if (!isName(name)) return invalidStream("stream name is required and can not contain '.', '*', '>', '\\', '/'");
+  if (name.length > NAME_MAX) return invalidStream(`stream name is too long, maximum allowed is ${NAME_MAX}`);
+  if (description.length > DESCRIPTION_MAX) {
+    return invalidStream(`stream description is too long, maximum allowed is ${DESCRIPTION_MAX}`);
+  }
+  if (isMetadataTooLarge(metadata)) {
+    return invalidStream(`stream metadata exceeds maximum size of ${METADATA_MAX} bytes`);
+  }
+  return undefined;
+}
+
+function replicasProblem(
+  { num_replicas: wanted }: StreamConfig,
+  { replicas, isClustered = replicas > 1, present }: StreamSurroundings,
+): ApiError | undefined {
+  if (wanted < 0) return ApiErrors.replicasNegative;
+  if (wanted <= replicas || wanted === present?.num_replicas) return undefined;
+  if (wanted > REPLICAS_MAX) return invalidStream(`maximum replicas is ${Math.max(replicas, REPLICAS_MAX)}`);
+  return isClustered ? tooFewPeers(wanted, replicas) : ApiErrors.replicasNotSupported;
+}
+
+/** Clients retry on this code, because more nodes may join. */
+function tooFewPeers(wanted: number, voters: number): ApiError {
+  const description = `no suitable peers for placement, ${wanted} replicas need more than ${voters} voting nodes`;
+  return { ...ApiErrors.noSuitablePeers, description };
+}
+
+/** In pedantic mode the server refuses a configuration that it would otherwise adjust. */
+function pedanticProblem(given: JsonFields, config: StreamConfig): ApiError | undefined {
+  const negative = LIMITS.find((name) => (given.whole(name) ?? 0) < -1);
+  if (negative !== undefined) return pedantic(`${negative} must be set to -1`);
+  const hasOrigin = config.mirror !== undefined || config.sources !== undefined;
+  if (!given.whole("duplicate_window") && !hasOrigin && config.duplicate_window < defaultDuplicateWindow(0)) {
+    return pedantic("duplicate window cannot be bigger than max age");
+  }
+  if (config.subject_delete_marker_ttl !== undefined) {
+    const refuse = (what: string) => invalidStream(`subject delete marker cannot be set if ${what} are disabled`);
+    if (!given.flag("allow_msg_ttl")) return refuse("message TTLs");
+    if (!given.flag("allow_rollup_hdrs")) return refuse("roll-ups");
+  }
+  return config.republish?.src === "" ? pedantic("republish source can not be empty") : undefined;
+}
+
+function retentionProblem(config: StreamConfig): ApiError | undefined {
+  const { max_age: age, duplicate_window: window, subject_delete_marker_ttl: markerTtl = SECOND } = config;
+  if (age < 0) return invalidStream("max age can not be negative");
+  if (age !== 0 && age < SHORTEST_DURATION) return invalidStream("max age needs to be >= 100ms");
+  if (window < 0) return invalidStream("duplicates window can not be negative");
+  if (age !== 0 && window > age) return invalidStream("duplicates window can not be larger then max age");
+  if (window !== 0 && window < SHORTEST_DURATION) return invalidStream("duplicates window needs to be >= 100ms");
+  if (config.deny_purge && config.allow_rollup_hdrs) return invalidStream("roll-ups require the purge permission");
+  if (config.discard_new_per_subject === true) {
+    const refuse = (what: string) => invalidStream(`discard new per subject requires ${what}`);
+    if (config.discard !== "new") return refuse("discard new policy to be set");
+    if (config.max_msgs_per_subject <= 0) return refuse("max msgs per subject > 0");
+  }
+  if (markerTtl < 0) return invalidStream("subject delete marker TTL must not be negative");
+  if (markerTtl < SECOND) return invalidStream("subject delete marker TTL must be at least 1 second");
+  if ((config.first_seq ?? 0) > FIRST_SEQUENCE_MAX) {
+    return invalidStream(`first sequence is too large, maximum allowed is ${FIRST_SEQUENCE_MAX}`);
+  }
+  return undefined;
+}
+
+function mirrorProblem(config: StreamConfig): ApiError | undefined {
+  if (config.mirror === undefined) return undefined;
+  if (config.subjects.length > 0) return ApiErrors.mirrorWithSubjects;
+  if (config.subject_delete_marker_ttl !== undefined) {
+    return invalidStream("subject delete markers forbidden on mirrors");
+  }
+  return undefined;
+}
+
+/** Names the first option that this server lacks. No option is ignored. */
+function unsupportedOption(fields: JsonFields): ApiError | undefined {
+  const refuse = (option: string) => invalidStream(`this server does not support ${option}`);
+  // The `nats` tool sets this unasked. The reply shows that it is off, and each message of a batch is refused.
+  fields.flag("allow_atomic");
+  const mode = fields.text("persist_mode") || "default";
+  if (mode !== "default") return refuse(`the stream option "persist_mode" with the value "${mode}"`);
+  const { unknown } = fields;
+  return unknown === undefined ? undefined : refuse(`the stream option "${unknown}"`);
+}
+
+function subjectsProblem(config: StreamConfig, { present }: StreamSurroundings): ApiError | undefined {
+  const { subjects } = config;
+  if (subjects.length > SUBJECTS_MAX) {
+    return invalidStream(`stream has ${subjects.length} subjects, maximum allowed is ${SUBJECTS_MAX}`);
+  }
+  if (!subjects.every(isSubject)) return invalidStream("invalid subject");
+  const kept = new Set(config.no_ack === present?.no_ack ? present?.subjects : []);
+  const earlier = new SubjectMap<true>();
+  for (const subject of subjects) {
+    const problem = kept.has(subject) ? undefined : namespaceProblem(subject, config);
+    if (problem !== undefined) return problem;
+    const other = earlier.findOverlapping(subject)?.pattern;
+    if (other === subject) return invalidStream("duplicate subjects detected");
+    if (other !== undefined) return invalidStream(`subject "${other}" overlaps with "${subject}"`);
+    earlier.set(subject, true);
+  }
+  return undefined;
+}
+
+/** A stream that acks the requests of an API would compete with the real replies. */
+function namespaceProblem(subject: string, { no_ack: noAck, num_replicas }: StreamConfig): ApiError | undefined {
+  if (!/^[$*>_]/.test(subject)) return undefined;
+  if (isPrivatePattern(subject)) return invalidStream(`subject "${subject}" is reserved for admin commands or Raft`);
+  if (subject === ">" && noAck !== true) return invalidStream("capturing all subjects requires no-ack to be true");
+  if (subject === ">" && num_replicas !== 1) return invalidStream("capturing all subjects requires replicas of 1");
+  if (noAck === true || covers("$JS.EVENT.>", subject) || covers("$SYS.ACCOUNT.>", subject)) return undefined;
+  const refuse = (api: string) => invalidStream(`subjects that overlap with ${api} api require no-ack to be true`);
+  if (["$JS.>", "$JSC.>", "$NRG.>"].some((each) => overlap(each, subject))) return refuse("jetstream");
+  return overlap("$SYS.>", subject) ? refuse("system") : undefined;
+}
+
+function transformProblem({ subject_transform: rule }: StreamConfig): ApiError | undefined {
+  if (rule?.dest === "") return invalidStream('stream configuration for subject transform needs a "dest"');
+  return ruleProblem("stream", rule);
+}
+
+function republishProblem(config: StreamConfig): ApiError | undefined {
+  const rule = config.republish;
+  if (rule === undefined) return undefined;
+  if (rule.dest === "") return invalidStream('stream configuration for republish needs a "dest"');
+  if (isReservedDestination(rule.dest)) {
+    return invalidStream(`stream configuration for republish destination "${rule.dest}" is a reserved subject`);
+  }
+  // With a transform that covers the only subject, `>` to `>` republishes the transformed subjects.
+  const { subjects, subject_transform: transform } = config;
+  const isImplicit = rule.dest === ">" && (rule.src || ">") === ">" && subjects.length === 1 &&
+    transform?.src === subjects[0];
+  if (takesIn(config, isImplicit ? transform!.dest : rule.dest)) {
+    return invalidStream("stream configuration for republish destination forms a cycle");
+  }
+  return ruleProblem("republish", rule);
+}
+
+function placementProblem(
+  request: unknown,
+  { placement }: StreamConfig,
+  { clusterName = "" }: StreamSurroundings,
+): ApiError | undefined {
+  if (new JsonFields(new JsonFields(request).value("placement") ?? {}).text("preferred")) {
+    return invalidStream("preferred server not permitted in placement");
+  }
+  const isElsewhere = clusterName !== "" && (placement?.cluster ?? clusterName) !== clusterName;
+  return isElsewhere ? ApiErrors.noSuitablePeers : undefined;
+}

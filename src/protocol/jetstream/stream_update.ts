@@ -1,0 +1,56 @@
+/** Which updates a stream allows, and which settings need every node of a cluster to be upgraded. */
+import { BadTransform, SubjectTransform } from "../subject_transform.ts";
+import { isChannelPattern, overlap } from "../subjects.ts";
+import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
+import type { SubjectRule } from "./stream_additions.ts";
+import type { StreamConfig } from "./stream_config.ts";
+
+/** Returns the reason to refuse an update from `present` to `wanted`, if there is one. */
+export function refusalToChange(present: StreamConfig, wanted: StreamConfig): ApiError | undefined {
+  const refuse = (what: string) => invalidStream(`stream configuration update can not ${what}`);
+  if (wanted.name !== present.name) return invalidStream("stream configuration name must match original");
+  if (wanted.storage !== present.storage) return refuse("change storage type");
+  if ((wanted.retention === "workqueue") !== (present.retention === "workqueue")) {
+    return refuse("change retention policy to/from workqueue");
+  }
+  if (present.sealed && !wanted.sealed) return refuse("unseal a sealed stream");
+  if (present.deny_delete && !wanted.deny_delete) return refuse("cancel deny message deletes");
+  if (present.deny_purge && !wanted.deny_purge) return refuse("cancel deny purge");
+  // Removing the mirror is allowed: it promotes the stream.
+  if (wanted.mirror !== undefined && JSON.stringify(wanted.mirror) !== JSON.stringify(present.mirror)) {
+    return ApiErrors.mirrorChanged;
+  }
+  if (present.allow_msg_ttl === true && wanted.allow_msg_ttl !== true) {
+    return invalidStream("message TTL status can not be disabled");
+  }
+  return undefined;
+}
+
+/**
+ * Names a setting that a node of the first release with JetStream cannot apply: that node would crash, or store the stream
+ * differently from the others.
+ */
+export function settingOfNewerRelease(wanted: StreamConfig, present: StreamConfig | undefined): string | undefined {
+  const subject = wanted.subjects.find((each) => !isSubjectOfFirstRelease(each));
+  if (subject !== undefined) return `the subject "${subject}"`;
+  const origins = [wanted.mirror ?? [], wanted.sources ?? []].flat();
+  const rules = [wanted.subject_transform, wanted.republish, ...origins.flatMap((each) => each.subject_transforms)];
+  const rule = rules.find((each) => each !== undefined && !isRuleOfFirstRelease(each));
+  if (rule !== undefined) return `the destination "${rule.dest}"`;
+  if (present === undefined) return undefined;
+  if (present.retention !== wanted.retention) return "a change of the retention policy";
+  return present.mirror !== undefined && wanted.mirror === undefined ? "the removal of a mirror" : undefined;
+}
+
+function isSubjectOfFirstRelease(subject: string): boolean {
+  return isChannelPattern(subject) && !subject.startsWith("$JS.") && !overlap("$JS.API.>", subject);
+}
+
+function isRuleOfFirstRelease({ src, dest }: SubjectRule): boolean {
+  try {
+    return dest === "" || new SubjectTransform(src || ">", dest, "mapping") !== undefined;
+  } catch (error) {
+    if (error instanceof BadTransform) return false;
+    throw error;
+  }
+}

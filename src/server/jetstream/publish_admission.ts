@@ -1,0 +1,48 @@
+/** What the leader decides from a published message's headers before it proposes the message. */
+import type { Inbound } from "../../ports/message_bus.ts";
+import {
+  type ApiError,
+  headersProblem,
+  isInRepublishCycle,
+  keywordRanges,
+  timesRepublishedBy,
+} from "../../protocol/jetstream/mod.ts";
+import type { Channel, Machine } from "../../streaming/mod.ts";
+import { copyOf } from "../requests/mod.ts";
+
+const decoder = new TextDecoder();
+/** One character per byte, so that offsets in the text are offsets in the buffer. */
+const byteDecoder = new TextDecoder("latin1");
+const LOWER_CASE_BIT = 0x20;
+
+/**
+ * Returns the message to propose, or the reason to refuse it. Returns `undefined` for a message that the stream itself has
+ * republished: storing it again would multiply it, and nobody waits for its ack.
+ */
+export function admitPublish(
+  { streams }: Machine["state"],
+  { stream, last }: Channel,
+  message: Inbound,
+): Inbound | ApiError | undefined {
+  const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
+  if (headersStart === payloadStart) return message;
+  const { config, index } = stream!;
+  const block = buffer.subarray(headersStart, payloadStart);
+  const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
+    timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
+    isInRepublishCycle(config, streams.values().map(({ stream }) => stream!.config));
+  if (hasReturned) return undefined;
+  const headers = byteDecoder.decode(block);
+  const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
+    index?.lastOf(pattern) ?? last;
+  const problem = headersProblem(headers, { last, lastOf });
+  if (problem !== undefined) return problem;
+  const keywords = keywordRanges(headers);
+  if (keywords.length === 0) return message;
+  // Other subscribers share the buffer.
+  const copy = copyOf(message);
+  for (const [start, end] of keywords) {
+    for (let i = start; i < end; i++) copy.buffer[copy.headersStart + i]! |= LOWER_CASE_BIT;
+  }
+  return copy;
+}

@@ -1,0 +1,82 @@
+/** Validates a request that creates or updates a stream against the cluster and the other streams, before it is proposed. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Journal } from "../../ports/journal.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  invalidStream,
+  readStreamConfig,
+  settingOfNewerRelease,
+  type StreamConfig,
+} from "../../protocol/jetstream/mod.ts";
+import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { Machine } from "../../streaming/mod.ts";
+import { type ApiRequest, isApiError } from "./api.ts";
+import { refusalByVersion } from "./errors.ts";
+
+export interface AdmissionParts {
+  readonly machine: Machine;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly clusterName: string;
+}
+
+/** How long a request waits for the nodes of a new cluster to get their votes. Clients wait 5 s by default. */
+const VOTERS_TIMEOUT: Millis = 3_000;
+const VOTERS_POLL_INTERVAL: Millis = 50;
+
+/** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
+export async function admitStream(
+  parts: AdmissionParts,
+  request: ApiRequest,
+  action: "create" | "update",
+): Promise<StreamConfig | ApiError> {
+  const { machine, journal, clock } = parts;
+  const given: unknown = JSON.parse(request.text || "null");
+  const [name = ""] = request.names;
+  const configOf = (name: string) => machine.state.streams.get(name)?.stream?.config;
+  const read = (replicas: number) => {
+    const isClustered = journal.describe !== undefined;
+    return readStreamConfig(given, { replicas, isClustered, clusterName: parts.clusterName, present: configOf(name) });
+  };
+  const config = read(Infinity);
+  if (isApiError(config)) return config;
+  if (config.name !== name) return ApiErrors.streamMismatch;
+  const voters = () => journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
+  const deadline = clock.now() + VOTERS_TIMEOUT;
+  while (config.num_replicas > voters()) {
+    const refusal = read(voters());
+    if (!isApiError(refusal)) break;
+    if (refusal.err_code !== ApiErrors.noSuitablePeers.err_code) return refusal;
+    if (clock.now() >= deadline) {
+      return journal.describe!().members.length >= config.num_replicas ? ApiErrors.notLeader : refusal;
+    }
+    await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + VOTERS_POLL_INTERVAL, resolve));
+  }
+  const setting = settingOfNewerRelease(config, configOf(name));
+  const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
+    (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting));
+  if (problem !== undefined) return problem;
+  const { mirror } = config;
+  const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);
+  return origin === undefined ? config : { ...config, mirror_direct: origin.allow_direct };
+}
+
+function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConfig): ApiError | undefined {
+  if (sealed) return invalidStream("stream configuration for create can not be sealed");
+  return isDirect && mirror === undefined
+    ? invalidStream("stream has no mirror but does have mirror direct")
+    : undefined;
+}
+
+/** A stream must accept the largest message that an origin on this server accepts. */
+function messageSizeProblem(
+  { max_msg_size: most, mirror, sources = [] }: StreamConfig,
+  configOf: (name: string) => StreamConfig | undefined,
+): ApiError | undefined {
+  const isTooSmall = most > 0 && (mirror === undefined ? sources : [mirror])
+    .some(({ name, external }) => external === undefined && (configOf(name)?.max_msg_size ?? 0) > most);
+  if (!isTooSmall) return undefined;
+  return mirror === undefined ? ApiErrors.sourceMessageSize : ApiErrors.mirrorMessageSize;
+}
