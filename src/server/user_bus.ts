@@ -8,6 +8,7 @@
 import type { LimitedLog } from "../ports/limited_log.ts";
 import type { Answer, BusSubscription, Handler, MessageBus, SubjectBytes, WayToNats } from "../ports/message_bus.ts";
 import {
+  isFlowControl,
   isJetStreamCommand,
   isPrivateSubject,
   isServerSubject,
@@ -20,7 +21,7 @@ export interface UserBusOptions {
   readonly refusals: Pick<LimitedLog, "error">;
   /**
    * Mirrors and sources are JetStream clients: their requests, acks and flow control replies may go to JetStream's subjects.
-   * Deliveries and republished messages, which use `publishAs`, never may.
+   * Deliveries and republished messages never may.
    */
   readonly isJetStreamClient?: boolean;
 }
@@ -51,8 +52,13 @@ export class UserBus implements MessageBus {
     this.#refusals = refusals;
     this.#isJetStreamClient = isJetStreamClient;
     if (inner.publishAs !== undefined) {
-      this.publishAs = (to, subject, reply, payload, start, data, end) =>
-        this.#permits(to, false) && inner.publishAs!(to, subject, reply, payload, start, data, end);
+      this.publishAs = (to, subject, reply, payload, start, data, end) => {
+        const isPermitted = this.#permits(
+          to,
+          isJetStreamClient && reply.length === 0 && data === end && isFlowControl(to),
+        );
+        return isPermitted && inner.publishAs!(to, subject, reply, payload, start, data, end);
+      };
     }
     for (const name of FORWARDED) {
       const method: unknown = Reflect.get(inner, name);

@@ -1,4 +1,4 @@
-/** What happens to streams, consumers and messages, for whoever listens: monitoring tools and official clients do. */
+/** Publishes JetStream's advisories and metrics. An event is built only if its subject has a subscriber. */
 import type { Clock } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
@@ -10,31 +10,68 @@ export type Action = "create" | "delete" | "modify";
 
 const ACTION_SUBJECTS: Readonly<Record<Action, string>> = { create: "CREATED", delete: "DELETED", modify: "UPDATED" };
 
-/** What became of a message, and as what advisories call that in their subject and type. */
+/** The subject token and the type of each advisory about a message. */
 const MESSAGE_WORDS = {
   refused: ["MSG_NAKED", "nak"],
   ended: ["MSG_TERMINATED", "terminated"],
   exhausted: ["MAX_DELIVERIES", "max_deliver"],
 } as const;
 
-/** A delivery: which message it was, how often it had been delivered by then, and its number. */
+/** `deliveries` counts the deliveries of this message; `number` is the consumer sequence. */
 export interface Delivery {
   readonly sequence: Sequence;
   readonly deliveries: number;
   readonly number?: number;
-  /** Why it is not wanted any more, as a client says. */
+  /** Why the delivery was terminated. */
   readonly reason?: string;
 }
 
-export class Advisories {
-  readonly #bus: MessageBus;
-  readonly #clock: Clock;
-  readonly #nuid: Nuid;
+export interface AdvisoryParts {
+  readonly bus: MessageBus;
+  readonly clock: Clock;
+  readonly nuid: Nuid;
+  readonly domain?: string;
+}
 
-  constructor({ bus, clock, nuid }: { readonly bus: MessageBus; readonly clock: Clock; readonly nuid: Nuid }) {
-    this.#bus = bus;
-    this.#clock = clock;
-    this.#nuid = nuid;
+export interface AuditedRequest {
+  readonly server: string;
+  readonly subject: string;
+  readonly request: string;
+  readonly response: string;
+}
+
+const encoder = new TextEncoder();
+
+export class Advisories {
+  readonly #parts: AdvisoryParts;
+
+  constructor(parts: AdvisoryParts) {
+    this.#parts = parts;
+  }
+
+  /** The bus does not say who sent a request, so `client` is empty. */
+  audit({ request, ...rest }: AuditedRequest): void {
+    this.#publish("API", "api_audit", { ...rest, client: {}, request: request || undefined });
+  }
+
+  /** `until`: RFC 3339. */
+  pause(stream: string, consumer: string, paused: boolean, until: string): void {
+    const content = { stream, consumer, paused, pause_until: until };
+    this.#publish(`CONSUMER.PAUSE.${stream}.${consumer}`, "consumer_pause", content);
+  }
+
+  /** `delayNanos`: the time from the delivery to its ack. */
+  ackSample({ name, outlet }: Consumer, sample: Delivery & { readonly delayNanos: number }): void {
+    const { sequence, deliveries, number, delayNanos } = sample;
+    const stream = outlet.channel.stream?.config.name ?? "";
+    const content = {
+      stream,
+      consumer: name,
+      consumer_seq: number,
+      stream_seq: sequence,
+      ack_time: Math.round(delayNanos),
+    };
+    this.#publish(`CONSUMER.ACK.${stream}.${name}`, "consumer_ack", { ...content, delivered: deliveries }, "metric");
   }
 
   stream(stream: string, action: Action): void {
@@ -61,11 +98,12 @@ export class Advisories {
     this.#publish(`CONSUMER.${subject}.${stream}.${name}`, type, content);
   }
 
-  #publish(subject: string, type: string, content: object): void {
-    const to = new TextEncoder().encode(`$JS.EVENT.ADVISORY.${subject}`);
-    if (!this.#bus.isHeard!(to)) return;
-    const timestamp = new Date(millisFromNanos(this.#clock.wall())).toISOString();
-    const head = { type: `io.nats.jetstream.advisory.v1.${type}`, id: this.#nuid.next(), timestamp };
-    this.#bus.publish(to, new TextEncoder().encode(JSON.stringify({ ...head, ...content })));
+  #publish(subject: string, type: string, content: object, kind: "advisory" | "metric" = "advisory"): void {
+    const { bus, clock, nuid, domain } = this.#parts;
+    const to = encoder.encode(`$JS.EVENT.${kind.toUpperCase()}.${subject}`);
+    if (!bus.isHeard!(to)) return;
+    const timestamp = new Date(millisFromNanos(clock.wall())).toISOString();
+    const head = { type: `io.nats.jetstream.${kind}.v1.${type}`, id: nuid.next(), timestamp };
+    bus.publish(to, encoder.encode(JSON.stringify({ ...head, ...content, domain: domain || undefined })));
   }
 }

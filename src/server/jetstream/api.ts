@@ -1,48 +1,75 @@
-/** Takes requests of the JetStream API, `$JS.API.<operation>.<names>`, and answers them in JSON. */
+/**
+ * Receives the requests of the JetStream API, `$JS.API.<operation>.<names>`, and replies in JSON. A handler may rely on this:
+ *
+ * - The subject has exactly the operation's shape, and the payload is within the limits of `parseClientJson`.
+ * - Unless the request is a pull, the state includes every write that was acknowledged before the request was sent.
+ * - An exception becomes an error reply.
+ */
 import type { Clock } from "../../ports/clock.ts";
-import { mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { LimitedLog } from "../../ports/limited_log.ts";
+import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { type ApiError, ApiErrors, JsonFields, notStored, WrongField } from "../../protocol/jetstream/mod.ts";
 import { latin1 } from "../../protocol/bytes.ts";
+import { JSON_LENGTH_MAX, jsonLimitProblem } from "../../protocol/client_json.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  badRequest,
+  internalError,
+  invalidJson,
+  JsonFields,
+  notStored,
+  WrongField,
+} from "../../protocol/jetstream/mod.ts";
+import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
+import type { Nuid } from "../../protocol/nuid.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { Outbound } from "../replica/mod.ts";
+import { type Publisher, replyTo } from "../requests/mod.ts";
+import { Advisories } from "./advisories.ts";
+import { routeOf } from "./api_subjects.ts";
 import { type HeldPull, HeldRequests } from "./held_requests.ts";
 import { sendStatus } from "./statuses.ts";
-import { type Publisher, replyTo } from "../requests/mod.ts";
 
-/** Requests that are carried out at a time; more are refused. */
-const UNDER_WAY_MAX = 10_000;
+/** Further requests are refused while this many are in flight. */
+const IN_FLIGHT_MAX = 10_000;
+
+const NONE = new Uint8Array(0);
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
 
 export interface ApiRequest {
-  /** What follows on the operation in the subject: streams and consumers, mostly. */
+  /** The tokens after the operation: usually a stream's name and a consumer's. */
   readonly names: readonly string[];
   readonly text: string;
-  /** Where the answer goes. */
   readonly reply: Uint8Array;
+  /** For the audit advisory and the log. */
+  readonly subject?: string;
 }
 
-/** What comes of a request: an answer in JSON, or none where it is given otherwise. */
+/** A JSON reply, or `undefined` if the handler has replied by other means. */
 export type ApiAnswer = object | ApiError | undefined;
 
 export interface ApiOperation {
-  /** The answer's type, without what all have in common; empty: it is a message. */
+  /** The reply's type, without the common prefix. Empty: the replies are messages and statuses. */
   readonly answer: string;
   handle(request: ApiRequest): Awaitable<ApiAnswer>;
-  /** Carried out twice it does no harm: then the next leader does so where it is not known whether its predecessor did. */
+  /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
   readonly isRepeatable?: true;
-  /** Set where a request is not done with one answer: the next leader goes on with it. */
+  /** Set for pulls, which have many replies: the next leader resumes them. */
   readonly lasting?: {
-    /** How far what is asked for has come, as this server knows. */
+    /** The consumer's position, as this server knows it. */
     position(request: ApiRequest): Sequence;
     resume(held: HeldPull): void;
   };
 }
 
-/** By what stands in the subject, e.g. `STREAM.CREATE`. */
+/** Keyed by the operation's tokens, e.g. `STREAM.CREATE`. */
 export type ApiOperations = Readonly<Record<string, ApiOperation>>;
 
-/** The fields of a request; an empty one has none. Throws WrongField and SyntaxError. */
+/** The fields of a request; an empty request has none. Throws WrongField and SyntaxError. */
 export function fieldsOf({ text }: Pick<ApiRequest, "text">): JsonFields {
   return new JsonFields(text === "" ? {} : JSON.parse(text));
 }
@@ -53,91 +80,112 @@ export function isApiError(value: object): value is ApiError {
 
 export interface ApiParts {
   readonly bus: MessageBus;
-  readonly publisher: Publisher;
-  readonly outbound: Outbound;
+  readonly publisher: Pick<Publisher, "flush" | "replies">;
+  readonly outbound: Pick<Outbound, "leading">;
+  readonly journal: Pick<Journal, "confirm" | "nodeId">;
   readonly domain: string;
   readonly clock: Clock;
+  readonly log: Log;
+  readonly nuid: Nuid;
   readonly clustered: boolean;
-  /** Has what consumers did agreed upon. */
+  /** Commits the deletions that acks have made due. */
   readonly settle: () => Promise<void>;
+}
+
+/** A refusal in both of its forms: JSON, and the status for operations that reply with messages. */
+interface Rejection {
+  readonly error: ApiError;
+  readonly status: string;
 }
 
 export class Api {
   readonly #parts: ApiParts;
   readonly #operations: ReadonlyMap<string, ApiOperation>;
-  readonly #held = new HeldRequests();
+  readonly #held: HeldRequests;
+  readonly #advisories: Advisories;
+  readonly #failures: LimitedLog;
   #subscriptions: readonly BusSubscription[] = [];
   #isLeading = false;
-  #underWay = 0;
-  /** Requests since the start, and those that were refused. */
+  #inFlight = 0;
+  /** Requests since the start, and how many of them were refused. */
   total = 0;
   errors = 0;
 
   constructor(parts: ApiParts, operations: ApiOperations) {
     this.#parts = parts;
     this.#operations = new Map(Object.entries(operations));
+    this.#held = new HeldRequests(
+      parts.clustered ? { replies: parts.publisher.replies, clock: parts.clock } : undefined,
+    );
+    this.#advisories = new Advisories(parts);
+    this.#failures = new LimitedLog(parts.log, parts.clock, "failed JetStream requests");
   }
 
-  /** Hears requests from now on. */
   listen(): void {
     if (this.#subscriptions.length > 0) return;
     const { bus, domain } = this.#parts;
     const prefixes = domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
     this.#subscriptions = prefixes.map((prefix) =>
-      bus.subscribe(`${prefix}>`, (message) => this.#take(message, prefix))
+      bus.subscribe(`${prefix}>`, (message) => this.#receive(message, prefix))
     );
   }
 
-  /** Carries out what comes in, and what was kept. */
+  /** This server leads: it handles the buffered requests and all further ones. */
   open(): void {
     this.listen();
     this.#isLeading = true;
     const { others, pulls } = this.#held.take(this.#parts.clock.now());
-    for (const { operation, request } of others) void this.#carryOut(operation, request);
+    for (const { operation, request } of others) void this.#handle(operation, request);
     for (const pull of pulls) pull.operation.lasting!.resume(pull);
   }
 
-  /** Another server leads: what comes in is only kept. */
+  /** Another server leads: requests are only buffered. */
   yield(): void {
     this.#isLeading = false;
   }
 
-  /** Called about once a second while this server does not lead. `isLed`: another one does. */
-  maintain(isLed: boolean): void {
+  /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */
+  maintain(hasLeader: boolean): void {
     const overdue = this.#held.overdue(this.#parts.clock.now());
-    if (isLed || overdue.length === 0) return;
+    if (hasLeader || overdue.length === 0) return;
     this.#held.drop(overdue);
     const { bus } = this.#parts;
     for (const { operation: { answer }, request: { reply } } of overdue) {
       if (answer === "") sendStatus(bus, reply, "503");
-      else bus.publish(reply, this.#bytesOf(answer, ApiErrors.notLeader));
+      else bus.publish(reply, encoder.encode(this.#jsonOf(answer, ApiErrors.notLeader)));
     }
   }
 
   close(): void {
     this.yield();
     this.#held.clear();
+    this.#failures.close();
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#subscriptions = [];
   }
 
-  #take(message: Inbound, prefix: string): void {
+  #receive(message: Inbound, prefix: string): void {
     const reply = replyTo(message);
     if (reply === undefined) return;
     const { buffer, subjectStart, subjectEnd, payloadStart, payloadEnd } = message;
-    const decoder = new TextDecoder();
-    const tokens = decoder.decode(buffer.subarray(subjectStart + prefix.length, subjectEnd)).split(".");
-    const text = decoder.decode(buffer.subarray(payloadStart, payloadEnd)).trim();
-    for (let length = Math.min(3, tokens.length); length > 0; length--) {
-      const operation = this.#operations.get(tokens.slice(0, length).join("."));
-      if (operation === undefined) continue;
-      const request = { names: tokens.slice(length), text, reply };
-      return this.#isLeading ? void this.#carryOut(operation, request) : this.#keep(operation, request);
-    }
-    // Where accounts import all of the API, what is meant for streams comes here, too: `$KV.bucket.key`.
-    if (!this.#isLeading || tokens[0]!.startsWith("$")) return;
-    const description = `this server does not support ${prefix}${tokens.join(".")}`;
-    this.#answer(reply, "error", { ...ApiErrors.badRequest, description });
+    const subject = decoder.decode(buffer.subarray(subjectStart, subjectEnd));
+    // A consumer's delivery shows another subject than the one it was sent to. Where an account imports the whole API,
+    // messages for buckets arrive here as well: `$JS.API.$KV.<bucket>.<key>`.
+    if (!subject.startsWith(prefix) || subject[prefix.length] === "$") return;
+    const route = routeOf(this.#operations, subject.slice(prefix.length).split("."));
+    const size = payloadEnd - payloadStart;
+    const text = size > JSON_LENGTH_MAX ? "" : decoder.decode(buffer.subarray(payloadStart, payloadEnd)).trim();
+    const request = { names: route?.names ?? [], text, reply, subject };
+    const rejection = route?.isWellFormed === true
+      ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)
+      : { error: badRequest(`this server does not support ${subject}`), status: "503" };
+    if (rejection !== undefined) {
+      if (!this.#isLeading) return;
+      this.total++;
+      // Followers reject it as well, so none of them has buffered it.
+      this.#sendRejection(route?.operation.answer ?? "error", request, rejection);
+    } else if (this.#isLeading) void this.#handle(route!.operation, request);
+    else this.#keep(route!.operation, request);
   }
 
   #keep(operation: ApiOperation, request: ApiRequest): void {
@@ -148,47 +196,91 @@ export class Api {
     else this.#held.keepPull(latin1(request.reply), { ...held, position: lasting.position(request) });
   }
 
-  async #carryOut(operation: ApiOperation, request: ApiRequest): Promise<void> {
+  async #handle(operation: ApiOperation, request: ApiRequest): Promise<void> {
+    const { publisher, journal, settle, clustered } = this.#parts;
+    if (this.#held.takeAnswered(operation, request)) return;
     this.total++;
-    if (this.#underWay >= UNDER_WAY_MAX) {
-      return this.#answer(request.reply, operation.answer, ApiErrors.insufficientResources);
+    if (this.#inFlight >= IN_FLIGHT_MAX) {
+      const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };
+      return this.#reject(operation, request, rejection);
     }
-    this.#underWay++;
+    this.#inFlight++;
     try {
-      // Whoever published before it asked finds that done.
-      await this.#parts.publisher.flush();
-      await this.#parts.settle();
+      // A client that publishes and then sends a request finds its message stored.
+      await publisher.flush();
+      await settle();
+      // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
+      // does not confirm this leader, the request is left to the next one.
+      if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) return;
       const answer = await operation.handle(request);
-      if (answer !== undefined) this.#answer(request.reply, operation.answer, answer);
+      if (answer === undefined) return;
+      this.#held.reply(operation, request, isApiError(answer), () => this.#send(operation.answer, request, answer));
     } catch (error) {
-      const isLeft = error instanceof NotAgreed && mayYetBeDone(error) && operation.isRepeatable === true;
-      // Whoever leads next answers.
-      if (isLeft && this.#parts.clustered) return;
-      this.#answer(request.reply, operation.answer, apiErrorOf(error));
+      const isRepeated = error instanceof NotAgreed && mayYetBeDone(error) && operation.isRepeatable === true;
+      if (!isRepeated || !clustered) this.#reject(operation, request, this.#rejectionOf(error, request));
     } finally {
-      this.#underWay--;
+      this.#inFlight--;
     }
   }
 
-  #bytesOf(type: string, answer: object): Uint8Array {
+  #rejectionOf(error: unknown, { subject }: ApiRequest): Rejection {
+    if (error instanceof WrongField || error instanceof SyntaxError) {
+      return { error: invalidJson(error), status: "408 Malformed Request" };
+    }
+    if (error instanceof NotAgreed) return { error: ApiErrors.notLeader, status: "503" };
+    if (error instanceof StoreFailed) return { error: notStored(error.message), status: "500 Store Failed" };
+    const details = error instanceof Error ? error.stack ?? error.message : String(error);
+    this.#failures.error(() => [
+      `JetStream request ${JSON.stringify(subject)} failed. This is a bug, please report it:`,
+      ...details.split("\n"),
+    ]);
+    return { error: internalError(), status: "500 Internal Error" };
+  }
+
+  #reject(operation: ApiOperation, request: ApiRequest, rejection: Rejection): void {
+    this.#held.reply(operation, request, true, () => this.#sendRejection(operation.answer, request, rejection));
+  }
+
+  #sendRejection(type: string, request: ApiRequest, { error, status }: Rejection): void {
+    if (type !== "") this.#send(type, request, error);
+    else if (this.#parts.outbound.leading) sendStatus(this.#parts.bus, request.reply, status);
+  }
+
+  #send(type: string, { reply, subject = "", text }: ApiRequest, answer: object): void {
+    const { bus, outbound, journal } = this.#parts;
+    if (!outbound.leading) return;
+    const response = this.#jsonOf(type, answer);
+    const bytes = encoder.encode(response);
+    // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
+    if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes);
+    else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length);
+    // The audit advisory must not reveal messages to its subscribers.
+    if (!("message" in answer)) this.#advisories.audit({ server: journal.nodeId, subject, request: text, response });
+  }
+
+  #jsonOf(type: string, answer: object): string {
     const isRefused = isApiError(answer);
     if (isRefused) this.errors++;
-    const content = { type: `io.nats.jetstream.api.v1.${type}`, ...(isRefused ? { error: answer } : answer) };
-    return new TextEncoder().encode(JSON.stringify(content));
-  }
-
-  #answer(reply: Uint8Array, type: string, answer: object): void {
-    const bytes = this.#bytesOf(type, answer);
-    const { maxPayload } = this.#parts.bus;
-    if (bytes.length <= maxPayload) return this.#parts.outbound.answer(reply, bytes);
-    const description = `the answer takes ${bytes.length} bytes, and max_payload is ${maxPayload}`;
-    this.#answer(reply, type, { ...ApiErrors.badRequest, description });
+    return JSON.stringify({ type: `io.nats.jetstream.api.v1.${type}`, ...(isRefused ? { error: answer } : answer) });
   }
 }
 
-function apiErrorOf(error: unknown): ApiError {
-  if (error instanceof WrongField || error instanceof SyntaxError) return ApiErrors.invalidJson;
-  if (error instanceof NotAgreed) return ApiErrors.notLeader;
-  if (error instanceof StoreFailed) return notStored(error.message);
-  throw error;
+function payloadRejection(size: number, text: string): Rejection | undefined {
+  const problem = size > JSON_LENGTH_MAX
+    ? `it has ${size} bytes, and the maximum is ${JSON_LENGTH_MAX}`
+    : jsonLimitProblem(text);
+  return problem === undefined
+    ? undefined
+    : { error: invalidJson(new SyntaxError(problem)), status: "400 Bad Request" };
+}
+
+/** A nats-server asks for its own API level when it creates the consumer of a mirror or source, which this server can feed. */
+function levelRejection(message: Inbound, { answer }: ApiOperation, text: string): Rejection | undefined {
+  const { buffer, headersStart, payloadStart } = message;
+  if (headersStart === payloadStart) return undefined;
+  const headers = decoder.decode(buffer.subarray(headersStart, payloadStart));
+  const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
+  if (required === undefined || !exceedsApiLevel(required)) return undefined;
+  const isForOrigin = answer.startsWith("consumer_") && /"(direct|sourcing)": *true/.test(text);
+  return isForOrigin ? undefined : { error: ApiErrors.apiLevelRequired, status: "412 Required Api Level" };
 }

@@ -1,186 +1,181 @@
-/** `DIRECT.GET`: the messages themselves are the answer, or a status. One at a time, or a batch that ends with a status. */
+/** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { JsonFields, WrongField } from "../../protocol/jetstream/mod.ts";
+import { SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
 import { byteFilter, subjectFilter } from "../../protocol/subject_filter.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
+import { hasWildcard } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { isLeft } from "../../streaming/mod.ts";
-import type { ApiRequest } from "./api.ts";
+import { isLeft, type Machine } from "../../streaming/mod.ts";
+import { type ApiRequest, fieldsOf } from "./api.ts";
+import { messagesBehind } from "./contents.ts";
+import { withAddedHeaders } from "./republishing.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { findStream, messagesOf, type StreamParts } from "./streams.ts";
-import { findMessage, type Wanted, wantedOf } from "./wanted_message.ts";
+import {
+  findMessage,
+  type GetRequest,
+  isContradictory,
+  readGetRequest,
+  selectsNothing,
+  sequenceAt,
+} from "./wanted_message.ts";
 
-/** A subject may be named in the request's own. */
-export async function getDirectly(parts: StreamParts, request: ApiRequest): Promise<undefined> {
-  const { bus, machine } = parts;
-  const { reply } = request;
-  const channel = findStream(machine, request);
-  if (channel?.stream.config.allow_direct !== true) return sendStatus(bus, reply, "503");
-  const subject = request.names.slice(1).join(".");
-  if (subject === "" && request.text === "") return sendStatus(bus, reply, "408 Empty Request");
-  try {
-    const batch = subject === "" ? await batchOf(parts, channel, request) : undefined;
-    if (batch !== undefined) return await sendBatch(parts, channel, reply, batch);
-    const wanted = subject === "" ? await wantedSince(parts, channel, request) : { from: 0, isExact: true, subject };
-    if (typeof wanted === "string") return sendStatus(bus, reply, `408 ${wanted}`);
-    const message = await findMessage(parts, channel, wanted);
-    if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
-    answer(bus, reply, channel, message);
-  } catch (error) {
-    if (!(error instanceof WrongField || error instanceof SyntaxError)) throw error;
-    sendStatus(bus, reply, "408 Malformed Request");
-  }
-}
+/** The subjects that one `multi_last` request may match. */
+const MULTI_LAST_MAX = 1_024;
+/** A batch ends early at these limits, and its final status says how many messages are pending. */
+const BATCH_MAX = 100_000;
+/** Half of the default `max_pending`, so that a batch alone does not make its client a slow consumer. */
+const BATCH_BYTES_MAX = 32 * 1024 * 1024;
+/** Other work runs after each slice. A `multi_last` reply fits in one, so it is a consistent snapshot. */
+const SLICE = MULTI_LAST_MAX;
+/** Up to this many wildcard patterns are cheaper to try one by one than to look up in a trie. */
+const FEW_PATTERNS = 8;
 
-/** As {@link wantedOf}; the message may be named by its time as well. */
-async function wantedSince(parts: StreamParts, channel: StreamChannel, request: ApiRequest): Promise<Wanted | string> {
-  const fields = new JsonFields(JSON.parse(request.text));
-  const since = fields.text("start_time") ?? "";
-  if (since === "") return wantedOf(request);
-  if ((fields.whole("seq") ?? 0) > 0 || fields.text("last_by_subj") !== undefined) return "Bad Request";
-  const from = await before(parts, channel, since) + 1;
-  return { from, isExact: false, subject: fields.text("next_by_subj") };
-}
+const NONE = new Uint8Array(0);
 
 interface Batch {
   readonly sequences: readonly Sequence[];
-  readonly maxBytes: number;
-  /** How many more there are behind the last one. */
+  /** How many further messages match. */
   readonly more: number;
-  /** Set where only the last messages of subjects are asked for: up to which message they are that. */
+  /** Set for `multi_last`: the sequence as of which the messages are the last of their subjects. */
   readonly upTo?: Sequence;
 }
 
-/** Subjects whose last messages one request may ask for. */
-const LAST_MAX = 1_024;
-
-/** `undefined`: a single message is asked for. A text is the status that answers it. */
-async function batchOf(
-  parts: StreamParts,
-  channel: StreamChannel,
-  request: ApiRequest,
-): Promise<Batch | string | undefined> {
-  const fields = new JsonFields(JSON.parse(request.text));
-  const patterns = fields.texts("multi_last") ?? [];
-  const most = fields.whole("batch") ?? 0;
-  const maxBytes = fields.whole("max_bytes") ?? 0;
-  if (patterns.length === 0 && most === 0 && maxBytes === 0) return undefined;
-  const [from, since] = [fields.whole("seq") ?? 0, fields.text("start_time") ?? ""];
-  const [upTo, until] = [fields.whole("up_to_seq") ?? 0, fields.text("up_to_time") ?? ""];
-  const next = fields.text("next_by_subj") ?? "";
-  if ((from > 0 && since !== "") || (upTo > 0 && until !== "")) return "408 Bad Request";
-  const limit = { most: most || Infinity, maxBytes: maxBytes || Infinity };
-  if (patterns.length > 0) {
-    if (from > 0 || since !== "" || next !== "" || fields.text("last_by_subj") !== undefined) return "408 Bad Request";
-    return lastOf(channel, patterns, until === "" ? upTo || channel.last : await before(parts, channel, until), limit);
+/** Throws WrongField and SyntaxError. */
+export async function getDirectly(parts: StreamParts, request: ApiRequest): Promise<undefined> {
+  const { bus, machine } = parts;
+  const { reply } = request;
+  const channel = responderOf(machine, request);
+  if (channel === undefined) return sendStatus(bus, reply, "503");
+  const wanted = wantedBy(request);
+  if (typeof wanted === "string") return sendStatus(bus, reply, wanted);
+  if (wanted.multiLast.length > 0 || wanted.batch > 0) {
+    const batch = await (wanted.multiLast.length > 0 ? lastMessages : nextMessages)(parts, channel, wanted);
+    return typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(parts, channel, reply, wanted, batch);
   }
-  if (from === 0 && since === "" && next === "") return "408 Empty Request";
-  const first = since === "" ? from : await before(parts, channel, since) + 1;
-  return followingOn(parts, channel, Math.max(1, first), next || ">", limit);
+  const message = await findMessage(parts, channel, wanted);
+  if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
+  send(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
 }
 
-/** The last message that is older than `time`. */
-async function before(parts: StreamParts, channel: StreamChannel, time: string): Promise<Sequence> {
-  const millis = Date.parse(time);
-  if (Number.isNaN(millis)) throw new WrongField(time);
-  return await messagesOf(parts, channel).sequenceAt(BigInt(millis) * 1_000_000n, parts.clock.wall()) - 1;
+/** A mirror with `mirror_direct` replies for its origin, but only if the origin is not here to give a current reply. */
+function responderOf(machine: Machine, request: ApiRequest): StreamChannel | undefined {
+  const origin = findStream(machine, request);
+  if (origin !== undefined) return origin.stream.config.allow_direct ? origin : undefined;
+  return ([...machine.state.streams.values()] as StreamChannel[])
+    .find(({ stream: { config } }) => config.mirror_direct && config.mirror?.name === request.names[0]);
 }
 
-type Limit = { readonly most: number; readonly maxBytes: number };
+/** Returns a status if the request is invalid. */
+function wantedBy(request: ApiRequest): GetRequest | string {
+  const wanted = readGetRequest(fieldsOf(request));
+  const subject = request.names.slice(1).join(".");
+  // Permissions may confine a user to the subject in the request's own, so the payload cannot select other messages.
+  if (subject !== "") {
+    return selectsNothing(wanted) && wanted.batch === 0 ? { ...wanted, lastBySubject: subject } : "408 Bad Request";
+  }
+  if (selectsNothing(wanted)) return "408 Empty Request";
+  if (wanted.multiLast.length > SUBJECTS_MAX) return "413 Too Many Results";
+  return isContradictory(wanted) ? "408 Bad Request" : wanted;
+}
 
-function lastOf(
-  { stream: { index, config }, last }: StreamChannel,
+async function lastMessages(parts: StreamParts, channel: StreamChannel, wanted: GetRequest): Promise<Batch | string> {
+  const { multiLast, upToSequence, upToTime, sequence: from, batch } = wanted;
+  const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(parts, channel, upToTime) - 1;
+  const found = new Set<Sequence>();
+  for (const sequence of lastSequences(channel, multiLast, upTo)) {
+    if (sequence > 0 && found.add(sequence).size > MULTI_LAST_MAX) return "413 Too Many Results";
+  }
+  const all = [...found].filter((sequence) => sequence >= from).sort((a, b) => a - b);
+  const sequences = all.slice(0, batch || all.length);
+  return { sequences, more: all.length - sequences.length, upTo };
+}
+
+/** Scans the stream's subjects at most once, however many patterns there are. */
+function* lastSequences(
+  { stream, last }: StreamChannel,
   patterns: readonly string[],
   upTo: Sequence,
-  { most, maxBytes }: Limit,
-): Batch | string {
-  const filters = patterns.map(subjectFilter);
-  const found = new Set<Sequence>();
+): Iterable<Sequence> {
+  const { index, config } = stream;
   if (index === undefined) {
-    if (filters.some((filter) => filter(config.subjects[0]!))) found.add(Math.min(upTo, last));
+    if (patterns.some((pattern) => subjectFilter(pattern)(config.subjects[0]!))) yield Math.min(upTo, last);
+  } else if (patterns.length <= FEW_PATTERNS || !patterns.some(hasWildcard)) {
+    for (const subject of index.subjectsOf(patterns)) yield subject.lastUpTo(upTo);
   } else {
-    for (const pattern of patterns) for (const subject of index.subjects(pattern)) found.add(subject.lastUpTo(upTo));
+    const wanted = SubjectMap.of(patterns, true);
+    for (const subject of index.subjects()) if (wanted.findCovering(subject.name)) yield subject.lastUpTo(upTo);
   }
-  found.delete(0);
-  if (found.size > LAST_MAX) return "413 Too Many Results";
-  const all = [...found].sort((a, b) => a - b);
-  return { sequences: all.slice(0, most), maxBytes, more: Math.max(0, all.length - most), upTo };
 }
 
-/** Those from `from` on whose subjects match. */
-function followingOn(
-  parts: StreamParts,
-  channel: StreamChannel,
-  from: Sequence,
-  pattern: string,
-  { most, maxBytes }: Limit,
-): Batch {
+async function nextMessages(parts: StreamParts, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
+  const { sequence, startTime, nextBySubject, batch } = wanted;
+  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
   const { stream, last } = channel;
+  const most = Math.min(batch, BATCH_MAX);
   const sequences: Sequence[] = [];
   let more = 0;
-  const take = (sequence: Sequence) => {
-    if (sequences.length < Math.min(most, LAST_MAX)) sequences.push(sequence);
-    else more++;
-  };
   if (stream.index !== undefined) {
-    const isMeant = byteFilter(pattern);
+    const matches = byteFilter(nextBySubject || ">");
     stream.index.visit(from, (sequence, { bytes }) => {
-      if (isMeant(bytes)) take(sequence);
+      if (!matches(bytes)) return true;
+      if (sequences.length < most) sequences.push(sequence);
+      else more++;
       return true;
     });
-  } else if (subjectFilter(pattern)(stream.config.subjects[0]!)) {
-    const { first } = messagesOf(parts, channel);
-    for (let each = Math.max(first, from); each <= last; each++) if (isLeft(stream, each)) take(each);
+  } else if (subjectFilter(nextBySubject || ">")(stream.config.subjects[0]!)) {
+    const messages = messagesOf(parts, channel);
+    let next = Math.max(messages.first, from);
+    for (; next <= last && sequences.length < most; next++) if (isLeft(stream, next)) sequences.push(next);
+    more = messagesBehind(channel, messages, next - 1);
   }
-  return { sequences, maxBytes, more };
+  return { sequences, more };
 }
 
 async function sendBatch(
   parts: StreamParts,
   channel: StreamChannel,
   reply: Uint8Array,
-  batch: Batch | string,
+  { maxBytes, omitsHeaders }: GetRequest,
+  { sequences, more, upTo }: Batch,
 ): Promise<undefined> {
-  const { bus } = parts;
-  if (typeof batch === "string") return sendStatus(bus, reply, batch);
-  const { sequences, maxBytes, more, upTo } = batch;
-  let room = maxBytes;
+  const { bus, clock } = parts;
+  let bytesLeft = Math.min(maxBytes || Infinity, BATCH_BYTES_MAX);
   let previous: Sequence = 0;
-  let left = sequences.length + more;
-  for (const sequence of sequences) {
+  let pending = sequences.length + more;
+  for (const [i, sequence] of sequences.entries()) {
+    if (i > 0 && i % SLICE === 0) await (bus.caughtUp?.(reply) ?? new Promise<void>((resolve) => clock.soon(resolve)));
+    // The stream was deleted meanwhile, and another one may have its name.
+    if (parts.machine.state.channels.get(channel.name) !== channel) break;
     const message = await readStored(parts, channel, sequence);
-    left--;
+    pending--;
     if (message === undefined) continue;
-    answer(bus, reply, channel, message, `Nats-Num-Pending: ${left}\r\nNats-Last-Sequence: ${previous}\r\n`);
+    const position = `Nats-Num-Pending: ${pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
+    send(bus, reply, channel, message, omitsHeaders && upTo === undefined ? undefined : position);
     previous = sequence;
-    room -= message.data.length + message.headers.length + message.subject.length;
-    if (room <= 0) break;
+    bytesLeft -= message.data.length + message.headers.length + message.subject.length;
+    if (bytesLeft <= 0) break;
   }
   if (previous === 0) return sendStatus(bus, reply, upTo === undefined ? "404 Message Not Found" : "404 No Results");
-  const end = { "Nats-Num-Pending": left, "Nats-Last-Sequence": previous };
+  const end = { "Nats-Num-Pending": pending, "Nats-Last-Sequence": previous };
   return sendStatus(bus, reply, "204 EOB", upTo === undefined ? end : { ...end, "Nats-UpTo-Sequence": upTo });
 }
 
-const LINE_END = 2;
-const HEADERS_BEGIN = new TextEncoder().encode("NATS/1.0\r\n");
-
-/** `more`: lines of headers. */
-function answer(
+/** `lines`: further header lines; `undefined` sends the message without any headers. */
+function send(
   bus: MessageBus,
   reply: Uint8Array,
   { stream }: StreamChannel,
   { headers, data, sequence, subject, time }: StoredCopy,
-  more = "",
-): undefined {
-  const own = headers.length === 0 ? HEADERS_BEGIN : headers.subarray(0, -LINE_END);
-  const added = new TextEncoder().encode(
+  lines: string | undefined,
+): void {
+  const payload = lines === undefined ? data : withAddedHeaders(
+    headers,
     `Nats-Stream: ${stream.config.name}\r\nNats-Subject: ${subject}\r\nNats-Sequence: ${sequence}\r\n` +
-      `Nats-Time-Stamp: ${apiTime(time)}\r\n${more}\r\n`,
+      `Nats-Time-Stamp: ${apiTime(time)}\r\n${lines}`,
+    data,
   );
-  const payload = new Uint8Array(own.length + added.length + data.length);
-  payload.set(own);
-  payload.set(added, own.length);
-  payload.set(data, own.length + added.length);
-  bus.publishAs!(reply, reply, new Uint8Array(0), payload, 0, payload.length - data.length, payload.length);
+  bus.publishAs!(reply, reply, NONE, payload, 0, payload.length - data.length, payload.length);
 }

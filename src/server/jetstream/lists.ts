@@ -10,6 +10,6 @@ export interface ListPage<T> {
 
 /** The page that a request asks for by its `offset`. */
 export function pageOf<T>(request: ApiRequest, all: readonly T[], limit: number): ListPage<T> {
-  const offset = Math.min(fieldsOf(request).whole("offset") ?? 0, all.length);
+  const offset = Math.max(0, Math.min(fieldsOf(request).whole("offset") ?? 0, all.length));
   return { items: all.slice(offset, offset + limit), total: all.length, offset, limit };
 }

@@ -4,11 +4,12 @@ import { ApiErrors, messageNotDeleted, sequenceNotFound } from "../../protocol/j
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { commit } from "../requests/mod.ts";
 import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
+import { contentsOf } from "./contents.ts";
 import { getDirectly } from "./direct_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { onStream, type StreamParts } from "./streams.ts";
-import { findMessage, wantedOf } from "./wanted_message.ts";
+import { messagesOf, onStream, type StreamParts } from "./streams.ts";
+import { findMessage, isContradictory, readGetRequest, selectsNothing } from "./wanted_message.ts";
 
 export function messageOperations(parts: StreamParts): ApiOperations {
   return {
@@ -16,11 +17,12 @@ export function messageOperations(parts: StreamParts): ApiOperations {
       answer: "stream_msg_get_response",
       isRepeatable: true,
       handle: (request) => {
-        const wanted = wantedOf(request);
-        if (typeof wanted === "string") return ApiErrors.badRequest;
+        const wanted = readGetRequest(fieldsOf(request));
+        const isBatch = wanted.batch > 0 || wanted.maxBytes > 0 || wanted.multiLast.length > 0;
+        if (isBatch || selectsNothing(wanted) || isContradictory(wanted)) return ApiErrors.badRequest;
         return onStream(parts, request, async (channel) => {
           const message = await findMessage(parts, channel, wanted);
-          return message === undefined ? ApiErrors.noMessageFound : { message: pageOf(message) };
+          return message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
         });
       },
     },
@@ -32,11 +34,11 @@ export function messageOperations(parts: StreamParts): ApiOperations {
   };
 }
 
-function pageOf({ sequence, subject, headers, data, time }: StoredCopy): object {
+function jsonOf({ sequence, subject, headers, data, time }: StoredCopy, omitsHeaders: boolean): object {
   return {
     subject,
     seq: sequence,
-    ...(headers.length === 0 ? {} : { hdrs: base64(headers) }),
+    ...(headers.length === 0 || omitsHeaders ? {} : { hdrs: base64(headers) }),
     ...(data.length === 0 ? {} : { data: base64(data) }),
     time: apiTime(time),
   };
@@ -48,9 +50,12 @@ function base64(bytes: Uint8Array): string {
 
 async function remove(parts: StreamParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
   const { sealed, deny_delete: isDenied } = channel.stream.config;
+  if (request.text === "") return ApiErrors.badRequest;
   if (sealed) return ApiErrors.streamSealed;
   if (isDenied) return messageNotDeleted("message delete not permitted");
-  const sequence = fieldsOf(request).whole("seq") ?? 0;
+  const sequence = fieldsOf(request).sequence("seq") ?? 0;
+  if (sequence > channel.last) return messageNotDeleted("stream store EOF");
+  if (sequence < contentsOf(channel, messagesOf(parts, channel)).first) return messageNotDeleted("no message found");
   if (await readStored(parts, channel, sequence) === undefined) return sequenceNotFound(sequence);
   const { name, incarnation } = channel;
   const [outcome] = await commit(parts, [{ kind: "delete message", channel: name, incarnation, sequence }]);

@@ -1,42 +1,100 @@
-/** Which single message of a stream a request means, and where that is. */
+/** Reads the request of `STREAM.MSG.GET` and `DIRECT.GET`, and finds the single message that it selects. */
+import { NotAgreed } from "../../ports/journal.ts";
+import { type JsonFields, parseApiTime } from "../../protocol/jetstream/mod.ts";
 import { subjectFilter } from "../../protocol/subject_filter.ts";
-import type { Sequence } from "../../protocol/units.ts";
-import { type ApiRequest, fieldsOf } from "./api.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, type StreamParts } from "./streams.ts";
 
-export interface Wanted {
-  /** The first from here on. */
-  readonly from: Sequence;
-  readonly isExact: boolean;
-  /** With this subject; the last one of it where `from` is 0. */
-  readonly subject: string | undefined;
+/** Absent numbers are 0, and absent subjects are empty. */
+export interface GetRequest {
+  readonly sequence: Sequence;
+  readonly startTime: Nanos | undefined;
+  readonly lastBySubject: string;
+  readonly nextBySubject: string;
+  readonly multiLast: readonly string[];
+  readonly upToSequence: Sequence;
+  readonly upToTime: Nanos | undefined;
+  readonly batch: number;
+  readonly maxBytes: number;
+  readonly omitsHeaders: boolean;
 }
 
-/** A text says what is wrong with the request. */
-export function wantedOf(request: ApiRequest): Wanted | string {
-  const fields = fieldsOf(request);
-  const from = fields.whole("seq") ?? 0;
-  const last = fields.text("last_by_subj") || undefined;
-  const next = fields.text("next_by_subj") || undefined;
-  if (from === 0 && last === undefined && next === undefined) return "Empty Request";
-  if (last !== undefined && (from > 0 || next !== undefined)) return "Bad Request";
-  return { from: next === undefined ? from : Math.max(1, from), isExact: next === undefined, subject: last ?? next };
+/** How often a lookup is repeated while writes replace its result. */
+const LOOKUP_ATTEMPTS = 100;
+
+/** Throws WrongField. */
+export function readGetRequest(fields: JsonFields): GetRequest {
+  const timeOf = (name: string) => parseApiTime(fields.time(name) ?? "");
+  return {
+    sequence: fields.sequence("seq") ?? 0,
+    startTime: timeOf("start_time"),
+    lastBySubject: fields.text("last_by_subj") ?? "",
+    nextBySubject: fields.text("next_by_subj") ?? "",
+    multiLast: fields.texts("multi_last") ?? [],
+    upToSequence: fields.sequence("up_to_seq") ?? 0,
+    upToTime: timeOf("up_to_time"),
+    batch: Math.max(0, fields.whole("batch") ?? 0),
+    maxBytes: Math.max(0, fields.whole("max_bytes") ?? 0),
+    omitsHeaders: fields.flag("no_hdr"),
+  };
 }
 
-export function findMessage(
+export function selectsNothing(request: GetRequest): boolean {
+  const { sequence, startTime, lastBySubject, nextBySubject, multiLast } = request;
+  return sequence === 0 && startTime === undefined && lastBySubject + nextBySubject === "" && multiLast.length === 0;
+}
+
+export function isContradictory(request: GetRequest): boolean {
+  const { sequence, startTime, lastBySubject, nextBySubject, multiLast, batch } = request;
+  if (lastBySubject !== "") return batch > 0 || !selectsNothing({ ...request, lastBySubject: "" });
+  return (sequence > 0 && startTime !== undefined) || (nextBySubject !== "" && multiLast.length > 0) ||
+    (request.upToSequence > 0 && request.upToTime !== undefined);
+}
+
+/** The first sequence that was stored at `time` or later. */
+export async function sequenceAt(parts: StreamParts, channel: StreamChannel, time: Nanos): Promise<Sequence> {
+  return Math.max(1, await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall()));
+}
+
+export async function findMessage(
   parts: StreamParts,
   channel: StreamChannel,
-  { from, isExact, subject }: Wanted,
+  { sequence, startTime, lastBySubject, nextBySubject }: GetRequest,
 ): Promise<StoredCopy | undefined> {
+  const isLast = lastBySubject !== "";
+  if (!isLast && nextBySubject === "" && startTime === undefined) return readStored(parts, channel, sequence);
+  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
+  const pattern = lastBySubject || nextBySubject || ">";
   const { index, config } = channel.stream;
-  if (index !== undefined && subject !== undefined) {
-    const sequence = from === 0 ? index.lastOf(subject) : index.firstOf(subject, from);
-    return sequence === 0 ? Promise.resolve(undefined) : readStored(parts, channel, sequence);
+  if (index !== undefined) {
+    return readIndexed(parts, channel, () => isLast ? index.lastOf(pattern) : index.firstOf(pattern, from));
   }
-  const messages = messagesOf(parts, channel);
-  if (subject !== undefined && !subjectFilter(subject)(config.subjects[0]!)) return Promise.resolve(undefined);
-  const first = from === 0 ? messages.last : from;
-  return readStored(parts, channel, first, isExact ? first : messages.last);
+  if (!subjectFilter(pattern)(config.subjects[0]!)) return undefined;
+  const { first, last } = messagesOf(parts, channel);
+  if (!isLast) return readStored(parts, channel, from, last);
+  let newest = last;
+  while (newest >= first && channel.stream.holes.has(newest)) newest--;
+  return readStored(parts, channel, newest);
+}
+
+/**
+ * With an asynchronous store, a write can replace the message between the lookup and the read, and the index can name a
+ * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
+ */
+async function readIndexed(
+  parts: StreamParts,
+  channel: StreamChannel,
+  lookUp: () => Sequence,
+): Promise<StoredCopy | undefined> {
+  for (let attempt = 0; attempt < LOOKUP_ATTEMPTS; attempt++) {
+    const sequence = lookUp();
+    if (sequence === 0) return undefined;
+    const isApplied = sequence <= channel.last;
+    const message = await readStored(parts, channel, sequence);
+    if (message !== undefined || (isApplied && lookUp() === sequence)) return message;
+    if (!isApplied) await new Promise<void>((resolve) => void parts.clock.wakeAt(parts.clock.now() + 5, resolve));
+  }
+  throw new NotAgreed("busy", "the subject changes faster than the store can read it");
 }
