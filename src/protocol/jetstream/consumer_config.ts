@@ -79,9 +79,9 @@ const IMMUTABLE = [
 
 /** Returns the reason to refuse an update from `present` to `wanted`, if there is one. */
 export function refusalToChangeConsumer(present: ConsumerConfig, wanted: ConsumerConfig): ApiError | undefined {
-  const valueOf = (config: ConsumerConfig, option: keyof ConsumerConfig) =>
+  const optionOf = (config: ConsumerConfig, option: keyof ConsumerConfig) =>
     option === "opt_start_time" && config.opt_start_time !== undefined ? timeOf(config.opt_start_time) : config[option];
-  const changed = IMMUTABLE.find(([option]) => valueOf(present, option) !== valueOf(wanted, option));
+  const changed = IMMUTABLE.find(([option]) => optionOf(present, option) !== optionOf(wanted, option));
   if (changed !== undefined) return invalidConsumer(`${changed[1]} can not be updated`);
   const isPush = present.deliver_subject !== undefined;
   if (isPush !== (wanted.deliver_subject !== undefined)) {

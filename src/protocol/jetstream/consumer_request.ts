@@ -140,17 +140,17 @@ export function changedByLimits(
   request: unknown,
   { consumer_limits: limits = {} }: StreamConfig,
 ): ApiError | undefined {
-  const valueOf = (name: string): number => new JsonFields(request).whole(name) ?? 0;
-  const unlimited = ["max_deliver", "max_ack_pending"].find((name) => valueOf(name) < -1);
+  const numberOf = (name: string): number => new JsonFields(request).whole(name) ?? 0;
+  const unlimited = ["max_deliver", "max_ack_pending"].find((name) => numberOf(name) < -1);
   if (unlimited !== undefined) return pedantic(`${unlimited} must be set to -1`);
-  const negative = [...POSITIVES, "priority_timeout"].find((name) => valueOf(name) < 0);
+  const negative = [...POSITIVES, "priority_timeout"].find((name) => numberOf(name) < 0);
   if (negative !== undefined) return pedantic(`${negative} must not be negative`);
   const [first] = new JsonFields(request).wholes("backoff") ?? [];
-  if (first !== undefined && first !== (valueOf("ack_wait") || ACK_WAIT)) {
+  if (first !== undefined && first !== (numberOf("ack_wait") || ACK_WAIT)) {
     return pedantic("first backoff value has to equal batch AckWait");
   }
   const missing = (["max_ack_pending", "inactive_threshold"] as const)
-    .find((name) => limits[name] !== undefined && valueOf(name) === 0);
+    .find((name) => limits[name] !== undefined && numberOf(name) === 0);
   return missing && pedantic(`${missing} must be set if it's configured in stream limits`);
 }
 
