@@ -274,7 +274,10 @@ export class RaftDirectory {
       this.#finishRenewal();
       this.report.done("the state of the former incarnation was set aside; that had been interrupted");
     }
-    this.updateMember({ machineBoot: this.#machineBoot, stopped: false, distrusted });
+    const lostSynced = this.#member.distrusted ? this.#member.lostSynced : undefined;
+    this.updateMember({ machineBoot: this.#machineBoot, stopped: false, distrusted, lostSynced });
+    const expectsLog = this.#member.identity !== "" && !distrusted && known?.settingAside !== true;
+    const hasLostLog = expectsLog && !holdsLog(this.#files, this.path);
     if (known?.renewal === "due") {
       this.#stateLoss = {
         text: `${this.path}: ${DIVERGED_TEXT}`,
@@ -285,7 +288,7 @@ export class RaftDirectory {
     }
     try {
       if (known?.settingAside === true) this.#openEmpty();
-      else this.#openFiles(this.#member.identity !== "" && !distrusted);
+      else this.#openFiles(expectsLog);
     } catch (error) {
       if (!(error instanceof UnsoundFiles)) throw error;
       this.#stateLoss = { text: error.message, remedy: DAMAGE_REMEDY, identity: this.#member.identity };
@@ -293,10 +296,12 @@ export class RaftDirectory {
       return;
     }
     this.#adoptIdentity();
+    const loss = this.wal.loss ?? (hasLostLog ? `${this.wal.directory} holds no segment` : undefined);
+    if (loss !== undefined) this.updateMember({ distrusted: true, lostSynced: true });
     // Where nothing is synced, what was cut off may have been acknowledged.
     const mayBeCut = this.wal.torn > 0 || this.wal.endedInZeros;
     if (mayBeCut && !this.#options.sync) this.updateMember({ distrusted: true });
-    this.#reportState();
+    this.#reportState(loss);
   }
 
   #finishRenewal(): void {
@@ -330,7 +335,7 @@ export class RaftDirectory {
     this.report.done(founders.length === 0 ? joins : `this node founds a cluster of ${founders.join(", ")}`);
   }
 
-  #reportState(): void {
+  #reportState(loss: string | undefined): void {
     const { wal, snapshot, vote, report } = this;
     const { nodeId, identity, incarnation, distrusted } = this.#member;
     if (this.#predecessor !== undefined) {
@@ -352,7 +357,8 @@ export class RaftDirectory {
       `term ${vote.state.term}, log (${wal.baseIndex}, ${wal.lastIndex}], the last of term ${wal.lastTerm}` +
         `, snapshot ${snapshot?.mark.index ?? "none"}, committed at least ${wal.commitHint}`,
     );
-    if (wal.torn > 0) {
+    if (loss !== undefined) report.disagreed(`the log may have lost synced entries: ${loss}`);
+    else if (wal.torn > 0) {
       report.disagreed(`the log ended in an unfinished write of ${wal.torn} bytes`);
       const harmless = distrusted ? "" : ": nobody was told of it";
       report.done(`cut ${wal.torn} bytes of an unfinished write off the log${harmless}`);

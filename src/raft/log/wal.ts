@@ -6,11 +6,12 @@ import { FileFailed, type Files } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
 import { checksumOf } from "../wire/mod.ts";
 import { makeDurableDirectory } from "./durable_directory.ts";
+import { SyncWatermark } from "./sync_watermark.ts";
 import { WalCache, type WalEntry } from "./wal_cache.ts";
 import { BASE, ENTRY, MARK, recordSize, RESTART, SEGMENT_HEADER, writeRecord } from "./wal_format.ts";
 import type { WalIndex } from "./wal_index.ts";
 import { readRun } from "./wal_reader.ts";
-import { recoverWal, type WalDamage } from "./wal_recovery.ts";
+import { lossOf, recoverWal, type WalDamage } from "./wal_recovery.ts";
 import { type Segment, WalSegments } from "./wal_segments.ts";
 
 export type { WalEntry } from "./wal_cache.ts";
@@ -34,6 +35,11 @@ const NO_PAYLOAD = new Uint8Array(0);
 
 export class Wal {
   readonly damage: WalDamage | undefined;
+  /**
+   * Set if the log is readable but may have lost its newest synced records. The caller must persist that fact before it
+   * writes to the log, because the next sync moves the watermark.
+   */
+  readonly loss: string | undefined;
   /** Bytes of an unfinished write that opening cut off. */
   readonly torn: number;
   /** The last file ended in zeros when the log was opened: room for more, or, where nothing is synced, what was lost. */
@@ -41,6 +47,7 @@ export class Wal {
   readonly #index: WalIndex;
   readonly #segments: WalSegments;
   readonly #cache: WalCache;
+  readonly #watermark: SyncWatermark;
   #identity: Uint8Array;
   #chain: number;
   /** In the active segment: what is on the disk for certain, and what has to get there (marks need not). */
@@ -52,18 +59,21 @@ export class Wal {
   #cuttingOff = false;
   #syncing: Promise<void> | undefined;
   #failed: unknown;
+  #isClosed = false;
   #commit: number;
   #slab = new Uint8Array(ROOM);
 
   /** Opens the log in `directory`, made when missing. Throws FileFailed; damage is told by {@link damage}. */
   constructor(files: Files, readonly directory: string, readonly options: WalOptions) {
     makeDurableDirectory(files, directory);
+    this.#watermark = new SyncWatermark(files, directory);
     const recovered = recoverWal(files, directory);
     this.#index = recovered.index;
     this.#chain = recovered.chain;
     this.#commit = recovered.commit;
     this.#identity = options.identity;
     this.damage = recovered.damage;
+    this.loss = lossOf(directory, recovered, this.#watermark);
     this.torn = recovered.torn;
     const last = recovered.segments.at(-1);
     this.endedInZeros = last !== undefined && last.end > last.size;
@@ -171,6 +181,7 @@ export class Wal {
     const start = segment.size;
     this.#write(segment, slab.subarray(0, at), chain, durably);
     this.#noteEntries(entries, stored, segment.number, start);
+    if (durably) this.#noteSynced(segment, segment.size);
   }
 
   /** Blocks until everything written is durable, marks too. Throws FileFailed; the log is dead then. */
@@ -185,7 +196,7 @@ export class Wal {
       throw cause;
     }
     this.#cuttingOff = false;
-    this.#synced = Math.max(this.#synced, upTo);
+    this.#noteSynced(segment, upTo);
   }
 
   /** As {@link syncNow} without blocking; what is written meanwhile needs another sync. One at a time. */
@@ -245,7 +256,9 @@ export class Wal {
 
   /** Syncs nothing; idempotent. */
   close(): void {
+    this.#isClosed = true;
     this.#segments.close();
+    this.#watermark.close();
   }
 
   #usable(): Segment {
@@ -274,7 +287,13 @@ export class Wal {
     } finally {
       this.#syncing = undefined;
     }
-    if (segment === this.#segments.active) this.#synced = Math.max(this.#synced, upTo);
+    if (segment === this.#segments.active && !this.#isClosed) this.#noteSynced(segment, upTo);
+  }
+
+  /** The watermark leaves out trailing marks, whose loss is harmless. */
+  #noteSynced(segment: Segment, upTo: number): void {
+    this.#synced = Math.max(this.#synced, upTo);
+    this.#watermark.record(segment.number, Math.min(this.#synced, this.#wanted));
   }
 
   /** A mark or base, behind everything written so far. */
@@ -296,9 +315,7 @@ export class Wal {
     segment.end = Math.max(segment.end, segment.size);
     this.#chain = chain;
     this.#told = this.#synced;
-    if (!durably) return;
-    this.#synced = segment.size;
-    this.#cuttingOff = false;
+    if (durably) this.#cuttingOff = false;
   }
 
   /** After a failed write: what it left behind must not be taken for records later. */
@@ -340,7 +357,8 @@ export class Wal {
   }
 
   #newSegment(): Segment {
-    const segment = this.#segments.begin({ identity: this.#identity, chain: this.#chain });
+    const hasWatermark = this.#watermark.ensure();
+    const segment = this.#segments.begin({ identity: this.#identity, chain: this.#chain, hasWatermark });
     this.#synced = SEGMENT_HEADER;
     this.#wanted = SEGMENT_HEADER;
     this.#told = SEGMENT_HEADER;

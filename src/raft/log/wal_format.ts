@@ -4,7 +4,8 @@
  *
  *     segment header (48 bytes)
  *      0 "STANRAFT"   8 u32 format   12 u32 segment number   16 cluster identity (16; zeros: none yet)
- *     32 u32 chain at the end of the segment before   36 u32 0   40 u32 0   44 u32 CRC-32C of bytes 0 to 44
+ *     32 u32 chain at the end of the segment before   36 u32 1 if the log has a sync watermark   40 u32 0
+ *     44 u32 CRC-32C of bytes 0 to 44
  *
  *     record (40 bytes and the payload)
  *      0 u8 'R'  1 u8 0xa5  2 u8 version  3 u8 type   4 u32 payload length
@@ -40,6 +41,8 @@ export interface SegmentHeader {
   /** 16 bytes. */
   readonly identity: Uint8Array;
   readonly chain: number;
+  /** Whether the sync watermark existed when the segment was created. */
+  readonly hasWatermark?: boolean;
 }
 
 /** A record as read. Its payload stands at `start`, `length` bytes long. */
@@ -82,6 +85,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   putU32(bytes, 12, header.number);
   bytes.set(header.identity, 16);
   putU32(bytes, 32, header.chain);
+  putU32(bytes, 36, header.hasWatermark === true ? 1 : 0);
   putU32(bytes, 44, crc32c(bytes, 0, 44));
   return bytes;
 }
@@ -92,7 +96,8 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   if (!MAGIC.every((byte, i) => bytes[i] === byte)) return "not a log segment";
   if (getU32(bytes, 8) !== FORMAT) return `log format ${getU32(bytes, 8)}, this server reads ${FORMAT}`;
   if (getU32(bytes, 44) !== crc32c(bytes, 0, 44)) return "segment header damaged";
-  return { number: getU32(bytes, 12), identity: bytes.slice(16, 32), chain: getU32(bytes, 32) };
+  const header = { number: getU32(bytes, 12), identity: bytes.slice(16, 32), chain: getU32(bytes, 32) };
+  return getU32(bytes, 36) === 1 ? { ...header, hasWatermark: true } : header;
 }
 
 /** Bytes a record takes in the log with this payload. */

@@ -4,6 +4,7 @@
  * it, or a later segment. Then the log is damaged: nothing is cut, and the caller must not vote with it.
  */
 import type { Files } from "../../ports/files.ts";
+import { isBefore, type SyncWatermark } from "./sync_watermark.ts";
 import {
   BASE,
   chainFits,
@@ -43,6 +44,8 @@ export interface RecoveredWal {
   readonly commit: number;
   /** Bytes cut off as a torn tail. */
   readonly torn: number;
+  /** Whether the last segment says that the log has a sync watermark. */
+  readonly hasWatermark: boolean;
   readonly damage: WalDamage | undefined;
 }
 
@@ -58,12 +61,24 @@ export function recoverWal(files: Files, directory: string): RecoveredWal {
   return new Recovery(files, directory).run();
 }
 
+/** Compares the recovered log with its watermark. Returns why synced records may be missing, or `undefined`. */
+export function lossOf(directory: string, wal: RecoveredWal, watermark: SyncWatermark): string | undefined {
+  const synced = watermark.recovered;
+  if (synced === undefined) return wal.hasWatermark ? `${watermark.path} is missing or corrupt` : undefined;
+  const { number: segment = 0, size: offset = 0 } = wal.segments.at(-1) ?? {};
+  if (!isBefore({ segment, offset }, synced)) return undefined;
+  const path = segmentPath(directory, synced.segment);
+  return `${path} was synced up to offset ${synced.offset}, but ` +
+    (segment === synced.segment ? `is readable only up to offset ${offset}` : "is missing or empty");
+}
+
 class Recovery {
   readonly #index = new WalIndex();
   readonly #segments: RecoveredSegment[] = [];
   #chain = 0;
   #commit = 0;
   #torn = 0;
+  #hasWatermark = false;
   /** The first segments were removed: what is said about entries in them makes no sense until the newest base is read. */
   #pruned = false;
   /** The newest base that a record told. */
@@ -94,6 +109,7 @@ class Recovery {
       chain: this.#chain,
       commit: this.#commit,
       torn: this.#torn,
+      hasWatermark: this.#hasWatermark,
       damage: this.#damage,
     };
   }
@@ -109,6 +125,7 @@ class Recovery {
       return this.#fail(path, 32, "does not follow the segment before it");
     }
     this.#chain = header.chain;
+    this.#hasWatermark = header.hasWatermark === true;
     const size = this.#readRecords(path, number, bytes);
     const isFilled = isZero(bytes, size);
     if (!isFilled) this.#badRecord(path, bytes, size, isLast);

@@ -3,7 +3,7 @@
  * removed one by one.
  */
 import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
-import { encodeSegmentHeader, SEGMENT_HEADER } from "./wal_format.ts";
+import { encodeSegmentHeader, SEGMENT_HEADER, type SegmentHeader } from "./wal_format.ts";
 import { type RecoveredSegment, segmentPath } from "./wal_recovery.ts";
 
 export interface Segment {
@@ -56,7 +56,7 @@ export class WalSegments {
   }
 
   /** Begins the next segment; its header is durable when it returns. Throws FileFailed; then nothing is left of it. */
-  begin(header: { readonly identity: Uint8Array; readonly chain: number }): Segment {
+  begin(header: Omit<SegmentHeader, "number">): Segment {
     const number = (this.active?.number ?? 0) + 1;
     const path = segmentPath(this.#directory, number);
     const file = this.#files.open(path, { mode: "empty" });

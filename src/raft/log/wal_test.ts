@@ -17,6 +17,10 @@ function open(files: MemoryFiles, more: Partial<WalOptions> = {}): Wal {
   return new Wal(files, "/raft/log", { ...options, ...more });
 }
 
+function segmentCount(files: MemoryFiles): number {
+  return files.list("/raft/log").filter(({ name }) => name.endsWith(".wal")).length;
+}
+
 function texts(wal: Wal): string[] {
   if (wal.lastIndex === wal.baseIndex) return [];
   return wal.read(wal.baseIndex + 1, wal.lastIndex + 1, 1e9)
@@ -59,10 +63,10 @@ Deno.test("cutting removes whole segments and keeps the term at the base", () =>
   const files = new MemoryFiles();
   const wal = open(files, { segmentBytes: 1000 });
   for (let i = 1; i <= 100; i++) wal.append([entry(i, 1 + Math.floor(i / 40))]);
-  const segments = files.list("/raft/log").length;
+  const segments = segmentCount(files);
   wal.cut(80);
   while (wal.tidy());
-  assert.ok(files.list("/raft/log").length < segments / 2, "old segments are gone");
+  assert.ok(segmentCount(files) < segments / 2, "old segments are gone");
   assert.equal(wal.baseIndex, 80);
   assert.equal(wal.term(80), 3);
   assert.equal(wal.term(79), undefined);
@@ -333,7 +337,7 @@ Deno.test("what a full disk left behind does not come back behind a segment that
   files.capacity = Infinity;
   wal.append([entry(3, 1, "x".repeat(300))]);
   wal.syncNow();
-  assert.equal(files.list("/raft/log").length, 2);
+  assert.equal(segmentCount(files), 2);
   const again = open(files.afterCrash(writesOnly));
   assert.equal(again.damage, undefined);
   assert.equal(again.lastIndex, 3);
@@ -347,9 +351,9 @@ Deno.test("a segment that a full disk had no room for leaves the end of the one 
   files.capacity = files.used + 9;
   assert.throws(() => wal.append([entry(3, 1, "x".repeat(300))]), FileFailed);
   wal.mark(2);
-  assert.equal(files.list("/raft/log").length, 1);
+  assert.equal(segmentCount(files), 1);
   const left = files.afterCrash(writesOnly);
-  assert.equal(left.list("/raft/log").length, 2);
+  assert.equal(segmentCount(left), 2);
   const again = open(left);
   assert.equal(again.damage, undefined);
   assert.equal(again.lastIndex, 2);

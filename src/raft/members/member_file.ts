@@ -28,6 +28,8 @@ export interface MemberRecord {
   readonly stopped: boolean;
   /** The log may lack what this node had acknowledged, and no leader has brought it in step since: it does not vote. */
   readonly distrusted: boolean;
+  /** Meaningful while `distrusted`: the lost entries were fsynced, so absent members are awaited without a timeout. */
+  readonly lostSynced?: true | undefined;
   /**
    * `due`: this node's state went its own way, and the next start begins anew. `begun`: it has, and what the store
    * holds is to be emptied. Absent otherwise.

@@ -315,9 +315,10 @@ export class RaftNode {
 
   /** A log that is not trusted stays so over a restart. */
   #noteTrust(): void {
-    const { directory } = this.#parts;
+    const { directory, options } = this.#parts;
     const distrusted = this.raft.mayLackEntries;
-    if (distrusted !== directory.member.distrusted) directory.updateMember({ distrusted });
+    if (distrusted === directory.member.distrusted) return;
+    directory.updateMember({ distrusted, lostSynced: distrusted && options.sync ? true : undefined });
   }
 
   #perform(ready: Ready): void {

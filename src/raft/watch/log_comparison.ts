@@ -1,7 +1,9 @@
 /**
- * Who may lead after power failed where logs are not synced. A node whose log is not trusted is brought in step by a
- * leader; where so many are in that state that there can be none, the members compare their logs once all of them are
- * there, or after a while those that are. The longest may lead then, and what it lacks is lost.
+ * Decides who may lead when so many logs are distrusted that no leader can be elected to repair them. The members compare
+ * their logs, the longest one leads, and entries that it lacks are lost.
+ *
+ * After a power loss without fsync, absent members are awaited for a limited time. A node that lost fsynced entries
+ * awaits them indefinitely, because an absent member may hold the only copy of an acknowledged entry.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -29,6 +31,7 @@ export class LogComparison {
   readonly #startedAt: Millis;
   /** No log that is shorter than the longest may lead. */
   #mustBeLongest = false;
+  #hasReportedWait = false;
 
   constructor(parts: LogComparisonParts) {
     this.#parts = parts;
@@ -47,7 +50,8 @@ export class LogComparison {
 
   /** The node with the longest log may be gone for good. */
   endWaiting(): void {
-    const { node, clock } = this.#parts;
+    const { node, clock, directory } = this.#parts;
+    if (directory.member.lostSynced === true) return;
     if (!this.#mustBeLongest || clock.now() - this.#startedAt < 2 * ABSENCE_TIMEOUT) return;
     this.#mustBeLongest = false;
     if (node.raft.leader === "" && !node.raft.distrustsLog) node.update((raft) => raft.trustLog());
@@ -59,15 +63,35 @@ export class LogComparison {
     const trusted = others.filter((one) => !one.distrusted && one.identity !== "").length;
     const present = others.length + 1;
     if (trusted >= quorumOf(voters.length) || present < quorumOf(voters.length)) return;
-    if (present < voters.length && clock.now() - this.#startedAt < ABSENCE_TIMEOUT) return;
+    const lostSynced = directory.member.lostSynced === true;
+    if (present < voters.length) {
+      if (lostSynced) return this.#reportWait(voters, others);
+      if (clock.now() - this.#startedAt < ABSENCE_TIMEOUT) return;
+    }
+    const cause = lostSynced
+      ? "too many members have lost synced log entries"
+      : "the machines of most members were restarted while the log was not synced";
     log.error(
-      `the machines of most members were restarted while the log was not synced: the longest log of ${present} members goes on, ` +
-        `and messages that were acknowledged may be lost`,
+      `${cause}: the longest log of ${present} members goes on, and messages that were acknowledged may be lost`,
     );
     const ends = [directory.wal, ...others].map(endOf);
     const longest = ends.reduce((one, other) => isUpToDate(one, other) ? one : other);
     node.update((raft) => raft.trustLog(longest));
     this.#mustBeLongest = true;
+  }
+
+  #reportWait(voters: readonly string[], others: readonly Presence[]): void {
+    if (this.#hasReportedWait) return;
+    this.#hasReportedWait = true;
+    const { log, directory } = this.#parts;
+    const present = [directory.member.nodeId, ...others.map(({ nodeId }) => nodeId)];
+    const absent = voters.filter((voter) => !present.includes(voter));
+    log.error(
+      `this node has lost synced log entries and does not vote, so no leader can be elected without ${
+        absent.join(", ")
+      }. ` +
+        `Start the absent members; if their disks are lost, use -cluster_force_members`,
+    );
   }
 }
 
