@@ -55,8 +55,9 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
   return sequences.filter((sequence) => sequence <= last && isLeft(stream!, sequence));
 }
 
-/** Ack policy `all`: acknowledges every pending message up to `last`. */
-export function acknowledgeUpTo(context: Context, { outlet, group, dispatch }: Consumer, last: Sequence): void {
+/** Ack policy `all`: acknowledges every pending message up to `last`. `number`: the consumer sequence in the ack, if any. */
+export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequence, number?: number): void {
+  const { outlet, group, dispatch } = consumer;
   const from = dispatch.pendingFloor;
   const to = Math.min(last, group.lastSent);
   if (to < from) return;
@@ -69,6 +70,10 @@ export function acknowledgeUpTo(context: Context, { outlet, group, dispatch }: C
       if (sequence <= to && pending.has(sequence)) acknowledge(context, outlet, sequence);
     }
   }
+  const [lowestPending] = outlet.pending.keys();
+  if (lowestPending === undefined || number === undefined) return;
+  consumer.ackFloor = { number, sequence: to, lowestPending };
+  dispatch.ackState = "changed";
 }
 
 /** Redelivers a pending message after `wait`, unless it is acknowledged first. `undefined`: after another ack wait. */

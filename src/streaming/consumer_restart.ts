@@ -3,6 +3,7 @@ import { ApiErrors } from "../protocol/jetstream/mod.ts";
 import type { RestartConsumer } from "../protocol/operations.ts";
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
+import { storeAckState } from "./ack_state.ts";
 import { forgetCounts, storeDelivered } from "./consumer_records.ts";
 import { configureOutlet, consumerInUse, newOutlet } from "./consumers.ts";
 import type { Context } from "./context.ts";
@@ -30,12 +31,15 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   consumer.since = now;
   consumer.dispatch = new DispatchState(outlet.pending);
   consumer.numbers.clear();
+  consumer.ackFloor = undefined;
+  consumer.wasReset = true;
   // A mirror or source expects the consumer sequence to begin again.
   if (consumer.config.ack_policy as string === "flow_control") consumer.delivered = 0;
   // In this order: a power loss between the two records must not lose the consumer.
   storeRecord(context, outlet, "create");
   storeRecord(context, former, "forget");
   storeDelivered(context, consumer);
+  storeAckState(context, consumer, { pending: [] });
   context.emit({ kind: "consumer changed", consumer });
   return { kind: "done" };
 }

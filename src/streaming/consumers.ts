@@ -9,6 +9,7 @@ import type { DeleteConsumer, SetConsumer, Start } from "../protocol/operations.
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import { overlap } from "../protocol/subjects.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
+import { type AckState, ackStateKey, applyStoredNumbers, storeAckState } from "./ack_state.ts";
 import { consumerKey, deliveredKey, forgetCounts, storeConsumer } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { DispatchState } from "./dispatch_state.ts";
@@ -63,6 +64,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   if (keepsNeeded(channel)) noteGone(context, channel);
   storeRecord(context, outlet, placeholder === undefined ? "create" : "update");
   storeConsumer(context, consumer);
+  storeAckState(context, consumer, { pending: [] });
   return DONE;
 }
 
@@ -104,10 +106,17 @@ function isByLastOfSubjects({ stream }: Channel, { deliver_policy: policy }: Con
 function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start {
   const { index } = channel.stream!;
   if (index === undefined || start.kind !== "last") return start;
-  if (isByLastOfSubjects(channel, config)) return { kind: "sequence", sequence: 1 };
   const filters = filtersOf(config);
+  if (isByLastOfSubjects(channel, config)) {
+    if (channel.stream!.config.max_msgs_per_subject === 1) {
+      return { kind: "sequence", sequence: index.first || channel.last + 1 };
+    }
+    let first = index.size === 0 ? channel.last + 1 : channel.last;
+    for (const subject of index.subjectsOf(filters)) first = Math.min(first, subject.last);
+    return { kind: "sequence", sequence: first };
+  }
   const last = Math.max(...(filters.length === 0 ? [">"] : filters).map((filter) => index.lastOf(filter)));
-  return last === 0 ? { kind: "new" } : { kind: "sequence", sequence: last };
+  return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
 }
 
 /** A new outlet for a group. */
@@ -148,6 +157,9 @@ export function connectOutlet(
     delivered,
     noted: undefined,
     dispatch: new DispatchState(outlet.pending),
+    ackFloor: undefined,
+    storedAckState: undefined,
+    wasReset: false,
     numbers: new Map(),
     since: 0,
     begunAt: group.lastSent,
@@ -171,7 +183,7 @@ export function configureOutlet(
   outlet.maxInFlight = most > 0 ? most : UNLIMITED;
 }
 
-/** Takes it that all behind a pending message were delivered once: who led before knew better. */
+/** Estimates the consumer sequences of the pending messages, assuming that each later message was delivered once. */
 export function numberPending(consumer: Consumer): void {
   const { outlet, group, delivered, numbers } = consumer;
   numbers.clear();
@@ -182,6 +194,7 @@ export function numberPending(consumer: Consumer): void {
   for (const sequence of [...outlet.pending.keys()].sort((a, b) => a - b)) {
     numbers.set(sequence, Math.max(1, delivered - last + countTo(sequence)));
   }
+  applyStoredNumbers(consumer);
 }
 
 /** Resumes the consumers of a stream whose index has been rebuilt. */
@@ -190,6 +203,7 @@ export function resumeConsumers(context: Context, channel: Channel): void {
     dropSelection(consumer);
     releaseAllRemoved(context, consumer);
     numberPending(consumer);
+    consumer.storedAckState = undefined;
     context.askDispatch(consumer);
   }
 }
@@ -210,7 +224,10 @@ export function restoreConsumer(
   const [number = 0, at = 0] = (notes.get(deliveredKey(group)) ?? "").split(" ").map(Number);
   const delivered = number + Math.max(0, group.lastSent - at);
   const known = { name, config, created: BigInt(created), delivered, lastOnlyUpTo };
-  connectOutlet(channel, group, outlet, known).noted = { number, at };
+  const consumer = connectOutlet(channel, group, outlet, known);
+  const ackState = notes.get(ackStateKey(group));
+  consumer.noted = { number, at };
+  if (ackState !== undefined) consumer.storedAckState = JSON.parse(ackState) as AckState;
 }
 
 /** Why its group cannot end. */
@@ -230,8 +247,9 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
   channel.consumers.delete(consumer.name);
   channel.groups.delete(group.name);
   channel.subscriptions.delete(outlet.id);
-  context.emit({ kind: "note", channel: channel.name, key: consumerKey(group), text: undefined });
-  context.emit({ kind: "note", channel: channel.name, key: deliveredKey(group), text: undefined });
+  for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
+    context.emit({ kind: "note", channel: channel.name, key, text: undefined });
+  }
   storeRecord(context, outlet, "forget");
   context.emit({ kind: "consumer deleted", consumer });
   return DONE;

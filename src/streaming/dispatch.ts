@@ -10,6 +10,7 @@
  * - Only a message that was sent is ack-pending.
  */
 import type { Millis, Sequence } from "../protocol/units.ts";
+import { cursorOf } from "./consumer_position.ts";
 import { keepDelivered } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { repeatWait } from "./delivery_limits.ts";
@@ -17,7 +18,7 @@ import { isLeft } from "./holes.ts";
 import { keepsNeeded } from "./needs.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 import { countUp, offerQueued } from "./redelivery.ts";
-import { isForNone, selectionOf } from "./selection.ts";
+import { filtersOf, isForNone, selectionOf } from "./selection.ts";
 import type { Consumer } from "./state.ts";
 import { ackWait, armAtMost, isShared, setDeadline } from "./subscription.ts";
 
@@ -49,7 +50,7 @@ export function ackRoom({ config, outlet }: Consumer): number {
 
 function newMessages(consumer: Consumer, limit: number): Sequence[] {
   const { stream, first, last } = consumer.outlet.channel;
-  const after = Math.max(consumer.group.lastSent, first - 1);
+  const after = Math.max(cursorOf(consumer), first - 1);
   const selected = selectionOf(consumer)?.after(after, limit);
   // The index also holds messages that are not durable yet.
   if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
@@ -73,6 +74,7 @@ export function priorDeliveries({ group, outlet, dispatch }: Consumer, sequence:
 /** Records that a message went to a receiver under the consumer sequence `delivered + 1`. */
 export function markSent(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
   const { group, outlet, dispatch } = consumer;
+  const cursor = cursorOf(consumer);
   consumer.delivered++;
   if (sequence <= group.lastSent) {
     outlet.redelivered++;
@@ -88,6 +90,9 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
     dispatch.hasUnrecordedCursor = true;
     if (keepsNeeded(outlet.channel)) context.emit({ kind: "done with", channel: outlet.channel, sequence });
     return;
+  }
+  if (outlet.pending.size === 0) {
+    consumer.ackFloor = { number: consumer.delivered - 1, sequence: cursor, lowestPending: sequence };
   }
   consumer.numbers.set(sequence, consumer.delivered);
   awaitAck(context, consumer, sequence, now);
@@ -107,9 +112,12 @@ export function skipMissing(context: Context, consumer: Consumer, sequence: Sequ
   else releaseMessage(context, consumer, sequence);
 }
 
-function advanceCursor({ group, outlet }: Consumer, sequence: Sequence): void {
+function advanceCursor({ config, group, outlet }: Consumer, sequence: Sequence): void {
+  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
   const { stream, first } = outlet.channel;
-  if (stream!.index === undefined) group.missed += Math.max(0, first - 1 - group.lastSent);
+  if (first > group.lastSent + 1 && stream!.config.retention === "limits" && filtersOf(config).length === 0) {
+    group.missed += first - 1 - group.lastSent;
+  }
   group.lastSent = outlet.lastSent = sequence;
 }
 

@@ -18,6 +18,8 @@ export class DispatchState {
   pendingFloor: Sequence = 0;
   /** With ack policy `none`: the cursor has moved since it was last recorded. */
   hasUnrecordedCursor = false;
+  /** Whether the stored ack state is current, has changed since the last checkpoint tick, or had changed before it. */
+  ackState: "stored" | "changed" | "idle" = "stored";
   /**
    * Set if an earlier leader served the consumer: the end of the stream, and the last consumer sequence that this server
    * knew of, when it took over. That leader may have made deliveries beyond the cursor, but only within these bounds.

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine_driver.ts";
 import { SECOND } from "../protocol/jetstream/mod.ts";
+import { ackFloorOf } from "./consumer_position.ts";
 import type { Consumer } from "./state.ts";
 
 function streamOf(messages: number): MachineDriver {
@@ -85,4 +86,55 @@ Deno.test("an ack beyond the cursor counts only if the previous leader can have 
   driver.ack(consumer.outlet, 4, 5);
   driver.advance(1_100);
   assert.deepEqual(driver.received(), ["2#1"]);
+});
+
+Deno.test("a restart keeps ack deadlines, NAK delays and the ack floor", () => {
+  const driver = streamOf(3);
+  driver.advance(60_000);
+  let consumer = driver.consumer("c", { ack_wait: 10 * SECOND });
+  driver.pull(consumer, 2);
+  driver.machine.postpone(consumer, 1, 0, driver.now);
+  assert.deepEqual(driver.pull(consumer, 2), ["1#1", 3]);
+  driver.ack(consumer.outlet, 1);
+  driver.machine.postpone(consumer, 3, 3_600_000, driver.now);
+  assert.deepEqual(ackFloorOf(consumer), { number: 1, sequence: 1 });
+  driver.restart(4_000);
+  consumer = driver.channel().consumers.get("c")!;
+  assert.deepEqual(ackFloorOf(consumer), { number: 1, sequence: 1 });
+  assert.deepEqual(driver.pull(consumer, 9), []);
+  driver.advance(6_100);
+  assert.deepEqual(driver.received(), ["2#1"]);
+});
+
+Deno.test("a follower that takes over does not redeliver an old message before its ack wait has ended", () => {
+  const driver = streamOf(1);
+  driver.advance(60_000);
+  const consumer = driver.consumer("c", { ack_wait: 10 * SECOND });
+  driver.follow();
+  const { name: channel, incarnation } = driver.channel();
+  const fact = { channel, incarnation, subscriptionId: consumer.outlet.id, sent: [1], acknowledged: [], delivered: 1 };
+  driver.machine.learn([fact], driver.now);
+  driver.advance(4_000);
+  driver.lead();
+  assert.deepEqual(driver.pull(consumer, 9), []);
+  driver.advance(6_100);
+  assert.deepEqual(driver.received(), ["1#1"]);
+});
+
+Deno.test("a start sequence beyond the end of the stream is waited for", () => {
+  const driver = streamOf(1);
+  const consumer = driver.consumer("c", { deliver_policy: "by_start_sequence", opt_start_seq: 4 });
+  assert.deepEqual(driver.pull(consumer, 9), []);
+  driver.publish(4);
+  assert.deepEqual(driver.received(), [4, 5]);
+});
+
+Deno.test("a purge moves the cursor and the ack floor past the purged messages", () => {
+  const driver = streamOf(6);
+  const consumer = driver.consumer("c");
+  const { name: channel, incarnation } = driver.channel();
+  driver.pull(consumer, 2);
+  driver.commit({ kind: "expire", channel, incarnation, first: 5, ordered: true });
+  driver.restart();
+  assert.deepEqual(ackFloorOf(driver.channel().consumers.get("c")!), { number: 2, sequence: 4 });
 });

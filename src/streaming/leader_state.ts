@@ -1,6 +1,7 @@
 /** What only a leader knows, rebuilt when this server begins to lead and forgotten when it stops. */
 import type { DeliveryFact } from "../protocol/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../protocol/units.ts";
+import { type ClockReading, storedDeadlines } from "./ack_state.ts";
 import { startIdling } from "./channel.ts";
 import { armHeartbeat } from "./clients.ts";
 import { keepDelivered } from "./consumer_records.ts";
@@ -8,7 +9,14 @@ import { numberPending } from "./consumers.ts";
 import type { Context } from "./context.ts";
 import { DispatchState } from "./dispatch_state.ts";
 import { learnFormerAcknowledged, learnSent, REASSIGNED, storeRecord } from "./queue_group.ts";
-import { isCounted, isExhausted, noteRedeliveries, repeatsOf, repeatsOfPending } from "./delivery_limits.ts";
+import {
+  isCounted,
+  isExhausted,
+  noteRedeliveries,
+  repeatsOf,
+  repeatsOfPending,
+  repeatWait,
+} from "./delivery_limits.ts";
 import { overdue as expire, redeliver } from "./redelivery.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
 import type { Channel, Consumer, QueueGroup, State, Subscription } from "./state.ts";
@@ -53,9 +61,7 @@ export function lead(context: Context, { now, wall, timestampOf, unfinished }: B
     for (const subscription of channel.byAckInbox.values()) {
       rebuildDeadlines(context, subscription, now, storedAt, unfinished);
     }
-    for (const { outlet } of channel.consumers.values()) {
-      rebuildDeadlines(context, outlet, now, storedAt, unfinished);
-    }
+    for (const consumer of channel.consumers.values()) resumeAckWaits(context, consumer, { now, wall }, storedAt);
     startIdling(context, channel, now);
     if (channel.byAckInbox.size > 0) context.askMore(channel);
   }
@@ -95,6 +101,42 @@ function prepareConsumer(context: Context, consumer: Consumer): void {
 }
 
 /**
+ * A consumer's pending messages keep their deadlines: a follower has tracked them, and a standalone server has stored them.
+ * Where neither holds, after a snapshot or in a store of an earlier release, the wait counts from the message's timestamp.
+ */
+function resumeAckWaits(
+  context: Context,
+  consumer: Consumer,
+  time: ClockReading,
+  storedAt: (sequence: Sequence) => Millis | undefined,
+): void {
+  const { outlet, outlet: { pending }, storedAckState } = consumer;
+  const { now } = time;
+  const deadlines = storedDeadlines(consumer, time);
+  const tracked = new Map(pending);
+  const sequences = pendingInOrder(outlet);
+  pending.clear();
+  for (const sequence of sequences) {
+    const stored = storedAt(sequence);
+    if (stored === undefined) {
+      context.acked(outlet, sequence);
+      continue;
+    }
+    const known = tracked.get(sequence)!;
+    const sentAt = storedAckState === undefined ? Math.min(stored, now) : now;
+    const estimate = known === REASSIGNED ? now : known > 0 ? known : sentAt + waitOf(outlet, sequence);
+    setDeadline(outlet, sequence, deadlines.get(sequence) ?? estimate);
+  }
+  if (outlet.channel.stream!.index?.isComplete !== false) consumer.storedAckState = undefined;
+  expire(context, outlet, now);
+}
+
+/** The ack wait of a message's latest delivery. */
+function waitOf(subscription: Subscription, sequence: Sequence): Millis {
+  return repeatWait(subscription, repeatsOf(subscription).get(sequence) ?? 0, ackWait(subscription));
+}
+
+/**
  * Pending messages are due an ack wait after they were stored; what is overdue goes out now, to the same subscription.
  * Where they may be `lost` all do at once: nothing new comes before them. Members of a group get nothing in order, and
  * wait.
@@ -121,8 +163,7 @@ function rebuildDeadlines(
       continue;
     }
     // Never later than an ack wait from now: the clock that gave the message its time may have been ahead.
-    const isLast = isCounted(subscription) && subscription.consumer === undefined &&
-      isExhausted(subscription, sequence);
+    const isLast = isCounted(subscription) && isExhausted(subscription, sequence);
     // Whoever has been sent it for the last time gets another whole wait to acknowledge it.
     const deadline = isLast
       ? now + ackWait(subscription)
@@ -133,7 +174,6 @@ function rebuildDeadlines(
     if (deadline <= now) overdue.push(sequence);
     else if (deadline < earliest) earliest = deadline;
   }
-  if (subscription.consumer !== undefined) return expire(context, subscription, now);
   if (overdue.length > 0) {
     redeliver(context, subscription, overdue, now);
     for (const sequence of overdue) earliest = Math.min(earliest, pending.get(sequence)!);
@@ -166,14 +206,15 @@ export function follow(context: Context): void {
  * before what they were sent: a message that moved to one of them is taken from its former holder, who may have left as
  * well, by the same report, and has to find its successor after that.
  */
-export function learn(context: Context, facts: readonly DeliveryFact[]): void {
+export function learn(context: Context, facts: readonly DeliveryFact[], now: Millis): void {
   const ofFormer: [Channel, DeliveryFact][] = [];
   for (const fact of facts) {
     const channel = context.state.channels.get(fact.channel);
     if (channel === undefined || channel.incarnation !== fact.incarnation) continue;
     const subscription = channel.subscriptions.get(fact.subscriptionId);
     if (subscription === undefined) ofFormer.push([channel, fact]);
-    else learnOf(subscription, fact);
+    else if (subscription.consumer === undefined) learnOf(subscription, fact);
+    else learnOfConsumer(subscription, fact, now);
   }
   for (const [channel, fact] of ofFormer) {
     for (const group of groupsLeftBy(channel, fact)) learnFormerAcknowledged(group, fact.acknowledged);
@@ -181,6 +222,19 @@ export function learn(context: Context, facts: readonly DeliveryFact[]): void {
   for (const [channel, fact] of ofFormer) {
     for (const group of groupsLeftBy(channel, fact)) learnSent(group, undefined, fact.sent, fact.acknowledged);
   }
+}
+
+/** A follower starts an ack wait when it learns of a delivery, so that it redelivers nothing early once it leads. */
+function learnOfConsumer(outlet: Subscription, fact: DeliveryFact, now: Millis): void {
+  const { pending } = outlet;
+  const isRestated = fact.complete !== undefined;
+  const before = isRestated ? fact.sent.map((sequence) => pending.get(sequence) ?? 0) : [];
+  const start = (sequence: Sequence, known = 0) => {
+    if (pending.has(sequence)) pending.set(sequence, known > 0 ? known : now + waitOf(outlet, sequence));
+  };
+  learnOf(outlet, fact);
+  fact.sent.forEach((sequence, i) => start(sequence, before[i]));
+  if (!isRestated) fact.redeliveries?.forEach((sequence, i) => i % 2 === 0 && start(sequence));
 }
 
 function learnOf(subscription: Subscription, fact: DeliveryFact): void {

@@ -26,6 +26,7 @@ import { settleOriginal } from "./dead_letters.ts";
 import { digestAfter } from "./digest.ts";
 import type { Effect, WakeKey } from "./effects.ts";
 import { follow, lead, learn, recollect, statement, type TimestampOf } from "./leader_state.ts";
+import { checkpointAckState, type ClockReading } from "./ack_state.ts";
 import { type AckedDelivery, acknowledgeUpTo, learnDelivered, postpone } from "./consumer_acks.ts";
 import { endDispatch, markSent, nextDeliveries, skipMissing } from "./dispatch.ts";
 import { releaseRemoved } from "./removed_messages.ts";
@@ -79,9 +80,7 @@ export class Machine {
   apply(operation: Operation, index: number, now: Millis): Outcome {
     if (this.#writing !== undefined) this.#beforeOperation(operation);
     const outcome = this.#apply(operation, index, now);
-    const channel = "channel" in operation ? this.state.channels.get(operation.channel) : undefined;
-    const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
-    if (channel !== undefined) releaseRemoved(this.#context, channel, deleted);
+    releaseRemoved(this.#context, operation);
     this.state.digest = digestAfter(this.state, operation, outcome);
     return outcome;
   }
@@ -152,9 +151,9 @@ export class Machine {
   }
 
   /** Follower: what the leader reported at one time. */
-  learn(facts: readonly DeliveryFact[]): void {
+  learn(facts: readonly DeliveryFact[], now: Millis = 0): void {
     for (const { channel } of facts) this.#beforeChannel(channel);
-    learn(this.#context, facts);
+    learn(this.#context, facts, now);
   }
 
   /** The state at once: the same bytes on every replica. */
@@ -333,10 +332,17 @@ export class Machine {
     return this.leading && learnDelivered(this.#context, consumer, acked, now);
   }
 
+  /** Standalone: called about once a second, and with `isFinal` at shutdown. See `ack_state.ts`. */
+  checkpointAckStates(time: ClockReading, isFinal: boolean): void {
+    for (const { consumers } of this.leading ? this.state.streams.values() : []) {
+      for (const consumer of consumers.values()) checkpointAckState(this.#context, consumer, time, isFinal);
+    }
+  }
+
   /** They are done with all messages up to this one. */
-  acknowledgeUpTo(consumer: Consumer, sequence: Sequence): void {
+  acknowledgeUpTo(consumer: Consumer, sequence: Sequence, number?: number): void {
     this.#writing?.before(consumer.outlet.channel);
-    if (this.leading) acknowledgeUpTo(this.#context, consumer, sequence);
+    if (this.leading) acknowledgeUpTo(this.#context, consumer, sequence, number);
   }
 
   /** They want the message again after this wait; without one, they need another whole ack wait for it. */

@@ -7,6 +7,7 @@ export * from "./administration.ts";
 export * from "./admission.ts";
 export { type Backlog, backlogsOf, namesOf } from "./backlog.ts";
 export { isAhead, publishTime } from "./channel_time.ts";
+export { ackFloorOf, countPending, cursorOf } from "./consumer_position.ts";
 export { redeliveriesKey } from "./consumer_records.ts";
 export { consumerGroup, consumerInUse } from "./consumers.ts";
 export { DELIVERY_BATCH } from "./context.ts";

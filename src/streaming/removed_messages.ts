@@ -2,17 +2,26 @@
  * Invariant: a message that has left its stream is not ack-pending, so it never counts against `max_ack_pending`. Only the
  * leader releases such messages; followers learn of that like of any ack.
  */
+import type { Operation } from "../protocol/operations.ts";
+import { covers, overlap } from "../protocol/subjects.ts";
 import type { Sequence } from "../protocol/units.ts";
+import { keepDelivered } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { isLeft } from "./holes.ts";
 import { forgetRedeliveries, release } from "./pending.ts";
-import { consumerIndexOf } from "./selection.ts";
+import { storeRecord } from "./queue_group.ts";
+import { consumerIndexOf, filtersOf } from "./selection.ts";
 import type { Channel, Consumer } from "./state.ts";
+import { isShared } from "./subscription.ts";
 
-/** Called after each operation on a stream. `deleted`: the message that the operation deleted by its sequence. */
-export function releaseRemoved(context: Context, channel: Channel, deleted?: Sequence): void {
+/** Brings the consumers of a stream up to date with an operation that has just been applied. */
+export function releaseRemoved(context: Context, operation: Operation): void {
+  const channel = "channel" in operation ? context.state.channels.get(operation.channel) : undefined;
+  if (channel?.stream === undefined) return;
   const { stream, consumers } = channel;
-  if (stream === undefined) return;
+  const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
+  if (operation.kind === "purge") skipPurged(context, channel, operation.filter);
+  else if (operation.kind === "expire" && operation.ordered === true) skipPurged(context, channel, ">");
   if (stream.index !== undefined) {
     for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
       if (consumers.get(consumer.name) === consumer && !isLeft(stream, sequence)) evict(context, consumer, sequence);
@@ -22,6 +31,24 @@ export function releaseRemoved(context: Context, channel: Channel, deleted?: Seq
   for (const consumer of consumers.values()) {
     releaseBefore(context, consumer, channel.expiredBefore);
     if (deleted !== undefined && !isLeft(stream, deleted)) evict(context, consumer, deleted);
+  }
+}
+
+/** A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. */
+function skipPurged(context: Context, channel: Channel, filter: string): void {
+  const { index } = channel.stream!;
+  const first = index === undefined ? channel.expiredBefore : index.first || channel.last + 1;
+  let firstOfFilter: Sequence | undefined;
+  for (const consumer of channel.consumers.values()) {
+    const { group, outlet } = consumer;
+    const own = filtersOf(consumer.config);
+    if (isShared(consumer) || (own.length > 0 && !own.some((each) => overlap(each, filter)))) continue;
+    const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
+    const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
+    if (next - 1 <= group.lastSent) continue;
+    group.lastSent = outlet.lastSent = next - 1;
+    storeRecord(context, outlet, "update");
+    keepDelivered(context, consumer);
   }
 }
 

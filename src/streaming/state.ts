@@ -5,6 +5,8 @@
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ConsumerConfig, StreamConfig } from "../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
+import type { AckState } from "./ack_state.ts";
+import type { PinnedAckFloor } from "./consumer_position.ts";
 import type { DispatchState } from "./dispatch_state.ts";
 import type { FormerLimits } from "./gathering.ts";
 import type { Holes } from "./holes.ts";
@@ -125,6 +127,12 @@ export interface Consumer {
   noted: { readonly number: number; readonly at: Sequence } | undefined;
   /** Leader only. */
   dispatch: DispatchState;
+  /** Leader only. */
+  ackFloor: PinnedAckFloor | undefined;
+  /** Standalone only: what the store had of the pending messages, until the consumer is served. */
+  storedAckState: AckState | undefined;
+  /** An admin command has moved the cursor since this server has known the consumer. */
+  wasReset: boolean;
   /** When this replica heard that it begins, or begins anew (monotonic); 0: it came with the state. */
   since: Millis;
   /** What counted as sent when it was made, or when this server came to know it. */

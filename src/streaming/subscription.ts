@@ -160,6 +160,7 @@ export function setDeadline(subscription: Subscription, sequence: Sequence, dead
     pending.set(sequence, deadline);
     consumer.dispatch.redeliveryQueue.delete(sequence);
     consumer.dispatch.deadlines.add(sequence, deadline);
+    consumer.dispatch.ackState = "changed";
     return;
   }
   // A STAN subscription keeps `pending` roughly in the order of deadlines.
@@ -217,7 +218,10 @@ function wakeKey(subscription: Subscription): string {
 
 /** Forgets what only a leader knows. */
 export function forgetLeadership(subscription: Subscription): void {
-  for (const [sequence, deadline] of subscription.pending) if (deadline > 0) subscription.pending.set(sequence, 0);
+  // Every replica keeps the ack deadlines of a consumer.
+  for (const [sequence, deadline] of subscription.consumer === undefined ? subscription.pending : []) {
+    if (deadline > 0) subscription.pending.set(sequence, 0);
+  }
   subscription.latestDeadline = 0;
   subscription.disorder = 0;
   if (!isCounted(subscription)) subscription.redeliveries.clear();

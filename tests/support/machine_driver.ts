@@ -398,6 +398,8 @@ export class MachineDriver {
 
   /** Starts a new machine on what is stored. `restarted`: how much later. */
   restart(later = 0, limits: ResolvedLimits = DEFAULT_LIMITS): readonly string[] {
+    this.machine.checkpointAckStates(this, true);
+    this.perform();
     this.#timers.clear();
     this.#more.clear();
     this.#listening.clear();

@@ -151,7 +151,7 @@ export class Acks {
       advisories.message("ended", consumer, { sequence, deliveries, number, ...(reason === "" ? {} : { reason }) });
     }
     if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.outlet, sequence);
-    else machine.acknowledgeUpTo(consumer, sequence);
+    else machine.acknowledgeUpTo(consumer, sequence, number);
   }
 
   /** Replies once the acks are durable: in a cluster, on a quorum. */

@@ -3,7 +3,7 @@ import { AtTurnEnd } from "../../ports/clock.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { type Millis, type Nanos, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
-import type { Consumer } from "../../streaming/mod.ts";
+import { type Consumer, cursorOf } from "../../streaming/mod.ts";
 import type { ConsumerUse } from "./consumer_info.ts";
 import { ConsumerService, type ServiceDependencies } from "./consumer_service.ts";
 import { pendingBehind } from "./contents.ts";
@@ -118,6 +118,11 @@ export class ConsumerServices {
     service.activeAt = service.ackedAt = this.#parts.clock.now();
   }
 
+  /** A pending message has left the stream. That moves the ack floor, but is no activity of a client. */
+  terminated(consumer: Consumer): void {
+    this.#serviceOf(consumer).ackedAt = this.#parts.clock.now();
+  }
+
   /** The consumer is new or updated, or a client has made room for messages. */
   changed(consumer: Consumer): void {
     this.used(consumer);
@@ -149,7 +154,7 @@ export class ConsumerServices {
       wall: () => clock.wall(),
       undelivered: () => {
         const log = recorder.channels.get(consumer.outlet.channel.name)?.messages;
-        return log === undefined ? 0 : pendingBehind(consumer, log, consumer.group.lastSent);
+        return log === undefined ? 0 : pendingBehind(consumer, log, cursorOf(consumer));
       },
       pinChanged: (change) => pinChanged(consumer, change),
     });

@@ -1,4 +1,5 @@
 /** Requests of the JetStream API about consumers. */
+import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -14,12 +15,14 @@ import {
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import type { Awaitable } from "../../protocol/units.ts";
+import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Consumer, consumerGroup } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
+import { contentsOf } from "./contents.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
+import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
@@ -28,6 +31,12 @@ import { messagesOf, onStream, type StreamParts } from "./streams.ts";
 
 export interface ConsumerParts extends StreamParts {
   readonly nuid: Nuid;
+  readonly bus: MessageBus;
+  /**
+   * Serializes the requests that change one consumer. Only the leader proposes, and each request checks its conditions
+   * after its predecessor has been applied, so the conditions are decided in log order.
+   */
+  readonly mutations: KeyedQueue;
   readonly useOf: (consumer: Consumer) => ConsumerUse;
 }
 
@@ -42,6 +51,8 @@ export function consumerOperations(parts: ConsumerParts): ApiOperations {
         return consumer === undefined ? ApiErrors.consumerNotFound : handle(channel, consumer);
       });
   };
+  const serialized = (handle: (request: ApiRequest) => Awaitable<ApiAnswer>) => (request: ApiRequest) =>
+    parts.mutations.run(keyOf(request.names[0] ?? "", request.names[1] ?? ""), () => handle(request));
   return {
     "CONSUMER.CREATE": {
       answer: "consumer_create_response",
@@ -60,12 +71,12 @@ export function consumerOperations(parts: ConsumerParts): ApiOperations {
     },
     "CONSUMER.DELETE": {
       answer: "consumer_delete_response",
-      handle: named((channel, consumer) => remove(parts, channel, consumer)),
+      handle: serialized(named((channel, consumer) => remove(parts, channel, consumer))),
     },
     "CONSUMER.PAUSE": {
       answer: "consumer_pause_response",
       isRepeatable: true,
-      handle: (request) => named((channel, consumer) => pause(parts, channel, consumer, request))(request),
+      handle: serialized((request) => named((channel, consumer) => pause(parts, channel, consumer, request))(request)),
     },
     "CONSUMER.NAMES": {
       answer: "consumer_names_response",
@@ -86,6 +97,10 @@ export function consumerOperations(parts: ConsumerParts): ApiOperations {
         }),
     },
   };
+}
+
+function keyOf(stream: string, consumer: string): string {
+  return `${stream}.${consumer}`;
 }
 
 /** The consumer of that name, or a durable group that is shown so. */
@@ -144,10 +159,20 @@ function namesProblem(name: string, filter: string, config: JsonFields, durably:
   return filter !== "" && filter !== config.text("filter_subject") ? ApiErrors.consumerFilterMismatch : undefined;
 }
 
-async function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
+function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
   const name = asked.name || asked.config.name || parts.nuid.next();
-  const config = { ...asked.config, name };
+  const key = keyOf(channel.stream.config.name, name);
+  return parts.mutations.run(key, () => createOrUpdate(parts, channel, { ...asked, name }));
+}
+
+async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
+  const { name } = asked;
+  if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
+  // Only a pause request changes the pause of an existing consumer.
+  const { pause_until: askedPause, ...settings } = asked.config;
+  const pause = present === undefined ? askedPause : present.config.pause_until;
+  const config = { ...settings, name, ...(pause === undefined ? {} : { pause_until: pause }) };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
     const isSame = JSON.stringify(present.config) === JSON.stringify(config);
@@ -155,6 +180,10 @@ async function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Ask
     if (asked.action === "create") return ApiErrors.consumerExists;
     const refusal = refusalToChangeConsumer(present.config, config);
     if (refusal !== undefined) return refusal;
+    // Queue workers that start together each bring an inbox. The first one wins, and the others must join it.
+    const { deliver_subject: subject } = present.config;
+    const isMoved = subject !== undefined && subject !== config.deliver_subject;
+    if (isMoved && parts.bus.isHeard!(new TextEncoder().encode(subject))) return ApiErrors.consumerNameExists;
   }
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
@@ -179,7 +208,9 @@ export async function adopt(
   channel: StreamChannel,
   shown: ShownConsumer,
 ): Promise<Consumer | undefined> {
-  if (!channel.consumers.has(shown.name)) await commitOn(parts, [settingOf(parts, channel, shown)]);
+  await parts.mutations.run(keyOf(channel.stream.config.name, shown.name), async () => {
+    if (!channel.consumers.has(shown.name)) await commitOn(parts, [settingOf(parts, channel, shown)]);
+  });
   return channel.consumers.get(shown.name);
 }
 
@@ -209,17 +240,21 @@ async function commitOn(parts: ConsumerParts, operations: readonly Operation[]):
 }
 
 async function startOf(parts: ConsumerParts, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
+  // Messages that were removed before the consumer existed do not count as missed.
+  const from = (sequence: Sequence): Start => {
+    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(parts, channel)).first) };
+  };
   switch (config.deliver_policy) {
     case "all":
-      return { kind: "sequence", sequence: 1 };
+      return from(1);
     case "new":
       return { kind: "new" };
     case "by_start_sequence":
-      return { kind: "sequence", sequence: config.opt_start_seq! };
+      return from(config.opt_start_seq!);
     case "by_start_time": {
       const time = BigInt(Date.parse(config.opt_start_time!)) * 1_000_000n;
       const first = await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall());
-      return { kind: "sequence", sequence: Math.max(1, first) };
+      return from(first);
     }
     case "last":
     case "last_per_subject":
@@ -257,4 +292,12 @@ async function remove(parts: ConsumerParts, channel: StreamChannel, shown: Shown
   if (refusal !== undefined) return refusal;
   parts.advisories.consumer(channel.stream.config.name, name, "delete");
   return { success: true };
+}
+
+/** Deletes a consumer that has been inactive for too long, unless another one has taken its name meanwhile. */
+export function removeInactive(parts: ConsumerParts, consumer: Consumer): Promise<unknown> {
+  const channel = consumer.outlet.channel as StreamChannel;
+  const isPresent = () => parts.machine.state.channels.get(channel.name)?.consumers.get(consumer.name) === consumer;
+  const key = keyOf(channel.stream.config.name, consumer.name);
+  return parts.mutations.run(key, () => isPresent() ? remove(parts, channel, consumer) : undefined);
 }

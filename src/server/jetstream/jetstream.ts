@@ -7,13 +7,14 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { commit, type CommitParts } from "../requests/mod.ts";
+import type { CommitParts } from "../requests/mod.ts";
 import { accountOperations } from "./account.ts";
 import { Acks } from "./acks.ts";
 import { Advisories } from "./advisories.ts";
 import { Api } from "./api.ts";
 import { ConsumerServices, type ServiceParts } from "./consumer_services.ts";
-import { consumerOperations, type ConsumerParts } from "./consumers.ts";
+import { consumerOperations, type ConsumerParts, removeInactive } from "./consumers.ts";
+import { KeyedQueue } from "./keyed_queue.ts";
 import { leadershipOperations } from "./leadership.ts";
 import { MessageTimes } from "./message_times.ts";
 import { messageOperations } from "./messages.ts";
@@ -75,6 +76,7 @@ export class JetStream {
     const common = {
       ...parts,
       copies,
+      mutations: new KeyedQueue(),
       services,
       advisories,
       useOf: (consumer: Consumer) => services.useOf(consumer),
@@ -150,6 +152,11 @@ export class JetStream {
 
   /** It does not lead any more. */
   follow(): void {
+    // A standalone server stops leading only when it shuts down.
+    if (!this.#parts.clustered) {
+      this.#services.shutDown();
+      this.#checkpointAckStates(true);
+    }
     this.#publishes.yield();
     this.#api.yield();
     this.#acks.yield();
@@ -162,7 +169,6 @@ export class JetStream {
 
   /** Before the store is closed. */
   stop(): void {
-    if (!this.#parts.clustered) this.#services.shutDown();
     this.follow();
     this.#ready.resolve();
     const { machine, recorder, clustered } = this.#parts;
@@ -204,6 +210,7 @@ export class JetStream {
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
       case "removed unacknowledged":
+        this.#services.terminated(effect.consumer);
         return this.#advisories.message("ended", effect.consumer, { ...effect, reason: REMOVED_BY_LIMITS });
       case "done with":
         return this.#settled.done(effect.channel, effect.sequence);
@@ -219,6 +226,7 @@ export class JetStream {
    */
   maintain(): void {
     const { machine, recorder, clustered, outbound, journal } = this.#parts;
+    if (!clustered) this.#checkpointAckStates(false);
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
       this.#api.maintain(leader !== "" && leader !== journal.nodeId);
@@ -229,6 +237,12 @@ export class JetStream {
       if (index?.isComplete !== true || messages === undefined) continue;
       if (messages.bytes > 2 * index.bytes + SURPLUS) messages.squeeze?.((sequence) => index.has(sequence), clustered);
     }
+  }
+
+  #checkpointAckStates(isFinal: boolean): void {
+    const { machine, outbound, clock } = this.#parts;
+    machine.checkpointAckStates({ now: clock.now(), wall: clock.wall() }, isFinal);
+    outbound.perform(machine.takeEffects());
   }
 
   /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */
@@ -243,11 +257,9 @@ export class JetStream {
   }
 
   /** Nobody has used it for as long as it allows. */
-  async #remove({ name, outlet }: Consumer): Promise<void> {
-    const { name: channel, stream } = outlet.channel;
+  async #remove(consumer: Consumer): Promise<void> {
     try {
-      const [outcome] = await commit(this.#parts, [{ kind: "delete consumer", channel, consumer: name }]);
-      if (outcome!.kind === "done") this.#advisories.consumer(stream!.config.name, name, "delete");
+      await removeInactive(this.#common, consumer);
     } catch (error) {
       // It is found again when its time is up again, here or by the next leader.
       if (!(error instanceof NotAgreed)) throw error;

@@ -135,7 +135,7 @@ export class Replica implements ReplicaPort {
   }
 
   learn(facts: readonly DeliveryFact[]): void {
-    this.#machine.learn(facts);
+    this.#machine.learn(facts, this.#clock.now());
     this.#outbound.perform(this.#machine.takeEffects());
   }
 
