@@ -1,16 +1,16 @@
 /**
- * Runs simulated worlds: `deno task sim` lives through many seeds, `--seed N` through one and prints what happened.
+ * Runs simulations: `deno task sim` runs many seeds, and `--seed N` runs one and prints its trace.
  *
  *     --seeds N     how many seeds of each world (1,000)
  *     --from N      the first of them (1)
  *     --seed N      only this one, with its trace
  *     --world NAME  only this world (all)
  *     --minutes N   begin no new seed of a world after so long (60)
- *     --jobs N      how many run side by side (one a core)
- *     --ci          as many seeds as two cores live through in some three minutes; at most four minutes a world
+ *     --jobs N      how many seeds run in parallel (one per core)
+ *     --ci          the seeds that CI runs; at most four minutes per world
  *
- * The last line counts worlds and failures; the exit code is 1 when there are any. Equal digests mean equal lives: a
- * change that is to change nothing leaves them as they were.
+ * The last line counts worlds and failures; the exit code is 1 when there are any. Equal digests mean equal events, so a
+ * refactoring leaves them unchanged.
  */
 import { parseArgs } from "node:util";
 import type { WorldLived, WorldWanted } from "./run_worker.ts";
@@ -27,7 +27,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   servers: 2_500,
   hosts: 20,
   jetstream: 50,
-  streams: 50,
+  streams: 300,
 };
 const CI_MINUTES = 4;
 
@@ -59,7 +59,7 @@ async function replay({ name, run }: Simulation, seed: number): Promise<Tally> {
   return { worlds: 1, events, failures: failure === undefined ? 0 : 1, digest };
 }
 
-/** Every core lives through one world at a time. */
+/** Runs one seed at a time in each worker. */
 async function runMany({ name }: Simulation, { from, count, minutes, jobs }: Series): Promise<Tally> {
   const start = performance.now();
   const tally: Tally = { worlds: 0, events: 0, failures: 0, digest: 0 };
@@ -84,13 +84,13 @@ async function runMany({ name }: Simulation, { from, count, minutes, jobs }: Ser
 function note(name: string, tally: Tally, { seed, events, digest, failure }: WorldLived): void {
   tally.worlds++;
   tally.events += events;
-  // A sum, whatever the order in which worlds end.
+  // The sum does not depend on the order in which seeds finish.
   tally.digest = (tally.digest + Math.imul(digest, 2 * seed + 1)) >>> 0;
   if (failure === undefined || ++tally.failures > FAILURES_SHOWN) return;
   console.log(`${name} seed ${seed}: ${failure}\n    replay: deno task sim --world ${name} --seed ${seed}`);
 }
 
-/** Lets a thread of its own live through worlds as long as there are `wanted` ones. */
+/** Runs seeds in a worker thread until `wanted` returns none. */
 function work(wanted: () => WorldWanted | undefined, lived: (world: WorldLived) => void): Promise<void> {
   const worker = new Worker(new URL("./run_worker.ts", import.meta.url), { type: "module" });
   return new Promise<void>((resolve, reject) => {

@@ -1,6 +1,6 @@
-/** What every simulated world offers to its runner, whatever is simulated in it. */
+/** The interface between a simulation and its runner. */
 
-/** What has to be true in any world; `README.md` says what each means. */
+/** The names of the invariants; `README.md` defines each. */
 export const INVARIANTS = [
   "one leader a term",
   "log matching",
@@ -51,32 +51,32 @@ export class Violation extends Error {
 
 export interface SimulationResult {
   readonly seed: number;
-  /** How many things happened. */
+  /** The number of events. */
   readonly events: number;
   /** Equal for equal runs. */
   readonly digest: number;
-  /** What went wrong; an error that is no {@link Violation} is an assertion of the code under test. */
+  /** An error that is not a {@link Violation} is a failed assertion in the code under test. */
   readonly failure: Error | undefined;
-  /** What happened, one line each; empty unless asked for. */
+  /** One line per event; empty unless requested. */
   readonly trace: readonly string[];
 }
 
 export interface Simulation {
   readonly name: string;
-  /** Lives through the world that `seed` makes. */
+  /** Runs one seed. */
   run(seed: number, options: { readonly trace: boolean }): SimulationResult | Promise<SimulationResult>;
 }
 
-/** Longer texts hide what went wrong instead of saying it. */
+/** Longer failure texts are truncated. */
 const FAILURE_CHARACTERS = 1_500;
 
-/** What a failure looks like to whoever reads it: a broken invariant says all in its message, a bug in its stack. */
+/** Returns the message of a violated invariant, or the stack of any other error. */
 export function failureText(failure: Error): string {
   const text = failure instanceof Violation ? failure.message : failure.stack ?? String(failure);
   return text.length <= FAILURE_CHARACTERS ? text : `${text.slice(0, FAILURE_CHARACTERS)}…`;
 }
 
-/** For tests: throws unless the world was sound. */
+/** For tests: throws if the seed failed. */
 export function assertSound({ name }: Simulation, { seed, failure }: SimulationResult): void {
   if (failure === undefined) return;
   throw new Error(`seed ${seed}: ${failureText(failure)}\nreplay with: deno task sim --world ${name} --seed ${seed}`);

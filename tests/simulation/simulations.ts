@@ -1,4 +1,4 @@
-/** The worlds there are. Another one is put in here. */
+/** All simulations that `deno task sim` can run. */
 import { hostSimulation } from "./hosts/host_world.ts";
 import { jetStreamSimulation } from "./servers/jetstream_world.ts";
 import { raftSimulation } from "./raft_world.ts";
