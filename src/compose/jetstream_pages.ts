@@ -1,4 +1,5 @@
 /** Adds JetStream's data to the NATS server's pages, because the streaming server implements JetStream. */
+import { type Clock, Pauses } from "../ports/clock.ts";
 import { jsonPage, type Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { StreamingServer } from "../server/mod.ts";
@@ -9,6 +10,7 @@ export interface PageSources {
   readonly server: Pick<StreamingServer, "jetstream" | "leader"> | undefined;
   /** The store directory; empty without a file store. */
   readonly folder: string;
+  readonly clock: Clock;
 }
 
 type JetStreamView = NonNullable<StreamingServer["jetstream"]>;
@@ -56,7 +58,31 @@ export function natsPage(
   };
   const request = { query, account: nats!.account ?? "", jetstream, folder, serverName };
   const filled = Promise.resolve(fill(JSON.parse(page.body), request));
-  return filled.then((content) => jsonPage(content, query.get("callback")));
+  return filled.then((content) => serialized(content, query.get("callback"), from.clock));
+}
+
+/** Stream details that are serialized between two pauses. */
+const STREAMS_PER_SLICE = 100;
+const DETAILS_PLACEHOLDER = '"stream_detail": []';
+/** The indentation of `stream_detail` within the page. */
+const DETAILS_INDENT = " ".repeat(6);
+
+/** Returns the same page as `jsonPage`, but serializes a long list of streams in slices: it can take many megabytes. */
+async function serialized(content: Content, callback: string | null, clock: Clock): Promise<Page> {
+  const [account] = content["account_details"] as Content[] | undefined ?? [];
+  const streams = account?.["stream_detail"] as object[] | undefined ?? [];
+  if (streams.length <= STREAMS_PER_SLICE) return jsonPage(content, callback);
+  const pauses = new Pauses(clock);
+  const slices: string[] = [];
+  for (let at = 0; at < streams.length; at += STREAMS_PER_SLICE) {
+    const { body } = jsonPage(streams.slice(at, at + STREAMS_PER_SLICE), null);
+    // JSON strings contain no line breaks, so each one is part of the layout.
+    slices.push(body.slice("[".length, -"\n]".length).replaceAll("\n", `\n${DETAILS_INDENT}`));
+    await pauses.pause();
+  }
+  const frame = jsonPage({ ...content, account_details: [{ ...account, stream_detail: [] }] }, callback);
+  const at = frame.body.lastIndexOf(DETAILS_PLACEHOLDER) + DETAILS_PLACEHOLDER.length - "]".length;
+  return { ...frame, body: `${frame.body.slice(0, at)}${slices.join(",")}\n${DETAILS_INDENT}${frame.body.slice(at)}` };
 }
 
 /**
@@ -127,7 +153,10 @@ async function fillAll({ server_id, now }: Content, request: PageRequest): Promi
   }) as Content;
   const details = report["account_details"] as { stream_detail?: Content[] }[] | undefined;
   // A standalone server is the leader of its streams.
-  for (const stream of details?.[0]?.stream_detail ?? []) stream["cluster"] ??= { leader: request.serverName() };
+  let standalone: object | undefined;
+  for (const stream of details?.[0]?.stream_detail ?? []) {
+    stream["cluster"] ??= standalone ??= { leader: request.serverName() };
+  }
   return { server_id, now, ...report, config: withStoreDir(report["config"], folder) };
 }
 

@@ -101,7 +101,12 @@ export class Monitoring {
     const { streaming } = this.#options;
     if (below === "/healthz") return this.#healthz(path, query);
     const folder = streaming.store === "FILE" ? streaming.dir : "";
-    return natsPage(path, below, query, { nats: this.#lifecycle.nats, server: this.#lifecycle.server, folder });
+    return natsPage(path, below, query, {
+      nats: this.#lifecycle.nats,
+      server: this.#lifecycle.server,
+      folder,
+      clock: this.#host.system.clock,
+    });
   }
 
   /** Reports readiness of NATS and streaming, or only liveness with `live=1`. */

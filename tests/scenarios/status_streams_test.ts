@@ -5,6 +5,7 @@ import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { MsgWithHeaders } from "../../src/protocol/client_messages.ts";
 import { messagesIn } from "../../src/protocol/copied_messages.ts";
+import { jsonPage } from "../../src/protocol/json_page.ts";
 import { eventually } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
@@ -110,4 +111,17 @@ scenario("the views of channel.messages page through messages and subjects witho
   await manager.streams.deleteMessage("literal", 2);
   assert.deepEqual(await sequences("literal"), [3, 1]);
   assert.match((await view({ channel: "$JS.s", view: "constructor" })).error, /has no view "constructor"/);
+});
+
+scenario("/jsz serializes many streams in slices without changing the page", async (world) => {
+  const { base, manager } = await started(world);
+  const names = Array.from({ length: 201 }, (_, i) => `s${i}`);
+  await Promise.all(names.map((name) => manager.streams.add({ name, description: `"stream_detail": []\n<` })));
+  const text = await (await fetch(`${base}/jsz?streams=1&config=1`)).text();
+  const page = JSON.parse(text);
+  assert.deepEqual(
+    page.account_details[0].stream_detail.map(({ name }: { name: string }) => name).sort(),
+    names.sort(),
+  );
+  assert.equal(text, jsonPage(page, null).body);
 });

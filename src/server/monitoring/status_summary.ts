@@ -57,7 +57,7 @@ export function summarize(server: Monitored): Summary {
 }
 
 /** Extends {@link healthOf} with problems that do not keep the server from serving clients. */
-export function headlineOf(server: Monitored, { stalled, unattended, failingSources }: Summary): Health {
+export function headlineOf(server: Monitored, { tabs, stalled, unattended, failingSources }: Summary): Health {
   const health = healthOf(server);
   if (health.level === "error") return health;
   const warnings = [
@@ -68,6 +68,12 @@ export function headlineOf(server: Monitored, { stalled, unattended, failingSour
     ...counted(server.startupProblems?.length ?? 0, "problem was found at start-up", "problems were found at start-up"),
   ];
   if (warnings.length > 0) return { level: "warning", text: warnings.join("; ") };
+  if (server.leader === "elsewhere" && server.cluster !== undefined && tabs.consumers + tabs.subscriptions > 0) {
+    return {
+      level: "ok",
+      text: `All is well on this follower; only the leader, ${server.cluster.leader}, monitors delivery`,
+    };
+  }
   const [waiting] = counted(unattended, "consumer has", "consumers have");
   if (waiting === undefined) return health;
   return { level: "ok", text: `Serving clients; ${waiting} messages that no client is requesting` };

@@ -287,6 +287,7 @@ function render(status, query) {
   const { list, health, cluster_id, node_id, state, version, uptime, now, rows } = status;
   shownList = list;
   document.body.classList.remove("stale");
+  document.body.classList.toggle("follower", status.leader === "elsewhere");
   showHealth(health.level, health.text);
   const name = cluster_id === "" ? "NATS Streaming" : cluster_id;
   setText(byId("cluster"), name);
