@@ -1,10 +1,14 @@
 /** The `mirror` and `sources` of a stream configuration. The stream that either one copies from is its origin. */
 import { isReservedDestination, isServerSubject } from "../reserved_subjects.ts";
-import { covers, hasWildcard, overlap } from "../subjects.ts";
+import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
-import { isName } from "./names.ts";
+import { isLiteralSubject, isName, isSubject } from "./names.ts";
 import { readRule, ruleProblem, type SubjectRule } from "./stream_additions.ts";
+
+const SOURCES_MAX = 10_000;
+/** The overlap check is quadratic in this number. */
+const TRANSFORMS_MAX = 256;
 
 export interface Origin {
   /** The name of the origin stream. */
@@ -29,7 +33,11 @@ export function readOrigins(fields: JsonFields): Origins | ApiError {
   const mirror = fields.value("mirror");
   const sources = fields.value("sources") ?? [];
   if (!Array.isArray(sources)) throw new WrongField("sources");
-  const read = [...mirror === undefined ? [] : [mirror], ...sources].map(readOrigin);
+  if (sources.length > SOURCES_MAX) return invalidStream(`too many sources, maximum allowed is ${SOURCES_MAX}`);
+  const read = [
+    ...mirror === undefined ? [] : [readOrigin(mirror, "mirror")],
+    ...sources.map((each) => readOrigin(each, "source")),
+  ];
   const refusal = read.find((each) => "err_code" in each);
   if (refusal !== undefined) return refusal as ApiError;
   const origins = read as Origin[];
@@ -61,7 +69,7 @@ function sourcesProblem(sources: readonly Origin[]): ApiError | undefined {
 function invalidFilter(
   { filter_subject: filter = "", subject_transforms: transforms = [] }: Origin,
 ): string | undefined {
-  return [filter, ...transforms.map(({ src }) => src)].find((subject) => subject !== "" && !isPattern(subject));
+  return [filter, ...transforms.map(({ src }) => src)].find((subject) => subject !== "" && !isSubject(subject));
 }
 
 /** Returns whether the filters of two different transforms are related. */
@@ -70,15 +78,11 @@ function hasPair({ subject_transforms: transforms = [] }: Origin, related: (a: s
   return filters.some((a, i) => filters.some((b, j) => i !== j && related(a, b)));
 }
 
-function isPattern(subject: string): boolean {
-  return !/[\s\0]|^\.|\.\.|\.$|(^|\.)>\./.test(subject);
-}
-
 /** The server writes both prefixes into protocol lines, so they must be literal subjects. */
 export function externalProblem(
   { api = "", deliver = "" }: Partial<NonNullable<Origin["external"]>>,
 ): ApiError | undefined {
-  const isLiteral = (subject: string) => isPattern(subject) && !hasWildcard(subject);
+  const isLiteral = (subject: string) => subject === "" || isLiteralSubject(subject);
   if (!isLiteral(deliver)) {
     return badRequest(10024, `stream external delivery prefix ${JSON.stringify(deliver)} must not contain wildcards`);
   }
@@ -93,14 +97,17 @@ function badRequest(err_code: number, description: string): ApiError {
   return { code: 400, err_code, description };
 }
 
-function readOrigin(value: unknown): Origin | ApiError {
+function readOrigin(value: unknown, kind: "mirror" | "source"): Origin | ApiError {
   const fields = new JsonFields(value);
   const name = fields.text("name") ?? "";
-  const sequence = fields.whole("opt_start_seq") ?? 0;
-  const time = fields.text("opt_start_time") ?? "";
+  const sequence = fields.sequence("opt_start_seq") ?? 0;
+  const time = fields.time("opt_start_time") ?? "";
   const filter = fields.text("filter_subject") ?? "";
   const rules = (fields.value("subject_transforms") ?? []) as readonly unknown[];
   if (!Array.isArray(rules)) throw new WrongField("subject_transforms");
+  if (rules.length > TRANSFORMS_MAX) {
+    return invalidStream(`too many subject transforms in a ${kind}, maximum allowed is ${TRANSFORMS_MAX}`);
+  }
   const transforms = rules.map((rule) => readRule(rule)).filter((rule) => rule !== undefined);
   const given = fields.value("external");
   const external = given === undefined ? undefined : new JsonFields(given);
@@ -109,14 +116,15 @@ function readOrigin(value: unknown): Origin | ApiError {
   const { unknown } = fields;
   if (unknown !== undefined) return invalidStream(`this server does not support "${unknown}" of a stream's origin`);
   if (!isName(name)) {
-    return invalidStream("the name of a stream's origin is required and can not contain '.', '*', '>'");
+    return kind === "mirror"
+      ? badRequest(10142, "mirrored stream name is invalid")
+      : badRequest(10141, "sourced stream name is invalid");
   }
   if (sequence > 0 && time !== "") return ApiErrors.mirrorWithTwoStarts;
   if (filter !== "" && transforms.length > 0) return ApiErrors.originWithFilterAndTransforms;
-  const problem = transforms.map((rule) => ruleProblem("an origin's subject transform", rule)).find(Boolean) ??
+  const problem = transforms.map((rule) => ruleProblem(kind, rule)).find(Boolean) ??
     externalProblem({ api, deliver });
   if (problem !== undefined) return problem;
-  if (time !== "" && Number.isNaN(Date.parse(time))) throw new WrongField("opt_start_time");
   return {
     name,
     ...(sequence > 0 ? { opt_start_seq: sequence } : {}),

@@ -248,7 +248,8 @@ export class MirrorReader {
     }
     session.last = { sequence, number, pending };
     this.pending = pending;
-    if (sequence > session.position) this.#sink.push(message);
+    // An origin that has not reached the start sequence yet delivers from its end.
+    if (sequence > session.position && sequence >= session.consumer.start) this.#sink.push(message);
   }
 
   #handleStatus(session: Session, { code, lastNumber, flowSubject }: Status): void {

@@ -171,7 +171,7 @@ export class MirrorWriter implements MessageSink {
         const result = results.next();
         if (!("sequence" in result)) refusal ??= result;
         else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
-          republishing.send(operation.messages, i, result);
+          republishing.send(operation.messages, i, result, operation.time);
         }
       }
     }
