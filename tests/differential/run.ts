@@ -9,8 +9,9 @@ import { findOracle, startOracle, startOurs } from "./servers.ts";
 import { shrink } from "./shrink.ts";
 
 const USAGE = `usage: deno task test:differential [options]
-  --seed N      the first seed (1)
-  --count N     the number of histories (100; 1 with --seed)
+  --from N      the first seed (1)
+  --count N     the number of histories (100)
+  --seed N,N    only these seeds
   --steps N     the steps of a history (50)
   --nodes 1|3   run this server standalone or as a cluster (1)
   --grace MS    how long a difference must last (1000)
@@ -20,8 +21,7 @@ const USAGE = `usage: deno task test:differential [options]
   --self        compare nats-server with a second nats-server, to test the test`;
 
 interface Options {
-  readonly seed: number;
-  readonly count: number;
+  readonly seeds: readonly number[];
   readonly steps: number;
   readonly nodes: 1 | 3;
   readonly grace: number;
@@ -33,21 +33,23 @@ interface Options {
 
 function parseOptions(args: string[]): Options {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const numbers = { from: text, count: text, steps: text, nodes: text, grace: text, shrink: text };
   const flags = { streams: flag, strict: flag, self: flag };
   const { values } = parseArgs({
     args,
-    options: { seed: text, count: text, steps: text, nodes: text, grace: text, shrink: text, ...flags },
+    options: { ...numbers, ...flags, seed: text },
   });
-  const number = (name: Exclude<keyof Options, keyof typeof flags>, fallback: number, minimum = 1): number => {
+  const number = (name: keyof typeof numbers, fallback: number, minimum = 1): number => {
     const value = Number(values[name] ?? fallback);
     if (Number.isSafeInteger(value) && value >= minimum) return value;
     throw new Error(`--${name} ${values[name]} is not an integer of at least ${minimum}`);
   };
   const nodes = number("nodes", 1);
   if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
+  if (!/^\d+(,\d+)*$/.test(values.seed ?? "1")) throw new Error(`--seed ${values.seed} is not a list of integers`);
   return {
-    seed: number("seed", 1),
-    count: number("count", values.seed === undefined ? 100 : 1),
+    seeds: values.seed?.split(",").map(Number) ??
+      Array.from({ length: number("count", 100) }, (_, i) => number("from", 1) + i),
     steps: number("steps", 50),
     nodes,
     grace: number("grace", 1000),
@@ -68,7 +70,7 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
   const sightings = new Map(known.map((entry) => [entry, 0]));
   const failures = new Map<string, number[]>();
   let [steps, failed] = [0, 0];
-  for (let seed = options.seed; seed < options.seed + options.count; seed++) {
+  for (const seed of options.seeds) {
     const comparison = { expectedUrl, actualUrl: urls[seed % urls.length]!, known, graceMs: options.grace };
     const history = generateHistory(seed, options.steps).filter((step) => !(options.streams && "consumer" in step));
     const outcome = await runSeed(seed, history, comparison);
@@ -85,7 +87,7 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
     );
   }
   for (const [{ name }, count] of sightings) console.log(`known, in ${count} histories: ${name}`);
-  for (const [key, seeds] of failures) console.log(`FAILED ${key}: seeds ${seeds.join(" ")}`);
+  for (const [key, seeds] of failures) console.log(`FAILED ${key}: --seed ${seeds.join()}`);
   console.log(`${steps} steps agreed`);
   return failed;
 }
@@ -139,7 +141,7 @@ async function main(): Promise<number> {
   } finally {
     await scenario.end(failed === undefined);
   }
-  console.log(`differential: ${options.count - failed} passed, ${failed} failed`);
+  console.log(`differential: ${options.seeds.length - failed} passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
 }
 
