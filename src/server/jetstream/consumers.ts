@@ -24,6 +24,7 @@ import { contentsOf } from "./contents.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
+import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "./mirror_consumers.ts";
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import { clusterInfo, type StreamChannel } from "./stream_info.ts";
@@ -160,9 +161,36 @@ function namesProblem(name: string, filter: string, config: JsonFields, durably:
 }
 
 function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
-  const name = asked.name || asked.config.name || parts.nuid.next();
-  const key = keyOf(channel.stream.config.name, name);
-  return parts.mutations.run(key, () => createOrUpdate(parts, channel, { ...asked, name }));
+  const { config: stream } = channel.stream;
+  const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => parts.nuid.next());
+  const { name } = config;
+  return parts.mutations.run(
+    keyOf(stream.name, name),
+    () =>
+      isDurableSourcing(config)
+        ? createOrReset(parts, channel, config)
+        : createOrUpdate(parts, channel, { ...asked, name, config }),
+  );
+}
+
+/** A mirror or source connects to an interest stream or a work queue. */
+async function createOrReset(parts: ConsumerParts, channel: StreamChannel, wanted: NamedConfig): Promise<ApiAnswer> {
+  const { name } = wanted;
+  const requested = await startOf(parts, channel, wanted);
+  if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  const present = channel.consumers.get(name);
+  if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
+  const plan = planSourcing(wanted, requested.kind === "sequence" ? requested.sequence : channel.last + 1, present);
+  const start: Start = { kind: "sequence", sequence: plan.start };
+  const group = present?.group ?? { name: consumerGroup(name, true) };
+  const setting = settingOf(parts, channel, { name, config: plan.config, group }, start);
+  const reset: Operation = { kind: "restart consumer", channel: channel.name, consumer: name, start };
+  const refusal = await commitOn(parts, present === undefined ? [setting] : [setting, reset]);
+  if (refusal !== undefined) return refusal;
+  if (present === undefined) parts.advisories.consumer(channel.stream.config.name, name, "create");
+  const consumer = channel.consumers.get(name);
+  if (consumer === undefined) return ApiErrors.consumerNotFound;
+  return infoOf(parts, channel, asBegun({ ...consumer, begunAt: Math.min(plan.start - 1, channel.last) }));
 }
 
 async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
