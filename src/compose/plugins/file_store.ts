@@ -4,7 +4,7 @@ import { millisFromNanos } from "../../protocol/units.ts";
 import type { StorePlugin } from "../registry.ts";
 import { openFileStore } from "../../store/file/mod.ts";
 import { inspectNode } from "../../store/file/inspect.ts";
-import { storeLimits } from "./store_limits.ts";
+import { durableStoreLimits } from "./store_limits.ts";
 
 /** How far the files of a cluster's node may be behind what it was told to keep. */
 const FLUSH_LAG = 250;
@@ -12,14 +12,14 @@ const FLUSH_LAG = 250;
 export const fileStore: StorePlugin = {
   disownment: ({ streaming: { dir } }) => `remove ${dir}/server.dat`,
   nodeOf: ({ streaming: { dir, file } }, { files }) => inspectNode(files, dir, file.crcPolynomial),
-  open(options, system) {
+  async open(options, system) {
     const { files, clock, random, log, commands } = system;
     const { dir: directory, cluster: { clustered, sync = true } } = options.streaming;
     const { sliceMaxAge, syncOnFlush, ...file } = options.streaming.file;
     const { readCaches } = bufferSizes(system.usage?.().memoryLimit);
     return openFileStore({
       ...file,
-      limits: storeLimits(options),
+      limits: await durableStoreLimits(options, system),
       directory,
       sync: clustered ? sync : syncOnFlush,
       sliceMaxAge: millisFromNanos(sliceMaxAge),

@@ -19,7 +19,7 @@ import {
 import type { TlsFiles } from "./database_errors.ts";
 import { connectMysql } from "./mysql.ts";
 import { connectPostgres } from "./postgres.ts";
-import { storeLimits } from "./store_limits.ts";
+import { durableStoreLimits } from "./store_limits.ts";
 import { readTextFile } from "./texts.ts";
 
 /** Where `max_open_conns` sets no limit. */
@@ -50,7 +50,7 @@ export const sqlStore: StorePlugin = {
       const ports = { database, dialect, clock: system.clock, log: system.log };
       await prepareTables(ports);
       return openSqlStore({
-        limits: storeLimits(options),
+        limits: await durableStoreLimits(options, system),
         isEager: sql.noCaching,
         ...(ftGroup === "" ? {} : { owner: new Nuid(system.random).next() }),
         ...(packet === undefined ? {} : { packet }),

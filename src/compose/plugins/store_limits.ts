@@ -1,18 +1,42 @@
 /** Options → limits of stores. */
 import { type Options, parseDuration } from "../../config/mod.ts";
+import { StoreFailed } from "../../ports/store.ts";
 import { agreedLimits, checkLimits, type StoreLimits } from "../../store/limits.ts";
 import type { ChannelLimits, ConfiguredLimits } from "../../protocol/limits.ts";
 import { notedLimits } from "../../protocol/jetstream/mod.ts";
+import { type NoteOpener, SEALED_NOTE } from "../../protocol/sealed_notes.ts";
 import type { Millis } from "../../protocol/units.ts";
+import type { System } from "../registry.ts";
 
 /** The configured limits in the stores' form. */
-export function storeLimits({ streaming: { limits, cluster } }: Options): StoreLimits {
+export function storeLimits(
+  { streaming: { limits, cluster } }: Options,
+  openNotes: NoteOpener = withoutKey,
+): StoreLimits {
   const { channels, ...global } = configuredLimits(limits);
   // Whether there may be one more channel is decided before its store is made.
-  if (!cluster.clustered) return { maxChannels: 0, global, channels, noted: notedLimits };
+  if (!cluster.clustered) {
+    return { maxChannels: 0, global, channels, noted: (own, notes) => notedLimits(own, openNotes(notes)) };
+  }
   // A cluster's limits are agreed upon: a node must neither refuse nor forget what the others keep.
   checkLimits({ maxChannels: 0, global, channels });
   return agreedLimits;
+}
+
+/** The same for a store that reads each stream's limits from its metadata records during recovery, which may be encrypted. */
+export async function durableStoreLimits(options: Options, system: System): Promise<StoreLimits> {
+  if (!options.streaming.encrypt) return storeLimits(options);
+  const { noteOpenerOf } = await import("./encryption.ts");
+  return storeLimits(options, noteOpenerOf(options, system));
+}
+
+/** Recovery must end before it takes an encrypted stream for a channel and evicts its messages. */
+function withoutKey(notes: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  if (![...notes.values()].some((text) => text.startsWith(SEALED_NOTE))) return notes;
+  throw new StoreFailed(
+    "refused",
+    "the store holds encrypted streams: give -encrypt and the key that it was written with",
+  );
 }
 
 type Configured = Options["streaming"]["limits"];

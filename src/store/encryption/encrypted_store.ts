@@ -1,4 +1,4 @@
-/** Seals the payloads of messages before they are stored; wraps any store. */
+/** Wraps any store, and encrypts messages, summaries and channel metadata records on their way into it. */
 import type { Buffer } from "node:buffer";
 import type { Random } from "../../ports/random.ts";
 import {
@@ -9,7 +9,10 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
+import type { NoteOpener } from "../../protocol/sealed_notes.ts";
 import { EncryptedLog } from "./encrypted_log.ts";
+import { NoteCipher } from "./encrypted_notes.ts";
+import { MessageCipher } from "./message_cipher.ts";
 import { AES, CHACHA, type Cipher, masterKey } from "./sealer.ts";
 import { WrappedStore } from "../wrapped_store.ts";
 
@@ -35,6 +38,16 @@ export function encrypted(inner: Store, options: EncryptionOptions): Store {
   return new EncryptedStore(inner, master, cipher, options.random);
 }
 
+/**
+ * Returns what the inner store needs to read a stream's limits during recovery, before the wrapper sees the records. Leaves
+ * the key intact. Throws as {@link encrypted}.
+ */
+export function noteOpener(options: EncryptionOptions): NoteOpener {
+  requireKey(options);
+  const cipher = new NoteCipher(masterKey(options.key), cipherOf(options), options.random);
+  return (notes) => cipher.open(notes);
+}
+
 /** Throws StoreFailed `refused` when there is no key. */
 export function requireKey({ key }: EncryptionOptions): void {
   if (key.length === 0) throw new StoreFailed("refused", "encryption key required");
@@ -58,6 +71,7 @@ class EncryptedStore extends WrappedStore {
   readonly #master: Buffer;
   readonly #cipher: Cipher;
   readonly #random: Random;
+  readonly #notes: NoteCipher;
   readonly readOwner?: () => string;
   readonly writeOwner?: (text: string) => void;
 
@@ -66,6 +80,7 @@ class EncryptedStore extends WrappedStore {
     this.#master = master;
     this.#cipher = cipher;
     this.#random = random;
+    this.#notes = new NoteCipher(master, cipher, random);
     if (inner.readOwner !== undefined) this.readOwner = () => inner.readOwner!();
     if (inner.writeOwner !== undefined) this.writeOwner = (text) => inner.writeOwner!(text);
   }
@@ -75,16 +90,31 @@ class EncryptedStore extends WrappedStore {
     const state = await this.inner.recover();
     if (state === undefined) return undefined;
     const channels = new Map<string, RecoveredChannel>();
-    for (const [name, channel] of state.channels) channels.set(name, { ...channel, store: this.wrap(channel.store) });
+    for (const [name, channel] of state.channels) {
+      const notes = channel.notes === undefined ? {} : { notes: this.#notes.open(channel.notes) };
+      channels.set(name, { ...channel, ...notes, store: this.wrap(channel.store) });
+    }
     await checkKey(channels);
+    for (const channel of state.channels.values()) await this.#migrateNotes(channel);
     return { ...state, channels };
   }
 
+  /** Encrypts the records of earlier releases, so that each record has one stored key from then on. */
+  async #migrateNotes({ store: { notes: log }, notes }: RecoveredChannel): Promise<void> {
+    if (log === undefined || notes === undefined) return;
+    try {
+      if (this.#notes.migrate(notes, log)) await log.flush();
+    } catch (error) {
+      // The log keeps the changes and writes them once there is free space.
+      if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
+    }
+  }
+
   protected wrap(channel: ChannelStore): ChannelStore & { readonly messages: EncryptedLog } {
-    const salt = new Uint8Array(4);
-    this.#random.fill(salt);
-    const messages = new EncryptedLog(channel.name, channel.messages, this.#master, this.#cipher, salt);
-    return { ...channel, messages };
+    const { name, messages: inner, notes } = channel;
+    const cipher = new MessageCipher(name, this.#master, this.#cipher, this.#random, inner.last + 1);
+    const messages = new EncryptedLog(name, inner, cipher);
+    return { ...channel, messages, ...(notes === undefined ? {} : { notes: this.#notes.wrap(notes) }) };
   }
 }
 

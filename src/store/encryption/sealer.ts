@@ -1,6 +1,7 @@
-/** Sealing the payloads of one channel; the bytes are described in `file/FORMAT.md`. */
+/** Authenticated encryption with one derived key; the bytes are described in `file/FORMAT.md`. */
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, createHash } from "node:crypto";
+import type { Random } from "../../ports/random.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
 
 /** The ciphers, by the code that stands before what they sealed. */
@@ -12,18 +13,18 @@ const TAG_SIZE = 16;
 /** Bytes that sealing adds: code, nonce, tag. */
 export const SEALED_OVERHEAD = 1 + NONCE_SIZE + TAG_SIZE;
 
-/** Sealed data cannot be opened; the message is the reference's. */
+/** Sealed data cannot be opened; the message is the Go server's. */
 export class SealBroken extends Error {
   override readonly name = "SealBroken";
 }
 
-/** The key that all channels' keys are made of. */
+/** Returns the key that all others are derived from. */
 export function masterKey(key: Uint8Array): Buffer {
   return createHash("sha256").update(key).digest();
 }
 
-/** A channel's key. The zero bytes before the master key are part of the format. */
-function channelKey(master: Buffer, channel: string): Buffer {
+/** Returns the key of a channel, or of another purpose. The leading zero bytes are part of the Go server's format. */
+export function derivedKey(master: Buffer, channel: string): Buffer {
   const name = Buffer.from(channel, "utf8");
   return createHash("sha256").update(Buffer.concat([Buffer.alloc(33 + name.length), master, Buffer.from("."), name]))
     .digest();
@@ -35,18 +36,18 @@ export class Sealer {
   readonly #nonce = Buffer.alloc(NONCE_SIZE);
 
   /**
-   * @param channel whose key is made of the master key; `undefined`: that one itself
-   * @param salt four bytes of chance
-   * @param next the sequence that the channel stores next
+   * @param channel the name that the key is derived for; `undefined`: the master key itself
+   * @param salt four random bytes
+   * @param next the counter of the first nonce
    */
   constructor(master: Buffer, channel: string | undefined, cipher: Cipher, salt: Uint8Array, next: Sequence) {
-    this.#key = channel === undefined ? master : channelKey(master, channel);
+    this.#key = channel === undefined ? master : derivedKey(master, channel);
     this.#cipher = cipher;
     this.#nonce.set(salt.subarray(0, 4));
     this.#nonce.writeBigUInt64BE(BigInt(next), 4);
   }
 
-  /** Seals `from[start, end)` into `into` at `at`, which has room for {@link SEALED_OVERHEAD} bytes more. Returns the offset behind. */
+  /** Seals `from[start, end)` into `into` at `at`, which has room for {@link SEALED_OVERHEAD} bytes more. Returns the end offset. */
   seal(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
     into[at++] = this.#cipher;
     into.set(this.#nonce, at);
@@ -64,6 +65,13 @@ export class Sealer {
     into.set(cipher.getAuthTag(), at);
     this.#advance();
     return at + TAG_SIZE;
+  }
+
+  /** Seals `bytes` into a new buffer. */
+  sealed(bytes: Uint8Array): Uint8Array {
+    const into = new Uint8Array(bytes.length + SEALED_OVERHEAD);
+    this.seal(bytes, 0, bytes.length, into, 0);
+    return into;
   }
 
   /** Opens what {@link seal} made, with either cipher. Throws SealBroken. */
@@ -94,6 +102,13 @@ export class Sealer {
       if (this.#nonce[i] !== 0) return;
     }
   }
+}
+
+/** Returns a sealer whose nonces start at one of 2^84 random places, for a key that every run and every node shares. */
+export function sealerWithRandomNonce(master: Buffer, name: string, cipher: Cipher, random: Random): Sealer {
+  const salt = new Uint8Array(4);
+  random.fill(salt);
+  return new Sealer(master, name, cipher, salt, random.below(2 ** 32) * 2 ** 20 + random.below(2 ** 20));
 }
 
 /** Whether stored data was sealed, by its first byte. */

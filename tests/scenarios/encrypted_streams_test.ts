@@ -1,0 +1,48 @@
+/** With encryption on, no file of a server shows a subject, a key of a bucket or a filter. */
+import assert from "node:assert/strict";
+import { AckPolicy, jetstreamManager } from "@nats-io/jetstream";
+import { Kvm } from "@nats-io/kv";
+import { connect } from "@nats-io/transport-node";
+import { startServer } from "../../mod.ts";
+import { scenario } from "../support/scenario.ts";
+
+function filesWith(text: string, directory: string): string[] {
+  return [...Deno.readDirSync(directory)].flatMap(({ name, isDirectory }) => {
+    const path = `${directory}/${name}`;
+    if (isDirectory) return filesWith(text, path);
+    return new TextDecoder("latin1").decode(Deno.readFileSync(path)).includes(text) ? [path] : [];
+  });
+}
+
+for (const clustered of [false, true]) {
+  scenario(
+    `no file shows a subject, and a restart keeps the stream's limits; clustered: ${clustered}`,
+    async (world) => {
+      const cluster = clustered ? { clustered, cluster_bootstrap: true, cluster_trailing_logs: 1 } : {};
+      const flags = { jetstream: true, port: 0, store: "file", dir: world.folder, max_msgs: 1, ...cluster };
+      const withBucket = async (use: (bucket: Awaited<ReturnType<Kvm["create"]>>, url: string) => Promise<void>) => {
+        await using server = await startServer({ ...flags, encryption_key: "k" });
+        const connection = await connect({ servers: server.url });
+        await use(await new Kvm(connection).create("b"), server.url).finally(() => connection.close());
+      };
+      await withBucket(async (bucket, url) => {
+        for (const key of ["telling.1", "telling.2", "telling.3"]) await bucket.put(key, "v");
+        const connection = await connect({ servers: url });
+        const { streams, consumers } = await jetstreamManager(connection);
+        await streams.purge("KV_b", { filter: "$KV.b.telling.2" });
+        await consumers.add("KV_b", {
+          durable_name: "c",
+          filter_subject: "$KV.b.telling.1",
+          ack_policy: AckPolicy.All,
+        });
+        await connection.close();
+      });
+      assert.deepEqual(filesWith("telling", world.folder), []);
+      await assert.rejects(startServer(flags), clustered ? Error : /the store holds encrypted streams/);
+      await assert.rejects(startServer({ ...flags, encryption_key: "other" }), /key/);
+      await withBucket(async (bucket) => {
+        assert.deepEqual(await Array.fromAsync(await bucket.keys()), ["telling.1", "telling.3"]);
+      });
+    },
+  );
+}
