@@ -7,7 +7,7 @@ export { backup } from "./backup.ts";
 export { channel } from "./channel.ts";
 export { client } from "./client.ts";
 export { cluster } from "./cluster.ts";
-export { jetstream } from "./jetstream.ts";
+export { jetstream } from "./migrate.ts";
 export { pub } from "./pub.ts";
 export { read } from "./read.ts";
 export { restore } from "./restore.ts";

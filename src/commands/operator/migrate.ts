@@ -1,5 +1,5 @@
 /** `jetstream`: taking channels to JetStream while everything runs. What does it is loaded when it is asked for. */
-import type { ConsumerPlan, StreamPlan, Target } from "../../jetstream/mod.ts";
+import type { ConsumerPlan, StreamPlan, Target } from "../../migrate/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { ChannelView, CopiedSubscription, SubscriptionView } from "../../protocol/administration.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
@@ -18,8 +18,8 @@ import {
   wantedOf,
   wholeOf,
   withTarget,
-} from "./jetstream_places.ts";
-import { bridge, endBridge } from "./jetstream_bridge.ts";
+} from "./migrate_places.ts";
+import { bridge, endBridge } from "./migrate_bridge.ts";
 import { operatorCommand, type TypedOrder, type Verb } from "./operator_command.ts";
 import { type Look, look, nameOf, seen } from "./sub.ts";
 import { shown, table } from "./table.ts";

@@ -1,8 +1,8 @@
 /** `jetstream bridge`: applications publish to JetStream before everybody else has gone there. */
-import type { Bridge, StreamPlan, Target } from "../../jetstream/mod.ts";
+import type { Bridge, StreamPlan, Target } from "../../migrate/mod.ts";
 import { CommandFailed } from "../command.ts";
 import { NotPermitted } from "./complaints.ts";
-import { chosenOf, type JetStreamModule, load, lookAround, TO, TO_USAGE, withTarget } from "./jetstream_places.ts";
+import { chosenOf, type JetStreamModule, load, lookAround, TO, TO_USAGE, withTarget } from "./migrate_places.ts";
 import type { TypedOrder, Verb } from "./operator_command.ts";
 import { StreamingPublisher } from "./streaming_publisher.ts";
 import { shown } from "./table.ts";

@@ -1,6 +1,6 @@
 /** What the command `jetstream` works between: the streaming servers, the servers with JetStream, and the plan. */
 import type { Options } from "../../config/mod.ts";
-import type { Source, StreamPlan, Target } from "../../jetstream/mod.ts";
+import type { Source, StreamPlan, Target } from "../../migrate/mod.ts";
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -10,14 +10,14 @@ import { parseOrderLine } from "./order_line.ts";
 import { shown } from "./table.ts";
 
 /** Loaded when it is needed. */
-export type JetStreamModule = typeof import("../../jetstream/mod.ts");
+export type JetStreamModule = typeof import("../../migrate/mod.ts");
 
 /** Where JetStream is, for every verb that needs it. */
 export const TO = { "to": "value", "to-config": "value" } as const;
 export const TO_USAGE = "[--to <url>]";
 
 export function load(): Promise<JetStreamModule> {
-  return import("../../jetstream/mod.ts");
+  return import("../../migrate/mod.ts");
 }
 
 interface Around {
@@ -92,7 +92,7 @@ export async function withTarget(
   jetstream: JetStreamModule,
   work: (target: Target) => Promise<void>,
 ): Promise<void> {
-  const { connectToJetStream } = await import("../../compose/plugins/jetstream_client.ts");
+  const { connectToJetStream } = await import("../../compose/plugins/migration_client.ts");
   const { io } = order;
   const connection = await connectToJetStream(targetOptions(order), io.systemWith(io.files)).catch((error: Error) => {
     throw new CommandFailed(`${error.message}; say where JetStream is with --to`, false, NO_ANSWER);

@@ -2,7 +2,7 @@
  * What it costs to copy a channel to JetStream: time, and the processor time of everybody who has a part in it, which says more
  * on a machine that has other things to do; and how long those who publish meanwhile wait. Needs a `nats-server`.
  *
- *     deno run -A tests/bench/jetstream_bench.ts [messages]
+ *     deno run -A tests/bench/migration_bench.ts [messages]
  */
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
 import { Scenario } from "../support/scenario.ts";
