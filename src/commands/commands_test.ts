@@ -52,7 +52,7 @@ Deno.test("what names no command is left to the server", () => {
 
 Deno.test("the program's help names every command, and each has help of its own", async () => {
   const help = parseCommandLine(["-help"], { read: () => "", env: () => undefined });
-  const [, section = ""] = (help.kind === "exit" ? help.stdout : "").split("\nCommands, ");
+  const [, section = ""] = (help.kind === "exit" ? help.stdout : "").split(/\nCommands |\nExamples:/);
   const named = [...section.matchAll(/^ {4}(\S.*?) {2}/gm)].flatMap(([, names]) => names!.split(", "));
   assert.deepEqual(named.toSorted(), commandNames.toSorted());
   for (const name of named) {

@@ -101,6 +101,8 @@ export interface Nats {
   page(path: string, query: URLSearchParams): NatsPage | undefined;
   /** Answers tools that ask through NATS with these pages, by their paths without {@link page}'s common beginning. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
+  /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */
+  onReloadRequest?(reload: () => Promise<void>): void;
   /** Has the log say where clients connect: called once the monitoring pages are there. Absent where nobody does. */
   announce?(): void;
   /** Clients that connect wait until this is called. Absent where others let them in. */

@@ -27,6 +27,8 @@ export interface Host {
   readonly monitor: (
     page: (path: string, query: URLSearchParams, address?: string) => Awaitable<Page | undefined>,
   ) => Promise<MonitorListener | undefined>;
+  /** Reads the configuration again, as on SIGHUP. Rejects with the reason for a refusal. Absent: nothing can. */
+  readonly reload?: () => Promise<void>;
   /** The server has failed and fallen silent; the process should end with `code`. */
   readonly onFatal: (reason: string, code: number) => void;
 }

@@ -29,6 +29,7 @@ import { StandingPart } from "../standstill/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
+import { jetStreamLines } from "./jetstream_banner.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
 import { type Choice, choiceOf, loadParts } from "./parts.ts";
@@ -138,6 +139,7 @@ class Serving implements RunningServer {
     if (nats.account !== undefined) this.#report("store", "warning", storeWarnings(this.#options, this.#host));
     nats.answerWith?.((path, query) => this.#monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
+    if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);
     nats.announce?.();
     void this.#greetClients(nats);
     const bus = await this.#connect(nats, "general");
@@ -249,7 +251,7 @@ class Serving implements RunningServer {
     this.#partitions.watch();
   }
 
-  #banner(store: Store, { journal }: StreamingServer): string[] {
+  #banner(store: Store, { journal, jetstream, info }: StreamingServer): string[] {
     const { dir, limits, cluster } = this.#options.streaming;
     const names = limits.channels.map(({ name }) => name);
     const { nodeId, logPath = "" } = journal;
@@ -258,6 +260,7 @@ class Serving implements RunningServer {
       `Message store is ${store.name}`,
       ...(dir === "" ? [] : [`Store location: ${dir}`]),
       ...limitsTable({ ...configuredLimits(limits), names, resolved: machineLimits(this.#options) }),
+      ...(jetstream === undefined ? [] : jetStreamLines(this.#options, info.account ?? "")),
     ];
   }
 

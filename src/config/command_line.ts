@@ -112,12 +112,13 @@ function answerRequests(
   { stores, sourceCommit = () => "" }: CommandLineIo,
 ): ExitRequest | undefined {
   const print = (stdout: string): ExitRequest => ({ kind: "exit", code: 0, stdout, stderr: "" });
-  if (givenValue(flags, "flag.version") === true) return print(ownVersionText(sourceCommit));
+  const version = () => print(ownVersionText(sourceCommit, givenValue(flags, "nats.jetstream") === true));
+  if (givenValue(flags, "flag.version") === true) return version();
   if (givenValue(flags, "flag.help") === true) return print(usage(stores));
   if (givenValue(flags, "flag.help_tls") === true) return print(tlsUsage());
   const [word] = flags.rest;
   if (word === undefined) return undefined;
-  if (word.toLowerCase() === "version") return print(ownVersionText(sourceCommit));
+  if (word.toLowerCase() === "version") return version();
   if (word.toLowerCase() === "help") return print(usage(stores));
   return { kind: "exit", code: 1, stdout: "", stderr: `unrecognized command: ${quoted(word)}\n` };
 }

@@ -83,7 +83,9 @@ function checkRun(name: string, run: Run): void {
   const result = parseCommandLine(run.args, ioOf(run));
   if (run.outcome === "config_error" || run.outcome === "crash") {
     const stderr = clearerErrors.get(name) ?? run.stderr;
-    assert.deepEqual(result, { kind: "exit", code: 1, stdout: "", stderr });
+    const withoutHints = result.kind === "exit" &&
+      { ...result, stderr: result.stderr.replaceAll(/.*: hint: .*\n/g, "") };
+    assert.deepEqual(withoutHints, { kind: "exit", code: 1, stdout: "", stderr });
     return;
   }
   if (run.outcome === "start_error" && run.stdout !== "") {

@@ -87,7 +87,10 @@ for (const { text, stderr } of mistakes) {
     const result = parseCommandLine(["-c", "t.conf", "-sc", "none.conf"], world({ "t.conf": text }));
     assert.equal(result.kind, "exit");
     const expected = otherErrors.get(text) ?? stderr;
-    assert.deepEqual(sortedLines(result.kind === "exit" ? result.stderr : ""), sortedLines(expected));
+    assert.deepEqual(
+      sortedLines(result.kind === "exit" ? result.stderr.replaceAll(/.*: hint: .*\n/g, "") : ""),
+      sortedLines(expected),
+    );
   });
 }
 
@@ -160,7 +163,7 @@ Deno.test("a file in UTF-16 with its mark is read, either way round", () => {
 
 Deno.test("bytes that are no UTF-8 are refused in names and values, with their place", () => {
   const error = (place: string, byte: string) => ({
-    error: `b.conf:${place}: the byte 0x${byte} is no text in UTF-8: save the file as UTF-8`,
+    error: `b.conf:${place}: the byte 0x${byte} is not valid UTF-8: save the file as UTF-8`,
   });
   assert.deepEqual(savedAs('a: "é"\ndir: "donn', [0xe9], 'es"\n'), error("2:11", "e9"));
   assert.deepEqual(savedAs("dir: donn", [0xe9], "es"), error("1:10", "e9"));
@@ -184,7 +187,7 @@ Deno.test("a variable of the environment that is no text is named", () => {
   const env = () => {
     throw new Error("not valid unicode");
   };
-  const error = "the environment variable DATA is no text in UTF-8";
+  const error = "the environment variable DATA is not valid UTF-8";
   assert.deepEqual(valueOrError("dir: $DATA", { ...world(), env }), { error });
 });
 

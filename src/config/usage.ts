@@ -1,6 +1,7 @@
 /** The texts of `-help` and `-help_tls`, made from the rows. */
 import { CIPHER_SUITES, CURVES } from "./nats/mod.ts";
 import { defaultOptions } from "./defaults.ts";
+import { NATS_FILLED_IN } from "./effective_options.ts";
 import { getField, HELP_SECTIONS, OPTION_ROWS, type OptionRow, type ValueKind } from "./rows/mod.ts";
 import { millisText } from "./language/mod.ts";
 import { listedStores, type StoreType } from "./store_type.ts";
@@ -16,44 +17,69 @@ const PLACEHOLDERS: Readonly<Record<ValueKind, string>> = {
   special: "<string>",
 };
 
-/** What the program does instead of serving. */
-const COMMANDS = `Commands, each with a -help of its own:
-    pub, read                      Send messages to a channel, and print those that it has
-    channel, sub, client, cluster  Look after servers that run
-    backup, restore                Copy channels of servers that run to a file, and bring them back
-    jetstream                      Take channels and durables to JetStream while everything runs
-    inspect, export-go             Say what a stopped server's folders hold, or write them for the Go server
-    completion                     Have a shell complete the names of commands and options
+const INTRODUCTION = `
+A NATS server with durable streams that serves JetStream and NATS Streaming (STAN) on the same data.
+
+Usage: nats-streaming-server [options]
+       nats-streaming-server <command> [arguments]
+
+Commands (each has its own -h):
+    pub, read                      Publish to a channel; print its messages
+    channel, sub, client, cluster  Manage a running server
+    backup, restore                Back up channels and streams to a file; restore them
+    jetstream                      Migrate channels and durables to another JetStream server
+    inspect, export-go             Check a stopped server's data; convert it for the Go server
+    completion                     Print a shell completion script
+
+Examples:
+    # One server for JetStream and STAN clients, with data in ./data and a status page on port 8222
+    nats-streaming-server -js -sd data -m 8222
+
+    # The first node of a three-node cluster
+    nats-streaming-server -js -sd data -server_name n1 -cluster_name c1 \\
+        -cluster nats://0.0.0.0:6222 -routes nats://host2:6222,nats://host3:6222
+
+    # Take over from a Go server, with its configuration file and its data
+    nats-streaming-server -c stan.conf
+
+Options take one dash or two. Disable a boolean with =false, e.g. -administration=false.
 `;
+
+const WIDTH = 100;
+/** The column at which the descriptions of options start. */
+const MARGIN = 40;
 
 /** The text of `-help`, with its final line feed. */
 export function usage(stores?: readonly StoreType[]): string {
-  const sections = HELP_SECTIONS.flatMap((section) => {
+  const sections = HELP_SECTIONS.map((section) => {
     const rows = OPTION_ROWS.filter((row) => row.section === section && row.flags !== undefined && row.idle !== true);
-    if (rows.length === 0) return [];
-    const width = Math.max(...rows.map((row) => usageNames(row).length));
-    return [`${section}:\n${rows.map((row) => usageLine(row, width, stores)).join("")}`];
+    return `${section}:\n${rows.map((row) => usageLines(row, stores)).join("")}`;
   });
-  return `\nUsage: nats-streaming-server [options]\n\n${sections.join("\n")}\n${COMMANDS}\n`;
+  return `${INTRODUCTION}\n${sections.join("\n")}\n`;
 }
 
-/** The explanations of a section begin in one column, behind its widest names. */
-function usageLine(row: OptionRow, width: number, stores: readonly StoreType[] | undefined): string {
-  return `${usageNames(row).padEnd(width)} ${helpOf(row, stores).replaceAll("`", "")}${defaultOf(row)}\n`;
+/** Wraps the description at the right margin. Names that are too wide for their column get a line of their own. */
+function usageLines(row: OptionRow, stores: readonly StoreType[] | undefined): string {
+  const names = usageNames(row);
+  const lines = names.length < MARGIN - 1 ? [names.padEnd(MARGIN - 1)] : [names, " ".repeat(MARGIN - 1)];
+  for (const word of `${helpOf(row, stores).replaceAll("`", "")}${defaultOf(row)}`.split(/(?<!\(default:) /)) {
+    if (lines.at(-1)!.length + 1 + word.length > WIDTH) lines.push(" ".repeat(MARGIN - 1));
+    lines[lines.length - 1] += ` ${word}`;
+  }
+  return `${lines.join("\n")}\n`;
 }
 
-/** What an option is, in one line; of the store's type also which there are. */
+/** Returns an option's one-line description; for the store type, with the available types. */
 export function helpOf({ field, help }: OptionRow, stores: readonly StoreType[] = []): string {
   return field === "streaming.store" && stores.length > 0 ? `${help}: ${listedStores(stores)}` : help;
 }
 
 function usageNames(row: OptionRow): string {
   const flags = row.flags ?? [];
-  const short = flags.length > 1 ? `-${flags[0]},` : "";
+  const short = flags.length > 1 && flags[0]!.length <= 3 ? `-${flags[0]},` : "";
   const long = flags.at(-1) ?? "";
   const dashes = /^[a-z]{2}[a-z_]/.test(long) ? "--" : "-";
-  const bool = row.field === undefined ? "" : "[=<bool>]";
-  const value = row.kind === "bool" ? bool : ` ${row.placeholder ?? PLACEHOLDERS[row.kind]}`;
+  const value = row.kind === "bool" ? "" : ` ${row.placeholder ?? PLACEHOLDERS[row.kind]}`;
   return `    ${short.padEnd(6)}${dashes}${long}${value}`;
 }
 
@@ -62,7 +88,9 @@ function defaultOf(row: OptionRow): string {
     return /^(none|false)$/.test(row.defaultText) ? "" : ` (default: ${row.defaultText.replaceAll("`", "")})`;
   }
   if (row.field === undefined) return "";
-  const value = getField(defaultOptions(), row.field);
+  const options = defaultOptions();
+  Object.assign(options.nats, NATS_FILLED_IN);
+  const value = getField(options, row.field);
   if (value === "" || value === null || value === undefined || value === false || value === 0 || value === 0n) {
     return "";
   }
@@ -79,8 +107,8 @@ ${CURVES.map((name) => `    ${name}\n`).join("")}`;
 }
 
 const TLS_INTRODUCTION = `
-TLS for clients is configured in a tls block of the configuration file, TLS between
-routes in the same block inside of the cluster block, e.g.
+Configure TLS for clients in a tls block of the configuration file, and TLS for routes
+in the same block inside the cluster block. For example:
 
     tls {
         cert_file:      "./certs/server-cert.pem"
@@ -101,6 +129,6 @@ routes in the same block inside of the cluster block, e.g.
         ]
     }
 
-Names of versions 1.3 and below are accepted; suites that the runtime does not have
-any more are left out of the offer.
+All of the names below are accepted. Cipher suites that the runtime no longer supports
+are not offered.
 `;

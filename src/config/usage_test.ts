@@ -1,14 +1,14 @@
-/** The help texts: every section and flag of the reference is there, but for what this server refuses. */
+/** The help texts: they have every section and flag of the Go server, and this server's own. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/parts.ts";
 import { parseCommandLine } from "./command_line.ts";
 import { HELP_SECTIONS } from "./rows/option_row.ts";
-import { OPTION_ROWS } from "./rows/option_rows.ts";
+import { OPTION_ROWS, serverFlags } from "./rows/option_rows.ts";
 import { checkStart } from "./start_checks.ts";
 import { tlsUsage, usage } from "./usage.ts";
 import { RELEASE, versionText } from "./version.ts";
 
-/** Long names that the help lists, by section. */
+/** The long names that the Go server's help lists, by section. */
 const listed: Readonly<Partial<Record<(typeof HELP_SECTIONS)[number], string>>> = {
   "Streaming Server Options": "cluster_id store dir max_channels max_subs max_msgs max_bytes max_age max_inactivity " +
     "nats_server stan_config hb_interval hb_timeout hb_fail_count ft_group signal encrypt encryption_cipher encryption_key " +
@@ -28,25 +28,29 @@ const listed: Readonly<Partial<Record<(typeof HELP_SECTIONS)[number], string>>> 
   "Authorization Options": "user pass auth",
   "TLS Options": "tls tlscert tlskey tlsverify tlscacert",
   "NATS Clustering Options": "routes cluster",
-  "Further Options": "max_deliver backoff dead_letter administration page_login store_dir jetstream",
   "Common Options": "help version help_tls",
 };
 
-Deno.test("help begins with a blank line and the usage, then the sections in their order", () => {
-  const text = usage();
-  assert.ok(text.startsWith("\nUsage: nats-streaming-server [options]\n\nStreaming Server Options:\n"));
-  const titles = [...text.matchAll(/^(\S.* Options):$/gm)].map((match) => match[1]);
-  assert.deepEqual(titles, HELP_SECTIONS.filter((section) => section in listed));
+Deno.test("help starts with one sentence, the commands and three examples, and fits in 100 columns", () => {
+  const text = usage(STORES);
+  assert.match(text, /^\n[^\n]+\.\n\nUsage: nats-streaming-server \[options\]\n[^]+\nCommands[^]+\nExamples:\n/);
+  assert.deepEqual([...text.matchAll(/^(\S.* Options):$/gm)].map((match) => match[1]), HELP_SECTIONS);
+  assert.deepEqual(text.split("\n").filter((line) => line.length > 100), []);
+  const examples = [...text.replaceAll(/\\\n +/g, "").matchAll(/^ {4}nats-streaming-server (-.*)$/gm)];
+  const clustered = examples.map(({ 1: line = "" }) => {
+    const parsed = parseCommandLine(line.split(" "), { read: () => "port: 4222", env: () => undefined });
+    assert.ok(parsed.kind === "run" && checkStart(parsed.options, STORES) === undefined, line);
+    return parsed.options.streaming.cluster.clustered;
+  });
+  assert.deepEqual(clustered, [false, true, false]);
 });
 
-Deno.test("every section lists the flags of the reference, and one has what it lacks", () => {
+Deno.test("help lists every flag, and the Go server's in their sections", () => {
+  const namesIn = (text: string) => [...text.matchAll(/^ {4}(?:-\w+, *| {6})--?(\w+)/gm)].map((match) => match[1]);
+  assert.deepEqual(namesIn(usage()).toSorted(), serverFlags().toSorted());
   for (const [section, flags] of Object.entries(listed)) {
-    const body = usage().split(`\n${section}:\n`)[1]?.split("\n\n")[0] ?? "";
-    const names = body.split("\n").filter((line) => line !== "").map((line) => {
-      assert.match(line, /^ {4}(?:-\w+,)? *-{1,2}\w+/, line);
-      return /--?(\w+)(?=[[ =]|$)/.exec(line.replace(/^ +-\w+, */, ""))?.[1];
-    });
-    assert.deepEqual(names.toSorted(), flags.split(" ").toSorted(), section);
+    const names = namesIn(usage().split(`\n${section}:\n`)[1]!.split("\n\n")[0]!);
+    assert.deepEqual(flags.split(" ").filter((flag) => !names.includes(flag)), [], section);
   }
 });
 
@@ -67,6 +71,8 @@ const companions: Readonly<Record<string, string>> = {
   tlscacert: "-tlscacert pem -tlscert pem -tlskey pem",
   routes: "-routes nats://localhost:6222 -cluster nats://localhost:6222",
   cluster: "-cluster nats://localhost:6222",
+  t: "-t -c file",
+  cluster_links_listen: "-cluster_links_listen :7000",
   signal: "-signal quit=1",
   remote_syslog: "-remote_syslog udp://localhost:514",
 };
@@ -86,12 +92,13 @@ Deno.test("the start takes every flag that help offers", () => {
   }
 });
 
-Deno.test("help names the default of what is on, or chosen, when nobody says anything", () => {
-  const line = (flag: string) => usage().split("\n").find((each) => each.includes(`-${flag}`)) ?? "";
+Deno.test("help shows the defaults that are not empty", () => {
+  const line = (flag: string) =>
+    usage().replaceAll(/\n {39}/g, "").split("\n").find((each) => each.includes(`--${flag}`)) ?? "";
   assert.match(line("cluster_sync"), / \(default: true\)$/);
   assert.match(line("file_sync"), / \(default: true\)$/);
-  assert.match(line("cluster_node_id"), / \(default: a random id\)$/);
-  assert.match(line("cluster_log_path"), / \(default: \.raft in the store's folder\)$/);
+  assert.match(line("cluster_node_id"), / \(default: a random ID\)$/);
+  assert.match(line("cluster_log_path"), / \(default: \.raft in the store's directory\)$/);
   assert.ok(!line("cluster_raft_logging").includes("default"));
   assert.ok(!line("nats_server").includes("default"));
 });
@@ -119,6 +126,7 @@ Deno.test("the version names both servers as ever, then this project's own relea
   const sources = { commit: "", date: "" };
   const binary = { commit: "0123456789", date: "2026-01-02T03:04:05Z" };
   const unstamped = "$" + "Format:%H$";
+  assert.match(versionText(sources, unstamped, true), /^[^\n]*, nats-server: v2\.11\.0\n/);
   assert.equal(versionText(sources, unstamped), `${line}\n${own}\n`);
   assert.equal(versionText(sources, "abcdef0123456789"), `${line}\n${own}, git commit: abcdef0123\n`);
   assert.equal(

@@ -1,10 +1,13 @@
 /** Which server this is and which it stands for. */
 
-/** The version of the reference whose behaviour this server has; shown in logs and monitoring. */
+/** The version of the Go server that this server is compatible with; shown in logs and monitoring. */
 export const VERSION = "0.25.6";
 
 /** The NATS server version that the embedded server stands for. */
 export const NATS_VERSION = "2.9.24";
+
+/** The version that it reports with JetStream enabled: clients derive the available API from it. */
+export const JETSTREAM_NATS_VERSION = "2.11.0";
 
 /** What a release was made of, and when. Both are empty in the sources. */
 export interface Build {
@@ -28,13 +31,14 @@ export const RELEASE = "1.3.0";
 const ARCHIVED = "$Format:%H$";
 
 /** What `-version` prints. `noted`: the commit that git or npm has noted beside the sources, empty where there is none. */
-export function ownVersionText(noted: () => string): string {
-  return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? noted() : ARCHIVED);
+export function ownVersionText(noted: () => string, jetstream = false): string {
+  return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? noted() : ARCHIVED, jetstream);
 }
 
 /** Scripts take words of the first line by their place, so that a release tells its origin behind them. */
-export function versionText({ commit, date }: Build, archived: string): string {
-  const versions = `nats-streaming-server version ${VERSION}, nats-server: v${NATS_VERSION}`;
+export function versionText({ commit, date }: Build, archived: string, jetstream = false): string {
+  const nats = jetstream ? JETSTREAM_NATS_VERSION : NATS_VERSION;
+  const versions = `nats-streaming-server version ${VERSION}, nats-server: v${nats}`;
   const first = commit === "" ? versions : `${versions}, git commit: ${commit}, built: ${date}`;
   const origin = commit || (archived.startsWith("$") ? "" : archived.slice(0, 10));
   return `${first}\nnats-streaming-deno ${RELEASE}${origin === "" ? "" : `, git commit: ${origin}`}\n`;

@@ -11,171 +11,171 @@ export type Size = number | string;
 
 /** Every flag by each of its names, without dashes. What is left out or `undefined` has its default. */
 export interface ServerFlags {
-  /** Name of the streaming cluster that clients ask for. */
+  /** Cluster ID that STAN clients connect to. */
   readonly cluster_id?: string | undefined;
   /** The same as `cluster_id`. */
   readonly cid?: string | undefined;
-  /** Where messages are kept: MEMORY, FILE or SQL. */
+  /** Store type: MEMORY, FILE or SQL. */
   readonly store?: string | undefined;
   /** The same as `store`. */
   readonly st?: string | undefined;
-  /** Root folder of a FILE store. */
+  /** Root directory of a FILE store. */
   readonly dir?: string | undefined;
-  /** Name of the fault tolerance group: several servers share one store, one of them is active. */
+  /** Fault tolerance group: servers that share one store, with one of them active. */
   readonly ft_group?: string | undefined;
-  /** A new request for a durable subscription closes the one in use instead of being refused. */
+  /** Replace an active durable subscription instead of refusing a duplicate. */
   readonly replace_durable?: boolean | undefined;
-  /** Carry out what operators order over NATS; switched off with -administration=false. */
+  /** Enable admin commands. */
   readonly administration?: boolean | undefined;
-  /** Let users of NATS sign in on the status page, see messages and look after channels. */
+  /** Let NATS users sign in on the status page to browse messages and run admin commands. */
   readonly page_login?: boolean | undefined;
-  /** URLs of external NATS servers, comma separated; without it the embedded server runs. */
+  /** Comma-separated URLs of external NATS servers to use instead of the embedded one. */
   readonly nats_server?: string | undefined;
   /** The same as `nats_server`. */
   readonly ns?: string | undefined;
-  /** Use TLS towards the NATS server; its certificate is verified. */
+  /** Connect to the NATS server with TLS and verify its certificate. */
   readonly secure?: boolean | undefined;
-  /** Private key of our client certificate. */
+  /** Private key of the client certificate. */
   readonly tls_client_key?: string | undefined;
-  /** Our client certificate towards NATS. */
+  /** Client certificate for connections to the NATS server. */
   readonly tls_client_cert?: string | undefined;
-  /** Authorities that the NATS server's certificate is verified against. */
+  /** CA certificates that verify the NATS server. */
   readonly tls_client_cacert?: string | undefined;
-  /** Time between heartbeats to a client. */
+  /** Interval between heartbeats to a STAN client. */
   readonly hb_interval?: Duration | undefined;
   /** The same as `hb_interval`. */
   readonly hbi?: Duration | undefined;
-  /** How long a client has to answer a heartbeat. */
+  /** Timeout for a client's reply to a heartbeat. */
   readonly hb_timeout?: Duration | undefined;
   /** The same as `hb_timeout`. */
   readonly hbt?: Duration | undefined;
-  /** Heartbeats without answer after which a client is closed. */
+  /** Number of missed heartbeats after which a client is closed. */
   readonly hb_fail_count?: number | undefined;
   /** The same as `hb_fail_count`. */
   readonly hbf?: number | undefined;
-  /** Encrypt stored messages. */
+  /** Encrypt stored messages and stream metadata. */
   readonly encrypt?: boolean | undefined;
-  /** AES or CHACHA, in any letter case. */
+  /** Cipher for new data: AES or CHACHA. */
   readonly encryption_cipher?: string | undefined;
-  /** Encryption key; better given in the variable NATS_STREAMING_ENCRYPTION_KEY of the environment. */
+  /** Encryption key; prefer the environment variable NATS_STREAMING_ENCRYPTION_KEY. */
   readonly encryption_key?: string | undefined;
-  /** Debug lines of the streaming part. */
+  /** Enable debug logging for the streaming server. */
   readonly stan_debug?: boolean | undefined;
   /** The same as `stan_debug`. */
   readonly SD?: boolean | undefined;
-  /** Trace lines of the streaming part. */
+  /** Enable trace logging for the streaming server. */
   readonly stan_trace?: boolean | undefined;
   /** The same as `stan_trace`. */
   readonly SV?: boolean | undefined;
-  /** Debug and trace lines of the streaming part. */
+  /** Enable debug and trace logging for the streaming server. */
   readonly SDV?: boolean | undefined;
-  /** Name of this server in the lines of a syslog, to tell several apart. */
+  /** Name that identifies this server in syslog. */
   readonly syslog_name?: string | undefined;
-  /** Publishes that are gathered into one write at most. */
+  /** Maximum number of publishes in one write batch. */
   readonly io_batch_size?: number | undefined;
-  /** Does nothing: publishes that come while others are being written are written together without a wait. */
+  /** Does nothing: publishes that arrive during a write are batched without a delay. */
   readonly io_sleep_time?: number | undefined;
-  /** Most channels; 0 is unlimited. */
+  /** Maximum number of channels; 0 is unlimited. */
   readonly max_channels?: number | undefined;
   /** The same as `max_channels`. */
   readonly mc?: number | undefined;
-  /** Most subscriptions of a channel; 0 is unlimited. */
+  /** Maximum number of subscriptions per channel; 0 is unlimited. */
   readonly max_subs?: number | undefined;
   /** The same as `max_subs`. */
   readonly msu?: number | undefined;
-  /** Most messages of a channel; 0 is unlimited. */
+  /** Maximum number of messages per channel; 0 is unlimited. */
   readonly max_msgs?: number | undefined;
   /** The same as `max_msgs`. */
   readonly mm?: number | undefined;
-  /** Most bytes of a channel's messages; 0 is unlimited. */
+  /** Maximum total size of messages per channel; 0 is unlimited. */
   readonly max_bytes?: Size | undefined;
   /** The same as `max_bytes`. */
   readonly mb?: Size | undefined;
-  /** How long a message is kept; 0s is unlimited. */
+  /** Maximum age of a channel's messages; 0s is unlimited. */
   readonly max_age?: Duration | undefined;
   /** The same as `max_age`. */
   readonly ma?: Duration | undefined;
-  /** Time without new message and without active subscription after which a channel is deleted; 0s is never. */
+  /** Delete a channel after this long without a publish or an active subscription; 0s is never. */
   readonly max_inactivity?: Duration | undefined;
   /** The same as `max_inactivity`. */
   readonly mi?: Duration | undefined;
-  /** Most deliveries of a message to a subscription that does not acknowledge it; 0 is unlimited. */
+  /** Maximum number of delivery attempts per message and subscription; 0 is unlimited. */
   readonly max_deliver?: number | undefined;
-  /** How long each delivery waits for its ack, first to last, e.g. 5s,1m,10m; the last wait repeats. */
+  /** Ack wait for each delivery attempt, e.g. 5s,1m,10m; the last value repeats. */
   readonly backoff?: readonly string[] | undefined;
-  /** Channel that gets what was delivered `max_deliver` times without an ack. */
+  /** Channel that receives messages after `max_deliver` unacknowledged attempts. */
   readonly dead_letter?: string | undefined;
-  /** Replicate to other nodes; needs a FILE or SQL store. */
+  /** Run as a node of a Raft cluster; requires a FILE or SQL store. */
   readonly clustered?: boolean | undefined;
-  /** Name of this node; used when the store has none yet. */
+  /** ID of this node; used only if the store has none yet. */
   readonly cluster_node_id?: string | undefined;
-  /** Begin a new cluster of this node alone when there is no state. */
+  /** Bootstrap a new single-node cluster if this node has no state. */
   readonly cluster_bootstrap?: boolean | undefined;
-  /** Names of the nodes that begin the cluster together. */
+  /** IDs of the nodes that form the initial cluster. */
   readonly cluster_peers?: readonly string[] | undefined;
-  /** Folder of the replication log. */
+  /** Directory of the Raft log and snapshots. */
   readonly cluster_log_path?: string | undefined;
-  /** Log entries kept in memory. */
+  /** Number of Raft log entries cached in memory. */
   readonly cluster_log_cache_size?: number | undefined;
-  /** Snapshots kept. */
+  /** Number of snapshots to retain. */
   readonly cluster_log_snapshots?: number | undefined;
-  /** Log entries left behind a snapshot. */
+  /** Number of Raft log entries to retain after a snapshot. */
   readonly cluster_trailing_logs?: number | undefined;
-  /** Sync the replication log and the messages to the disk before they count as stored. */
+  /** Fsync the Raft log before acknowledging, and fsync the message store. */
   readonly cluster_sync?: boolean | undefined;
-  /** Log what the replication does. */
+  /** Log Raft activity. */
   readonly cluster_raft_logging?: boolean | undefined;
-  /** Let NATS requests to the leader add and remove nodes. */
+  /** Accept the Go server's NATS requests that add and remove nodes. */
   readonly cluster_allow_add_remove_node?: boolean | undefined;
-  /** Start although messages of a snapshot could not be fetched; dangerous. */
+  /** Start even if a snapshot's messages cannot be fetched from peers; may lose messages. */
   readonly cluster_proceed_on_restore_failure?: boolean | undefined;
-  /** Let nodes that can reach each other talk directly; all others, and what a link cannot do, use NATS. */
+  /** Use direct TCP links between nodes where possible, and NATS otherwise. */
   readonly cluster_links?: boolean | undefined;
-  /** Address and port where other nodes reach this one directly. */
+  /** Listen address for direct links. */
   readonly cluster_links_listen?: string | undefined;
-  /** Rewrite files with many dead records. */
+  /** Compact the subscription and client files. */
   readonly file_compact_enabled?: boolean | undefined;
-  /** Per cent of dead records from which a file is rewritten. */
+  /** Percentage of obsolete records that triggers compaction. */
   readonly file_compact_frag?: number | undefined;
-  /** Seconds between two rewrites of a file, at least. */
+  /** Minimum number of seconds between compactions of a file. */
   readonly file_compact_interval?: number | undefined;
-  /** Size from which a file is rewritten. */
+  /** Minimum file size for compaction. */
   readonly file_compact_min_size?: Size | undefined;
-  /** Bytes gathered before a write. */
+  /** Size of the write buffer. */
   readonly file_buffer_size?: Size | undefined;
-  /** Verify checksums of records. */
+  /** Verify record checksums. */
   readonly file_crc?: boolean | undefined;
   /** Polynomial of the CRC-32 checksums. */
   readonly file_crc_poly?: number | undefined;
-  /** Sync to the disk with every flush. */
+  /** Fsync on every flush, before acknowledging. */
   readonly file_sync?: boolean | undefined;
-  /** Most messages of a slice file; 0 follows the channel's limits. */
+  /** Maximum number of messages per slice file; 0 derives it from the channel's limits. */
   readonly file_slice_max_msgs?: number | undefined;
-  /** Most bytes of a slice file with its index. */
+  /** Maximum size of a slice file, including its index. */
   readonly file_slice_max_bytes?: Size | undefined;
-  /** Time a slice file takes new messages, counted from its first; 0s follows the channel's limits. */
+  /** Maximum time span of a slice file; 0s derives it from the channel's limits. */
   readonly file_slice_max_age?: Duration | undefined;
-  /** Program to call with a slice file that is about to be removed. */
+  /** Program that archives a slice file instead of its being deleted. */
   readonly file_slice_archive_script?: string | undefined;
-  /** Files to keep open at most; 0: half of what the process may have open. */
+  /** Maximum number of open files; 0 is half of the process's limit. */
   readonly file_fds_limit?: number | undefined;
-  /** Channels recovered at the same time when starting. */
+  /** Number of channels recovered in parallel at start-up. */
   readonly file_parallel_recovery?: number | undefined;
-  /** Cut files that end in the middle of a record; messages may be lost. */
+  /** Truncate files that end in a partial record; may lose messages. */
   readonly file_truncate_bad_eof?: boolean | undefined;
-  /** Bytes read ahead; 0 switches it off. */
+  /** Size of the read-ahead buffer; 0 disables it. */
   readonly file_read_buffer_size?: Size | undefined;
-  /** Time between automatic flushes and syncs; zero or negative switches them off. */
+  /** Interval between background flushes and fsyncs; zero or negative disables them. */
   readonly file_auto_sync?: Duration | undefined;
-  /** Kind of database: mysql or postgres. */
+  /** Database driver: mysql or postgres. */
   readonly sql_driver?: string | undefined;
-  /** Where and how to connect, in the form of the Go driver. */
+  /** Data source name, in the Go driver's format. */
   readonly sql_source?: string | undefined;
-  /** Write every subscription change at once. */
+  /** Write every subscription change immediately. */
   readonly sql_no_caching?: boolean | undefined;
-  /** Most connections to the database at a time; 0 stands for 10. */
+  /** Maximum number of database connections; 0 means 10. */
   readonly sql_max_open_conns?: number | undefined;
-  /** Does nothing: messages that come together are always written together. */
+  /** Does nothing: messages are always inserted in batches. */
   readonly sql_bulk_insert_limit?: number | undefined;
   /** Address to listen on. */
   readonly addr?: string | undefined;
@@ -187,43 +187,43 @@ export interface ServerFlags {
   readonly port?: number | undefined;
   /** The same as `port`. */
   readonly p?: number | undefined;
-  /** Name of the server; unique in a NATS cluster. */
+  /** Server name; must be unique in a cluster. */
   readonly server_name?: string | undefined;
   /** The same as `server_name`. */
   readonly name?: string | undefined;
   /** The same as `server_name`. */
   readonly n?: string | undefined;
-  /** Address told to clients instead of the one listened on. */
+  /** Address to advertise to clients. */
   readonly client_advertise?: string | undefined;
-  /** File for the process id. */
+  /** File to write the process ID to. */
   readonly pid?: string | undefined;
   /** The same as `pid`. */
   readonly P?: string | undefined;
-  /** Folder for a file that lists the ports in use. */
+  /** Directory for a file that lists the ports in use. */
   readonly ports_file_dir?: string | undefined;
-  /** Port for monitoring; -1 picks a free one. */
+  /** HTTP port for monitoring and the status page; -1 picks a free one. */
   readonly http_port?: number | undefined;
   /** The same as `http_port`. */
   readonly m?: number | undefined;
-  /** Port for monitoring by HTTPS, with the certificate of the `tls` block. */
+  /** HTTPS port for monitoring; uses the server's TLS certificate. */
   readonly https_port?: number | undefined;
   /** The same as `https_port`. */
   readonly ms?: number | undefined;
-  /** Accepted; this server has no profiling port. */
+  /** No effect: this server has no profiling port. */
   readonly profile?: number | undefined;
-  /** File for log lines. */
+  /** Log file. */
   readonly log?: string | undefined;
   /** The same as `log`. */
   readonly l?: string | undefined;
-  /** Bytes from which the log file is rotated; 0 never. */
+  /** Size in bytes at which the log file is rotated; 0 is never. */
   readonly log_size_limit?: number | undefined;
-  /** Put the time into log lines. */
+  /** Timestamp log lines. */
   readonly logtime?: boolean | undefined;
   /** The same as `logtime`. */
   readonly T?: boolean | undefined;
-  /** Times in UTC. */
+  /** Use UTC for log timestamps. */
   readonly logtime_utc?: boolean | undefined;
-  /** Log to the system's log. */
+  /** Log to the local syslog. */
   readonly syslog?: boolean | undefined;
   /** The same as `syslog`. */
   readonly s?: boolean | undefined;
@@ -231,68 +231,68 @@ export interface ServerFlags {
   readonly remote_syslog?: string | undefined;
   /** The same as `remote_syslog`. */
   readonly r?: string | undefined;
-  /** Debug lines of the NATS part. */
+  /** Enable debug logging for the NATS server. */
   readonly debug?: boolean | undefined;
   /** The same as `debug`. */
   readonly D?: boolean | undefined;
-  /** Trace lines of the NATS part. */
+  /** Enable protocol tracing for the NATS server. */
   readonly trace?: boolean | undefined;
   /** The same as `trace`. */
   readonly V?: boolean | undefined;
-  /** Debug and trace lines of the NATS part. */
+  /** Enable debug logging and tracing for the NATS server. */
   readonly DV?: boolean | undefined;
-  /** Trace, those of the system account too. */
+  /** Enable tracing, including the system account. */
   readonly VV?: boolean | undefined;
-  /** Debug and verbose trace. */
+  /** Enable debug logging and verbose tracing. */
   readonly DVV?: boolean | undefined;
-  /** Most bytes of a payload in a trace line; 0 shows all. */
+  /** Maximum payload bytes in a trace line; 0 is unlimited. */
   readonly max_traced_msg_len?: number | undefined;
-  /** User that clients must name; our own connections use it too. */
+  /** User name required of clients; the streaming server uses it too. */
   readonly user?: string | undefined;
-  /** Password of that user. */
+  /** Password for that user. */
   readonly pass?: string | undefined;
-  /** Token that clients must present; our own connections use it too. */
+  /** Token required of clients; the streaming server uses it too. */
   readonly auth?: string | undefined;
-  /** With JetStream, and without `store`: a FILE store in the folder `streaming` below this one. */
+  /** Data directory: selects a FILE store in its subdirectory `streaming`, unless `store` is set. */
   readonly store_dir?: string | undefined;
   /** The same as `store_dir`. */
   readonly sd?: string | undefined;
-  /** Serve JetStream clients, too: a channel is a stream. */
+  /** Enable JetStream: streams, key-value buckets and object stores. */
   readonly jetstream?: boolean | undefined;
   /** The same as `jetstream`. */
   readonly js?: boolean | undefined;
-  /** TLS for clients, who need no certificate; false removes the TLS of the file. */
+  /** Enable TLS for clients; false disables the file's `tls` block. */
   readonly tls?: boolean | undefined;
   /** Server certificate. */
   readonly tlscert?: string | undefined;
   /** Private key of the server certificate. */
   readonly tlskey?: string | undefined;
-  /** TLS with client certificates. */
+  /** Enable TLS and require client certificates. */
   readonly tlsverify?: boolean | undefined;
-  /** Authorities for client certificates. */
+  /** CA certificates that verify clients. */
   readonly tlscacert?: string | undefined;
-  /** Routes to dial, comma separated. */
+  /** Comma-separated URLs of other servers' route ports. */
   readonly routes?: string | undefined;
-  /** URL to listen on for routes, e.g. nats://0.0.0.0:6222; empty switches routing off. */
+  /** Listen URL for routes, e.g. nats://0.0.0.0:6222; empty disables routes. */
   readonly cluster?: string | undefined;
   /** The same as `cluster`. */
   readonly cluster_listen?: string | undefined;
   /** Name of the NATS cluster. */
   readonly cluster_name?: string | undefined;
-  /** Address told to other servers. */
+  /** Route address to advertise to other servers. */
   readonly cluster_advertise?: string | undefined;
-  /** Do not tell clients of the other servers. */
+  /** Do not advertise other servers' URLs to clients. */
   readonly no_advertise?: boolean | undefined;
-  /** How often a route that was learnt is dialled again each second, 4 times at least. */
+  /** Number of reconnect attempts for a discovered route, one per second; at least 4. */
   readonly connect_retries?: number | undefined;
-  /** Configuration file, of both parts unless `-sc` names another for the streaming part. */
+  /** Configuration file; also holds the streaming options unless `-sc` is given. */
   readonly config?: string | undefined;
   /** The same as `config`. */
   readonly c?: string | undefined;
-  /** Configuration file of the streaming part, of both parts without `-c`. */
+  /** Streaming configuration file; also holds the NATS options unless `-c` is given. */
   readonly stan_config?: string | undefined;
   /** The same as `stan_config`. */
   readonly sc?: string | undefined;
-  /** Warnings of the configuration are errors; needs `-c`. The server starts when there are none. */
+  /** Treat NATS configuration warnings and ignored security keys as errors, and start if there are none; requires `-c`. */
   readonly t?: boolean | undefined;
 }

@@ -1,4 +1,4 @@
-/** SIGHUP: options read again while the server runs. Only those of the embedded NATS server can change. */
+/** Reloads the configuration of a running server, on SIGHUP or a system request. Only NATS options can change. */
 import { type Options, RELOAD_EXTERNAL, type ReloadApplied, RELOADED, type ReloadResult } from "../config/mod.ts";
 import type { RunningServer } from "../compose/mod.ts";
 import type { ServerLog } from "../system/mod.ts";
@@ -7,6 +7,7 @@ import type { ProcessFiles } from "./process_files.ts";
 
 export class Reloader {
   #inUse: Options;
+  #last: Promise<string | undefined> = Promise.resolve(undefined);
   readonly #reread: (inUse: Options) => ReloadResult;
   readonly #log: ServerLog;
   readonly #files: ProcessFiles;
@@ -22,16 +23,31 @@ export class Reloader {
     this.#files = files;
   }
 
-  /** Takes over what can change; says in the log what did, or why nothing. Never throws. */
-  reload(server: RunningServer): void {
+  /**
+   * Applies what can change and logs it. Resolves with the reason if the reload was refused; never rejects. Reloads run one
+   * at a time, so that an earlier one cannot overwrite a later one.
+   */
+  reload(server: RunningServer): Promise<string | undefined> {
+    return this.#last = this.#last.then(() => this.#reload(server));
+  }
+
+  async #reload(server: RunningServer): Promise<string | undefined> {
     const { streaming, nats } = this.#inUse;
     const isMonitored = nats.httpPort !== 0 || nats.httpsPort !== 0;
-    if (streaming.natsServer !== "" && !isMonitored) return this.#log.nats.warn(RELOAD_EXTERNAL);
-    const result = this.#reread(this.#inUse);
-    if (result.kind === "refused") return this.#log.nats.error(result.line);
-    this.#apply(result, server).catch((error: unknown) => {
-      this.#log.streaming.error(`Reload: ${error instanceof Error ? error.message : error}`);
-    });
+    if (streaming.natsServer !== "" && !isMonitored) {
+      this.#log.nats.warn(RELOAD_EXTERNAL);
+      return RELOAD_EXTERNAL;
+    }
+    try {
+      const result = this.#reread(this.#inUse);
+      if (result.kind === "applied") return void await this.#apply(result, server);
+      this.#log.nats.error(result.line);
+      return result.line;
+    } catch (error) {
+      const reason = `Reload: ${error instanceof Error ? error.message : error}`;
+      this.#log.streaming.error(reason);
+      return reason;
+    }
   }
 
   async #apply({ options, changed, warnings, lines }: ReloadApplied, server: RunningServer): Promise<void> {

@@ -70,14 +70,18 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
     else if (signal === "SIGTERM") ended.resolve(ExitCode.terminated);
     else if (signal === "SIGUSR1") log.reopen();
     else if (running === undefined) return;
-    else if (signal === "SIGHUP") reloader.reload(running);
+    else if (signal === "SIGHUP") void reloader.reload(running);
     else if (signal === "SIGUSR2") {
       log.nats.notice("Entering lame duck mode, stop accepting new clients");
       void running.lameDuck().then(() => ended.resolve(ExitCode.interrupted));
     }
   });
   const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
-  serve(options, { ...host, defaultStoreDir: natsServerDirectory(options) }).then(
+  const reload = async () => {
+    const refusal = running === undefined ? "the server is still starting" : await reloader.reload(running);
+    if (refusal !== undefined) throw new Error(refusal);
+  };
+  serve(options, { ...host, reload, defaultStoreDir: natsServerDirectory(options) }).then(
     (server) => {
       running = server;
       if (options.streaming.cluster.forceMembers.length > 0) return ended.resolve(ExitCode.interrupted);

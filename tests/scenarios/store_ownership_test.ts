@@ -4,6 +4,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { serve } from "../../src/compose/mod.ts";
 import { type Options, parseCommandLine } from "../../src/config/mod.ts";
+import { JETSTREAM_NATS_VERSION } from "../../src/config/version.ts";
 import { systemWith } from "../../src/process/mod.ts";
 import { systemFiles } from "../../src/system/mod.ts";
 import { RecordingLog } from "../support/recording_log.ts";
@@ -114,4 +115,26 @@ scenario("standalone servers that both serve JetStream across a route say so", a
   await first.log.untilLines(/also served by another server/);
   assert.match(await first.problems(), /also served by another server/);
   await second.server.stop();
+});
+
+scenario("the log describes JetStream, -v has its version, and a system request reloads the file", async (world) => {
+  const write = (more: string) =>
+    Deno.writeTextFileSync(
+      `${world.folder}/x.conf`,
+      `jetstream { store_dir: data, max_file: 1GB }\naccounts { $SYS { users: [{ user: s, password: p }] } }\n${more}`,
+    );
+  write("");
+  const { server, url } = await world.server(["-c", "x.conf"]);
+  assert.match(server.lines.join("\n"), /JetStream is enabled[^]*Store: +data\/streaming[^]*Max file store: +1.00 GB/);
+  const connection = await connect({ servers: url, user: "s", pass: "p" });
+  world.finally(() => connection.close());
+  assert.equal(connection.info!.version, JETSTREAM_NATS_VERSION);
+  const reload = async () =>
+    (await connection.request(`$SYS.REQ.SERVER.${server_id}.RELOAD`, "", { timeout: 30_000 })).string();
+  const { server_id } = connection.info!;
+  write("max_payload: 2048");
+  assert.doesNotMatch(await reload(), /"error"/);
+  await server.line(/Reloaded: max_payload = 2048/);
+  write("max_pending: 1GB");
+  assert.match(await reload(), /config reload not supported for MaxPending/);
 });

@@ -52,7 +52,7 @@ scenario("a new type of store is one file and one row", async (world) => {
   };
   Deno.writeTextFileSync(`${world.folder}/tape.conf`, 'streaming { store: "tape" }\n');
   assert.match(await run("-c", "tape.conf", "-clustered"), /clustering mode not supported with TAPE store type/);
-  assert.match(await run("-help"), /Where messages are kept: TAPE, MEMORY, FILE or SQL/);
+  assert.match(await run("-help"), /Store type: TAPE, MEMORY, FILE or SQL/);
   Deno.writeTextFileSync(
     `${world.folder}/program.ts`,
     `import { startServer } from "./project/mod.ts";

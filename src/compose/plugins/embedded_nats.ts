@@ -78,6 +78,7 @@ export const embeddedNats: BusPlugin = {
         return obstacleToJetStream(options.nats, account(server));
       },
       serveOwner: (owner) => streaming.serveOwner(owner),
+      onReloadRequest: (reload) => server.onReloadRequest(reload),
       answerWith: (page) => void (server.pages = page),
       page: (path, query) => monitoringPage(server, options.nats, path, query),
       reload: async (changed) => {

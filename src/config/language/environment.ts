@@ -1,11 +1,13 @@
-/** Variables of the environment, whose bytes may be anything. */
+/** Reads environment variables, which may hold any bytes. */
 import { ConfigError } from "./errors.ts";
 
-/** What a variable holds; `undefined` when it is not set. Throws {@link ConfigError} when that is no text. */
+/** Returns `undefined` if the variable is not set. Throws {@link ConfigError} if it cannot be read as text. */
 export function variableOf(env: (name: string) => string | undefined, name: string): string | undefined {
   try {
     return env(name);
   } catch (cause) {
-    throw new ConfigError(`the environment variable ${name} is no text in UTF-8`, { cause });
+    const isDenied = ["NotCapable", "PermissionDenied"].includes((cause as Error).name);
+    const problem = isDenied ? `cannot be read: run with --allow-env=${name}` : "is not valid UTF-8";
+    throw new ConfigError(`the environment variable ${name} ${problem}`, { cause });
   }
 }

@@ -285,7 +285,7 @@ export class Lexer {
     throw new ConfigError(
       `${this.#file}:${line}:${
         line === 1 ? column + 1 : column
-      }: the byte 0x${byte} is no text in UTF-8: save the file as UTF-8`,
+      }: the byte 0x${byte} is not valid UTF-8: save the file as UTF-8`,
     );
   }
 }

@@ -29,3 +29,9 @@ Deno.test("storage limits are numbers or strings with a unit", () => {
   assert.equal(limitsOf("domain: d"), undefined);
   assert.match(parse("jetstream { max_file: much }") as string, /max_file must be a size/);
 });
+
+Deno.test("a quoted number or boolean gets a hint after the Go server's error", () => {
+  assert.match(parse('port: "4222"') as string, /interface conversion.*\nx.conf:1:0: hint: remove the quotes/);
+  assert.match(parse('jetstream { enabled: "true" }') as string, /hint: remove the quotes/);
+  assert.doesNotMatch(parse("port: many") as string, /hint/);
+});

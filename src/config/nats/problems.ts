@@ -1,5 +1,11 @@
 /** Collects what is wrong with the NATS part of a file, each with its place. */
-import { ConfigError, type Entry, natsKind, type Node, withoutLogins } from "../language/mod.ts";
+import { type Entry, natsKind, type Node, withoutLogins } from "../language/mod.ts";
+
+/** Strings that would have the expected type without their quotes. */
+const QUOTED: ReadonlyMap<string, RegExp> = new Map([
+  ["int64", /^-?\d+(?:[kmgtpe]b?)?$/i],
+  ["bool", /^(?:true|false|yes|no|on|off)$/i],
+]);
 
 export class NatsProblems {
   readonly warnings: string[] = [];
@@ -20,6 +26,8 @@ export class NatsProblems {
 
   wrongType(at: Node, want: string, value: Node = at): undefined {
     this.error(at, `interface conversion: interface {} is ${natsKind(value.value)}, not ${want}`);
+    const isQuoted = typeof value.value === "string" && QUOTED.get(want)?.test(value.value) === true;
+    if (isQuoted) this.error(at, `hint: remove the quotes; a quoted value is a string, and ${want} is expected here`);
     return undefined;
   }
 
@@ -34,11 +42,6 @@ export class NatsProblems {
 
   integer(entry: Node): number | undefined {
     return typeof entry.value === "bigint" ? Number(entry.value) : this.wrongType(entry, "int64");
-  }
-
-  /** Throws one {@link ConfigError} with everything, warnings first, when there are errors. */
-  throwErrors(): void {
-    if (this.errors.length > 0) throw new ConfigError(this.text());
   }
 
   /** One line each and an empty one at the end, as the terminal shows it. */

@@ -11,8 +11,8 @@ const addressRows: readonly OptionRow[] = [
     ...KEY,
     kind: "special",
     keys: ["listen"],
-    help: "Client address: `host:port` or a port",
-    more: "Addresses of IP version 6 need quotes.",
+    help: "Listen address for clients: `host:port` or a port",
+    more: "IPv6 addresses need quotes.",
     defaultText: "none",
   },
   {
@@ -22,7 +22,7 @@ const addressRows: readonly OptionRow[] = [
     flags: ["a", "net", "addr"],
     keys: ["host", "net"],
     help: "Address to listen on",
-    more: "`0.0.0.0` and `::` alike stand for all of the machine's, IPv4 and IPv6.",
+    more: "`0.0.0.0` and `::` both mean all IPv4 and IPv6 interfaces.",
   },
   {
     ...MAIN,
@@ -38,8 +38,9 @@ const addressRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["n", "name", "server_name"],
     keys: ["server_name"],
-    help: "Name of the server; unique in a NATS cluster",
-    defaultText: "the server id",
+    help: "Server name; must be unique in a cluster",
+    section: "Embedded NATS Server Options",
+    defaultText: "the server ID",
   },
   {
     ...KEY,
@@ -47,7 +48,8 @@ const addressRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["client_advertise"],
     keys: ["client_advertise"],
-    help: "Address told to clients instead of the one listened on",
+    help: "Address to advertise to clients",
+    section: "Embedded NATS Server Options",
   },
   {
     ...MAIN,
@@ -55,7 +57,7 @@ const addressRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["P", "pid"],
     keys: ["pid_file", "pidfile"],
-    help: "File for the process id",
+    help: "File to write the process ID to",
   },
   {
     ...KEY,
@@ -63,7 +65,8 @@ const addressRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["ports_file_dir"],
     keys: ["ports_file_dir"],
-    help: "Folder for a file that lists the ports in use",
+    help: "Directory for a file that lists the ports in use",
+    section: "Embedded NATS Server Options",
   },
 ];
 
@@ -74,7 +77,7 @@ const monitoringRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["m", "http_port"],
     keys: ["http_port", "monitor_port"],
-    help: "Port for monitoring; -1 picks a free one",
+    help: "HTTP port for monitoring and the status page; -1 picks a free one",
     defaultText: "off",
   },
   {
@@ -83,16 +86,22 @@ const monitoringRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["ms", "https_port"],
     keys: ["https_port"],
-    help: "Port for monitoring by HTTPS, with the certificate of the `tls` block",
+    help: "HTTPS port for monitoring; uses the server's TLS certificate",
     defaultText: "off",
   },
   { ...KEY, kind: "special", keys: ["http"], help: "Monitoring address: `host:port` or a port", defaultText: "off" },
-  { ...KEY, kind: "special", keys: ["https"], help: "The same by HTTPS", defaultText: "off" },
+  {
+    ...KEY,
+    kind: "special",
+    keys: ["https"],
+    help: "HTTPS monitoring address: `host:port` or a port",
+    defaultText: "off",
+  },
   {
     ...KEY,
     kind: "special",
     keys: ["http_base_path"],
-    help: "Path in front of the NATS monitoring pages; `/streaming` stays at the root",
+    help: "Path prefix of the NATS monitoring endpoints; `/streaming` stays at the root",
     defaultText: "`/`",
   },
   {
@@ -101,7 +110,8 @@ const monitoringRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["profile"],
     keys: ["prof_port"],
-    help: "Accepted; this server has no profiling port",
+    help: "No effect: this server has no profiling port",
+    section: "Embedded NATS Server Options",
   },
 ];
 
@@ -112,7 +122,7 @@ const loggingRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["l", "log"],
     keys: ["log_file", "logfile"],
-    help: "File for log lines",
+    help: "Log file",
   },
   {
     ...KEY,
@@ -120,7 +130,8 @@ const loggingRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["log_size_limit"],
     keys: ["log_size_limit", "logfile_size_limit"],
-    help: "Bytes from which the log file is rotated; 0 never",
+    help: "Size in bytes at which the log file is rotated; 0 is never",
+    section: "Logging Options",
   },
   {
     ...LOGGING,
@@ -128,7 +139,7 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["T", "logtime"],
     keys: ["logtime"],
-    help: "Put the time into log lines",
+    help: "Timestamp log lines",
   },
   {
     ...KEY,
@@ -136,8 +147,9 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["logtime_utc"],
     keys: ["logtime_utc"],
-    help: "Times in UTC",
-    more: "As in the reference it has no effect before a reload changes the logging.",
+    help: "Use UTC for log timestamps",
+    section: "Logging Options",
+    more: "As in the Go server, it takes effect only after a reload that changes logging.",
   },
   {
     ...LOGGING,
@@ -145,7 +157,7 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["s", "syslog"],
     keys: ["syslog"],
-    help: "Log to the system's log",
+    help: "Log to the local syslog",
   },
   {
     ...LOGGING,
@@ -161,7 +173,7 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["D", "debug"],
     keys: ["debug"],
-    help: "Debug lines of the NATS part",
+    help: "Enable debug logging for the NATS server",
   },
   {
     ...LOGGING,
@@ -169,13 +181,13 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["V", "trace"],
     keys: ["trace"],
-    help: "Trace lines of the NATS part",
+    help: "Enable protocol tracing for the NATS server",
   },
   {
     kind: "bool",
     section: "Logging Options",
     flags: ["DV"],
-    help: "Debug and trace lines of the NATS part",
+    help: "Enable debug logging and tracing for the NATS server",
     defaultText: "false",
   },
   {
@@ -184,16 +196,24 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["VV"],
     keys: ["trace_verbose"],
-    help: "Trace, those of the system account too",
+    help: "Enable tracing, including the system account",
+    section: "Logging Options",
   },
-  { kind: "bool", flags: ["DVV"], help: "Debug and verbose trace", defaultText: "false" },
+  {
+    kind: "bool",
+    flags: ["DVV"],
+    help: "Enable debug logging and verbose tracing",
+    section: "Logging Options",
+    defaultText: "false",
+  },
   {
     ...KEY,
     field: "nats.maxTracedMsgLen",
     kind: "int",
     flags: ["max_traced_msg_len"],
     keys: ["max_traced_msg_len"],
-    help: "Most bytes of a payload in a trace line; 0 shows all",
+    help: "Maximum payload bytes in a trace line; 0 is unlimited",
+    section: "Logging Options",
   },
 ];
 
@@ -202,8 +222,8 @@ const tlsFlagRows: readonly OptionRow[] = [
     kind: "bool",
     section: "TLS Options",
     flags: ["tls"],
-    help: "TLS for clients, who need no certificate; false removes the TLS of the file",
-    more: "True needs `-tlscert` and `-tlskey`, also next to a `tls` block.",
+    help: "Enable TLS for clients; false disables the file's `tls` block",
+    more: "True requires `-tlscert` and `-tlskey`, even with a `tls` block.",
     defaultText: "false",
   },
   { kind: "string", section: "TLS Options", flags: ["tlscert"], help: "Server certificate", defaultText: "none" },
@@ -218,14 +238,14 @@ const tlsFlagRows: readonly OptionRow[] = [
     kind: "bool",
     section: "TLS Options",
     flags: ["tlsverify"],
-    help: "TLS with client certificates",
+    help: "Enable TLS and require client certificates",
     defaultText: "false",
   },
   {
     kind: "string",
     section: "TLS Options",
     flags: ["tlscacert"],
-    help: "Authorities for client certificates",
+    help: "CA certificates that verify clients",
     defaultText: "none",
   },
 ];
@@ -237,14 +257,14 @@ const routingFlagRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["routes"],
     placeholder: "<string, ...>",
-    help: "Routes to dial, comma separated",
+    help: "Comma-separated URLs of other servers' route ports",
   },
   {
     section: "NATS Clustering Options",
     field: "nats.cluster.listenFlag",
     kind: "string",
     flags: ["cluster_listen", "cluster"],
-    help: "URL to listen on for routes, e.g. nats://0.0.0.0:6222; empty switches routing off",
+    help: "Listen URL for routes, e.g. nats://0.0.0.0:6222; empty disables routes",
   },
 ];
 

@@ -41,8 +41,9 @@ export type KeyGroup =
   | "nats.websocket"
   | "nats.websocket.authorization";
 
-/** The groups of the help text, in their order. */
+/** The sections of the help text, in order. Except for the first, they are the Go server's. */
 export const HELP_SECTIONS = [
+  "JetStream Options",
   "Streaming Server Options",
   "Streaming Server Clustering Options",
   "Streaming Server File Store Options",
@@ -54,8 +55,6 @@ export const HELP_SECTIONS = [
   "Authorization Options",
   "TLS Options",
   "NATS Clustering Options",
-  // What the reference's help does not have.
-  "Further Options",
   "Common Options",
 ] as const;
 
@@ -65,6 +64,8 @@ export interface OptionRow {
   /** Where the value is kept; absent for requests such as `-help` and for keys of repeated blocks. */
   readonly field?: OptionField;
   readonly kind: ValueKind;
+  /** The type for the documentation, where {@link kind} does not tell it, e.g. `string or list`. */
+  readonly type?: string;
   /** Names without dashes, the one of the documentation last. */
   readonly flags?: readonly string[];
   readonly group?: KeyGroup;

@@ -7,20 +7,22 @@ export const processRows: readonly OptionRow[] = [
     field: "process.configFile",
     kind: "string",
     flags: ["c", "config"],
-    help: "Configuration file, of both parts unless `-sc` names another for the streaming part",
+    help: "Configuration file; also holds the streaming options unless `-sc` is given",
   },
   {
     section: "Streaming Server Options",
     field: "process.streamingConfigFile",
     kind: "string",
     flags: ["sc", "stan_config"],
-    help: "Configuration file of the streaming part, of both parts without `-c`",
+    help: "Streaming configuration file; also holds the NATS options unless `-c` is given",
   },
   {
     field: "process.strict",
     kind: "bool",
     flags: ["t"],
-    help: "Warnings of the configuration are errors; needs `-c`. The server starts when there are none",
+    help:
+      "Treat NATS configuration warnings and ignored security keys as errors, and start if there are none; requires `-c`",
+    section: "Common Options",
   },
   {
     kind: "string",
@@ -31,12 +33,18 @@ export const processRows: readonly OptionRow[] = [
     defaultText: "none",
   },
   { kind: "bool", section: "Common Options", flags: ["h", "help"], help: "Show this message", defaultText: "false" },
-  { kind: "bool", section: "Common Options", flags: ["v", "version"], help: "Show the version", defaultText: "false" },
+  {
+    kind: "bool",
+    section: "Common Options",
+    flags: ["v", "version"],
+    help: "Show the version; with `-js`, the NATS version that JetStream clients see",
+    defaultText: "false",
+  },
   {
     kind: "bool",
     section: "Common Options",
     flags: ["help_tls"],
-    help: "Show how TLS is configured",
+    help: "Show how to configure TLS",
     defaultText: "false",
   },
 ];

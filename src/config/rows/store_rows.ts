@@ -11,7 +11,7 @@ const compactionRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["file_compact_enabled"],
     keys: ["compact", "compact_enabled"],
-    help: "Rewrite files with many dead records",
+    help: "Compact the subscription and client files",
   },
   {
     ...FILE,
@@ -19,7 +19,7 @@ const compactionRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_compact_frag"],
     keys: ["compact_fragmentation", "compact_frag"],
-    help: "Per cent of dead records from which a file is rewritten",
+    help: "Percentage of obsolete records that triggers compaction",
     check: (value: number) => value < 1 ? "compact fragmentation value must at least be 1" : undefined,
   },
   {
@@ -28,7 +28,7 @@ const compactionRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_compact_interval"],
     keys: ["compact_interval"],
-    help: "Seconds between two rewrites of a file, at least",
+    help: "Minimum number of seconds between compactions of a file",
     check: (value: number) => value < 1 ? "compact interval value must at least be 1 seconds" : undefined,
   },
   {
@@ -37,7 +37,7 @@ const compactionRows: readonly OptionRow[] = [
     kind: "size",
     flags: ["file_compact_min_size"],
     keys: ["compact_min_size"],
-    help: "Size from which a file is rewritten",
+    help: "Minimum file size for compaction",
     check: atLeastZero("compact minimum file size value must be a positive number"),
   },
 ];
@@ -49,7 +49,7 @@ const bufferRows: readonly OptionRow[] = [
     kind: "size",
     flags: ["file_buffer_size"],
     keys: ["buffer_size"],
-    help: "Bytes gathered before a write",
+    help: "Size of the write buffer",
     check: atLeastZero("buffer size value must be a positive number"),
   },
   {
@@ -58,7 +58,7 @@ const bufferRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["file_crc"],
     keys: ["crc", "do_crc"],
-    help: "Verify checksums of records",
+    help: "Verify record checksums",
   },
   {
     ...FILE,
@@ -76,8 +76,8 @@ const bufferRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["file_sync"],
     keys: ["sync_on_flush", "sync", "do_sync"],
-    help: "Sync to the disk with every flush",
-    more: "In clusters `cluster_sync` decides instead.",
+    help: "Fsync on every flush, before acknowledging",
+    more: "In a cluster `cluster_sync` applies instead.",
   },
 ];
 
@@ -88,7 +88,7 @@ const sliceRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_slice_max_msgs"],
     keys: ["slice_max_msgs", "slice_max_count", "slice_msgs", "slice_count"],
-    help: "Most messages of a slice file; 0 follows the channel's limits",
+    help: "Maximum number of messages per slice file; 0 derives it from the channel's limits",
     check: atLeastZero(SLICES),
   },
   {
@@ -97,7 +97,7 @@ const sliceRows: readonly OptionRow[] = [
     kind: "size",
     flags: ["file_slice_max_bytes"],
     keys: ["slice_max_bytes", "slice_max_size", "slice_bytes", "slice_size"],
-    help: "Most bytes of a slice file with its index",
+    help: "Maximum size of a slice file, including its index",
     check: atLeastZero(SLICES),
   },
   {
@@ -106,7 +106,7 @@ const sliceRows: readonly OptionRow[] = [
     kind: "age",
     flags: ["file_slice_max_age"],
     keys: ["slice_max_age", "slice_age", "slice_max_time", "slice_time_limit"],
-    help: "Time a slice file takes new messages, counted from its first; 0s follows the channel's limits",
+    help: "Maximum time span of a slice file; 0s derives it from the channel's limits",
     check: (value: bigint) => value < 0n ? SLICES : undefined,
   },
   {
@@ -115,7 +115,7 @@ const sliceRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["file_slice_archive_script"],
     keys: ["slice_archive_script", "slice_archive", "slice_script"],
-    help: "Program to call with a slice file that is about to be removed",
+    help: "Program that archives a slice file instead of its being deleted",
   },
 ];
 
@@ -126,7 +126,7 @@ const resourceRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_fds_limit"],
     keys: ["file_descriptors_limit", "fds_limit"],
-    help: "Files to keep open at most; 0: half of what the process may have open",
+    help: "Maximum number of open files; 0 is half of the process's limit",
     check: atLeastZero("file descriptor limit must be a positive number"),
   },
   {
@@ -135,7 +135,7 @@ const resourceRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["file_parallel_recovery"],
     keys: ["parallel_recovery"],
-    help: "Channels recovered at the same time when starting",
+    help: "Number of channels recovered in parallel at start-up",
     check: (value: number) => value < 1 ? "parallel recovery value must be at least 1" : undefined,
   },
   {
@@ -143,8 +143,8 @@ const resourceRows: readonly OptionRow[] = [
     section: "Streaming Server File Store Options",
     kind: "bool",
     flags: ["file_truncate_bad_eof"],
-    help: "Cut files that end in the middle of a record; messages may be lost",
-    more: "For one start: a second one in a row is refused.",
+    help: "Truncate files that end in a partial record; may lose messages",
+    more: "Valid for one start; a second consecutive start with it is refused.",
   },
   {
     ...FILE,
@@ -152,7 +152,7 @@ const resourceRows: readonly OptionRow[] = [
     kind: "size",
     flags: ["file_read_buffer_size"],
     keys: ["read_buffer_size", "file_read_buffer_size"],
-    help: "Bytes read ahead; 0 switches it off",
+    help: "Size of the read-ahead buffer; 0 disables it",
     check: atLeastZero("read buffer size value must be a positive number"),
   },
   {
@@ -161,7 +161,7 @@ const resourceRows: readonly OptionRow[] = [
     kind: "duration",
     flags: ["file_auto_sync"],
     keys: ["auto_sync", "file_auto_sync"],
-    help: "Time between automatic flushes and syncs; zero or negative switches them off",
+    help: "Interval between background flushes and fsyncs; zero or negative disables them",
   },
 ];
 
@@ -176,7 +176,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["sql_driver"],
     keys: ["driver"],
-    help: "Kind of database: mysql or postgres",
+    help: "Database driver: mysql or postgres",
   },
   {
     ...SQL,
@@ -184,8 +184,8 @@ export const sqlStoreRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["sql_source"],
     keys: ["source"],
-    help: "Where and how to connect, in the form of the Go driver",
-    more: "[Examples](databases.md#the-source)",
+    help: "Data source name, in the Go driver's format",
+    more: "See [Databases](databases.md).",
   },
   {
     ...SQL,
@@ -193,8 +193,8 @@ export const sqlStoreRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["sql_no_caching"],
     keys: ["no_caching"],
-    help: "Write every subscription change at once",
-    more: "Otherwise with the next messages, or within a second",
+    help: "Write every subscription change immediately",
+    more: "Otherwise changes are written with the next messages, or within a second.",
   },
   {
     ...SQL,
@@ -202,7 +202,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["sql_max_open_conns"],
     keys: ["max_open_conns", "max_conns"],
-    help: "Most connections to the database at a time; 0 stands for 10",
+    help: "Maximum number of database connections; 0 means 10",
   },
   {
     ...SQL,
@@ -210,7 +210,7 @@ export const sqlStoreRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["sql_bulk_insert_limit"],
     keys: ["bulk_insert_limit"],
-    help: "messages that come together are always written together",
+    help: "messages are always inserted in batches",
     idle: true,
   },
 ];

@@ -12,8 +12,8 @@ const identityRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["cid", "cluster_id"],
     keys: ["id", "cid", "cluster_id"],
-    help: "Name of the streaming cluster that clients ask for",
-    more: "Part of NATS subjects. Must be that of an existing store.",
+    help: "Cluster ID that STAN clients connect to",
+    more: "Used in NATS subjects. Must match the ID of an existing store.",
   },
   {
     ...MAIN,
@@ -22,9 +22,9 @@ const identityRows: readonly OptionRow[] = [
     flags: ["st", "store"],
     keys: ["store", "st", "store_type", "storetype"],
     placeholder: "<string>",
-    help: "Where messages are kept",
-    more: "In any letter case.",
-    defaultText: "MEMORY, with JetStream in a `store_dir` FILE",
+    help: "Store type",
+    more: "Case-insensitive.",
+    defaultText: "MEMORY; FILE for JetStream with a `store_dir` or in a cluster",
   },
   {
     ...MAIN,
@@ -32,16 +32,16 @@ const identityRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["dir"],
     keys: ["dir", "datastore"],
-    help: "Root folder of a FILE store",
-    more: "Needed with a FILE store.",
+    help: "Root directory of a FILE store",
+    more: "Required for a FILE store.",
   },
   {
     ...KEY_ONLY,
     field: "streaming.discoverPrefix",
     kind: "string",
     keys: ["discover_prefix"],
-    help: "Subject prefix under which clients find the server",
-    more: "Clients must be told the same prefix.",
+    help: "Subject prefix for STAN connect requests",
+    more: "Clients must use the same prefix.",
   },
   {
     ...KEY_ONLY,
@@ -58,7 +58,7 @@ const identityRows: readonly OptionRow[] = [
     kind: "bool",
     keys: ["partitioning"],
     help: "Serve only the channels listed in `store_limits.channels`",
-    more: "Not together with clustering.",
+    more: "Cannot be combined with clustering or JetStream.",
   },
   {
     ...MAIN,
@@ -66,8 +66,8 @@ const identityRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["ft_group"],
     keys: ["ft_group", "ft_group_name"],
-    help: "Name of the fault tolerance group: several servers share one store, one of them is active",
-    more: "Needs a FILE or SQL store.",
+    help: "Fault tolerance group: servers that share one store, with one of them active",
+    more: "Requires a FILE or SQL store.",
   },
   {
     ...MAIN,
@@ -75,27 +75,27 @@ const identityRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["replace_durable"],
     keys: ["replace_durable", "replace_durables", "replace_duplicate_durable", "replace_duplicate_durables"],
-    help: "A new request for a durable subscription closes the one in use instead of being refused",
+    help: "Replace an active durable subscription instead of refusing a duplicate",
   },
   {
     ...KEY_ONLY,
-    section: "Further Options",
+    section: "Streaming Server Options",
     field: "streaming.administration",
     kind: "bool",
     flags: ["administration"],
     keys: ["administration"],
-    help: "Carry out what operators order over NATS; switched off with -administration=false",
+    help: "Enable admin commands",
     more: "See [Administration](administration.md).",
   },
   {
     ...KEY_ONLY,
-    section: "Further Options",
+    section: "Streaming Server Options",
     field: "streaming.pageLogin",
     kind: "bool",
     flags: ["page_login"],
     keys: ["page_login"],
-    help: "Let users of NATS sign in on the status page, see messages and look after channels",
-    more: "See [Signing in](monitoring.md#signing-in).",
+    help: "Let NATS users sign in on the status page to browse messages and run admin commands",
+    more: "See [Monitoring](monitoring.md).",
   },
 ];
 
@@ -106,46 +106,46 @@ const connectionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["ns", "nats_server"],
     keys: ["ns", "nats_server", "nats_server_url"],
-    help: "URLs of external NATS servers, comma separated; without it the embedded server runs",
-    more: "It runs as well with `nats-leaf://` URLs, as [a leaf node](leaf-nodes.md#an-external-nats-server) of them.",
+    help: "Comma-separated URLs of external NATS servers to use instead of the embedded one",
+    more: "With `nats-leaf://` URLs the embedded server runs as their [leaf node](leaf-nodes.md).",
   },
   {
     ...KEY_ONLY,
     field: "streaming.credentials",
     kind: "string",
     keys: ["credentials"],
-    help: "Credentials file (JWT and seed) for our connections to NATS",
+    help: "Credentials file (JWT and seed) for the streaming server's NATS connections",
   },
   {
     ...KEY_ONLY,
     field: "streaming.nkeySeedFile",
     kind: "string",
     keys: ["nkey_seed_file"],
-    help: "File with the user nkey seed for our connections to NATS",
+    help: "User nkey seed file for the streaming server's NATS connections",
   },
   {
     ...KEY_ONLY,
     field: "streaming.username",
     kind: "string",
     keys: ["username", "user"],
-    help: "User of our connections to NATS",
-    more: "`-user`, or a single user in the `authorization` block, comes first. Of the embedded server's accounts, " +
-      "streaming answers in this user's.",
+    help: "User name for the streaming server's NATS connections",
+    more: "`-user`, or a single user in the `authorization` block, takes precedence. With the embedded server, " +
+      "channels and streams are in this user's account.",
   },
   {
     ...KEY_ONLY,
     field: "streaming.password",
     kind: "string",
     keys: ["password", "pass"],
-    help: "Password of our connections to NATS",
+    help: "Password for the streaming server's NATS connections",
   },
   {
     ...KEY_ONLY,
     field: "streaming.token",
     kind: "string",
     keys: ["token"],
-    help: "Token of our connections to NATS",
-    more: "`-auth`, or the token of the `authorization` block, comes first.",
+    help: "Token for the streaming server's NATS connections",
+    more: "`-auth`, or the token of the `authorization` block, takes precedence.",
   },
   {
     ...MAIN,
@@ -154,8 +154,8 @@ const connectionRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["secure"],
     keys: ["secure"],
-    help: "Use TLS towards the NATS server; its certificate is verified",
-    more: "Against the system's roots unless `tls.client_ca` names others.",
+    help: "Connect to the NATS server with TLS and verify its certificate",
+    more: "Uses the system's root CAs unless `tls.client_ca` is set.",
   },
   {
     ...TLS,
@@ -164,9 +164,8 @@ const connectionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["tls_client_key"],
     keys: ["client_key"],
-    help: "Private key of our client certificate",
-    more:
-      "As flags the three client files also need `-tlscert` and `-tlskey`, or `-tls=false`; the keys of the file do not.",
+    help: "Private key of the client certificate",
+    more: "The three `-tls_client_*` flags also require `-tlscert` and `-tlskey`, or `-tls=false`. The keys do not.",
   },
   {
     ...TLS,
@@ -175,7 +174,7 @@ const connectionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["tls_client_cert"],
     keys: ["client_cert"],
-    help: "Our client certificate towards NATS",
+    help: "Client certificate for connections to the NATS server",
   },
   {
     ...TLS,
@@ -184,7 +183,7 @@ const connectionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["tls_client_cacert"],
     keys: ["client_ca", "client_cacert"],
-    help: "Authorities that the NATS server's certificate is verified against",
+    help: "CA certificates that verify the NATS server",
   },
   {
     ...TLS,
@@ -204,7 +203,7 @@ const connectionRows: readonly OptionRow[] = [
     ...TLS,
     kind: "special",
     keys: ["timeout"],
-    help: "in the `tls` group of `streaming`: connections to NATS have a time limit of their own",
+    help: "in the `tls` group of `streaming`; connections to NATS have a fixed timeout",
     idle: true,
   },
 ];
@@ -216,7 +215,7 @@ const heartbeatRows: readonly OptionRow[] = [
     kind: "duration",
     flags: ["hbi", "hb_interval"],
     keys: ["hb_interval", "hbi", "server_to_client_hb_interval"],
-    help: "Time between heartbeats to a client",
+    help: "Interval between heartbeats to a STAN client",
   },
   {
     ...MAIN,
@@ -224,7 +223,7 @@ const heartbeatRows: readonly OptionRow[] = [
     kind: "duration",
     flags: ["hbt", "hb_timeout"],
     keys: ["hb_timeout", "hbt", "server_to_client_hb_timeout"],
-    help: "How long a client has to answer a heartbeat",
+    help: "Timeout for a client's reply to a heartbeat",
   },
   {
     ...MAIN,
@@ -232,7 +231,7 @@ const heartbeatRows: readonly OptionRow[] = [
     kind: "int",
     flags: ["hbf", "hb_fail_count"],
     keys: ["hb_fail_count", "hbf", "server_to_client_hb_fail_count"],
-    help: "Heartbeats without answer after which a client is closed",
+    help: "Number of missed heartbeats after which a client is closed",
   },
 ];
 
@@ -243,8 +242,8 @@ const encryptionRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["encrypt"],
     keys: ["encrypt"],
-    help: "Encrypt stored messages",
-    more: "Needs a key.",
+    help: "Encrypt stored messages and stream metadata",
+    more: "Requires a key.",
   },
   {
     ...MAIN,
@@ -252,8 +251,8 @@ const encryptionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["encryption_cipher"],
     keys: ["encryption_cipher"],
-    help: "AES or CHACHA, in any letter case",
-    defaultText: "AES on x86, CHACHA elsewhere",
+    help: "Cipher for new data: AES or CHACHA",
+    defaultText: "AES",
   },
   {
     ...MAIN,
@@ -261,10 +260,9 @@ const encryptionRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["encryption_key"],
     keys: ["encryption_key"],
-    help: "Encryption key; better given in the variable NATS_STREAMING_ENCRYPTION_KEY of the environment",
-    more:
-      "A key switches encryption on. The key of the file wins over the flag, and the environment over both, but the " +
-      "environment alone does not switch encryption on.",
+    help: "Encryption key; prefer the environment variable NATS_STREAMING_ENCRYPTION_KEY",
+    more: "Setting a key enables encryption. The file overrides the flag and the variable overrides both, but the " +
+      "variable alone does not enable encryption.",
     defaultText: "none",
   },
 ];
@@ -277,7 +275,7 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["SD", "stan_debug"],
     keys: ["sd", "stan_debug"],
-    help: "Debug lines of the streaming part",
+    help: "Enable debug logging for the streaming server",
   },
   {
     group: "streaming",
@@ -286,13 +284,13 @@ const loggingRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["SV", "stan_trace"],
     keys: ["sv", "stan_trace"],
-    help: "Trace lines of the streaming part",
+    help: "Enable trace logging for the streaming server",
   },
   {
     kind: "bool",
     section: "Streaming Server Logging Options",
     flags: ["SDV"],
-    help: "Debug and trace lines of the streaming part",
+    help: "Enable debug and trace logging for the streaming server",
     defaultText: "false",
   },
   {
@@ -302,22 +300,23 @@ const loggingRows: readonly OptionRow[] = [
     kind: "string",
     flags: ["syslog_name"],
     keys: ["syslog_name"],
-    help: "Name of this server in the lines of a syslog, to tell several apart",
+    help: "Name that identifies this server in syslog",
   },
 ];
 
 const tuningRows: readonly OptionRow[] = [
   {
+    section: "Streaming Server Options",
     field: "streaming.ioBatchSize",
     kind: "int",
     flags: ["io_batch_size"],
-    help: "Publishes that are gathered into one write at most",
+    help: "Maximum number of publishes in one write batch",
   },
   {
     field: "streaming.ioSleepTime",
     kind: "int",
     flags: ["io_sleep_time"],
-    help: "publishes that come while others are being written are written together without a wait",
+    help: "publishes that arrive during a write are batched without a delay",
     idle: true,
   },
 ];
