@@ -213,7 +213,7 @@ Deno.test("a snapshot that does not come back from the disk as it was written is
     }
     done();
   };
-  await assert.rejects(snapshots.write({ mark, state }, () => undefined), /checksum of a snapshot's state/);
+  await assert.rejects(snapshots.write({ mark, state }, () => undefined), /reads back differently/);
   assert.deepEqual(files.list("/snapshots"), []);
   files.onSync = (done) => done();
   await snapshots.write({ mark, state }, () => undefined);

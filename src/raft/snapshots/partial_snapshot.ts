@@ -15,7 +15,8 @@ export class PartialSnapshot {
   size = 0;
   /** Of the whole; 0: not known yet. */
   total = 0;
-  #pieces: Uint8Array[] = [];
+  /** Allocated once for the whole snapshot, because joining pieces would double the peak memory. */
+  #bytes = new Uint8Array(0);
   #at = 0;
   #file: OpenFile | undefined;
 
@@ -43,11 +44,10 @@ export class PartialSnapshot {
    * it.
    */
   add(total: number, piece: Uint8Array): void {
-    if (this.total !== 0 && this.total !== total) return this.restart();
+    if ((this.total !== 0 && this.total !== total) || this.size + piece.length > total) return this.restart();
     const isFirst = this.total === 0;
     this.total = total;
-    this.#pieces.push(piece);
-    this.size += piece.length;
+    this.#append(piece);
     this.#guard(() => {
       if (isFirst) this.#write(head(total));
       this.#write(pieceHead(piece));
@@ -58,20 +58,19 @@ export class PartialSnapshot {
   /** Everything so far was of no use. */
   restart(): void {
     this.size = this.total = this.#at = 0;
-    this.#pieces = [];
+    this.#bytes = new Uint8Array(0);
     this.#guard(() => this.#file?.truncate(0));
   }
 
   /** All bytes that are here. */
   bytes(): Uint8Array {
-    const whole = new Uint8Array(this.size);
-    let at = 0;
-    for (const piece of this.#pieces) {
-      whole.set(piece, at);
-      at += piece.length;
-    }
-    this.#pieces = [whole];
-    return whole;
+    return this.#bytes.subarray(0, this.size);
+  }
+
+  #append(piece: Uint8Array): void {
+    if (this.size === 0) this.#bytes = new Uint8Array(this.total);
+    this.#bytes.set(piece, this.size);
+    this.size += piece.length;
   }
 
   close(): void {
@@ -84,19 +83,19 @@ export class PartialSnapshot {
   }
 
   #recover(file: OpenFile): void {
-    const bytes = new Uint8Array(file.size());
-    const length = file.readAt(bytes, 0);
-    const view = new DataView(bytes.buffer, 0, length);
-    if (length < HEAD_BYTES || view.getUint32(4, true) !== crc32c(bytes, 0, 4)) return file.truncate(0);
+    const header = new Uint8Array(HEAD_BYTES);
+    const view = new DataView(header.buffer);
+    const hasHeader = () => file.readAt(header, this.#at) === HEAD_BYTES;
+    if (!hasHeader() || view.getUint32(4, true) !== crc32c(header, 0, 4)) return file.truncate(0);
     this.total = view.getUint32(0, true);
     this.#at = HEAD_BYTES;
-    while (this.#at + 8 <= length) {
-      const start = this.#at + 8;
-      const end = start + view.getUint32(this.#at, true);
-      if (end > length || end === start || view.getUint32(this.#at + 4, true) !== crc32c(bytes, start, end)) break;
-      this.#pieces.push(bytes.subarray(start, end));
-      this.size += end - start;
-      this.#at = end;
+    while (hasHeader()) {
+      const length = view.getUint32(0, true);
+      if (length === 0 || this.size + length > this.total) break;
+      const piece = new Uint8Array(length);
+      if (file.readAt(piece, this.#at + HEAD_BYTES) < length || view.getUint32(4, true) !== crc32c(piece)) break;
+      this.#append(piece);
+      this.#at += HEAD_BYTES + length;
     }
     file.truncate(this.#at);
   }

@@ -82,7 +82,7 @@ export class SnapshotTransfer {
       }
       failures = 0;
       const total = body.number();
-      const piece = body.rest().slice();
+      const piece = body.rest();
       if (total > MAX_SNAPSHOT_BYTES || (piece.length === 0 && partial.size < total)) return false;
       partial.add(total, piece);
     }

@@ -8,6 +8,7 @@
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
+import { joined, sameBytes } from "../../protocol/bytes.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import type { SnapshotMark } from "../core/mod.ts";
@@ -18,6 +19,7 @@ import { removePartials } from "./partial_snapshot.ts";
 const MAGIC = new TextEncoder().encode("STANSNAP");
 const FORMAT = 1;
 const HEAD_BYTES = 20;
+const VERIFY_BYTES = 256 * 1024;
 const NAME = /^(\d+)-(\d+)\.snapshot$/;
 
 export interface Snapshot {
@@ -27,7 +29,11 @@ export interface Snapshot {
 
 /** The bytes of a snapshot, as stored (when not sealed) and as sent. */
 export function encodeSnapshot(clusterId: string, snapshot: Snapshot, sealed = false): Uint8Array {
-  const { mark, state } = snapshot;
+  return joined([encodeHeader(clusterId, snapshot, sealed), snapshot.state]);
+}
+
+/** Returns the bytes that precede the state. */
+function encodeHeader(clusterId: string, { mark, state }: Snapshot, sealed: boolean): Uint8Array {
   const head = new ByteWriter();
   head.text(clusterId);
   writeMark(head, mark);
@@ -41,7 +47,6 @@ export function encodeSnapshot(clusterId: string, snapshot: Snapshot, sealed = f
   whole.u32(headBytes.length);
   whole.u32(crc32c(headBytes));
   whole.bytes(headBytes);
-  whole.bytes(state);
   return whole.take();
 }
 
@@ -130,9 +135,10 @@ export class Snapshots {
     const path = this.path(mark.index, mark.term);
     const fresh = `${path}.new`;
     try {
-      await this.#writeAll(fresh, encodeSnapshot(this.options.clusterId, stored, seal !== undefined));
-      // The log is cut on the strength of it.
-      decodeSnapshot(this.#readAll(fresh), this.options.clusterId);
+      const parts = [encodeHeader(this.options.clusterId, stored, seal !== undefined), stored.state];
+      await this.#writeAll(fresh, parts);
+      // The log is compacted on the strength of this file.
+      this.#verify(fresh, parts);
       this.files.rename(fresh, path);
       this.#unreadable.delete(path);
       this.files.syncDirectory(this.directory);
@@ -173,10 +179,35 @@ export class Snapshots {
     }
   }
 
-  async #writeAll(path: string, bytes: Uint8Array): Promise<void> {
+  /** Compares the file with `parts` chunk by chunk, which needs no second copy of the state. Throws Malformed. */
+  #verify(path: string, parts: readonly Uint8Array[]): void {
+    const file = this.files.open(path, { mode: "read" });
+    try {
+      const buffer = new Uint8Array(Math.min(VERIFY_BYTES, Math.max(...parts.map(({ length }) => length))));
+      let offset = 0;
+      for (const part of parts) {
+        for (let from = 0; from < part.length; from += buffer.length) {
+          const to = Math.min(from + buffer.length, part.length);
+          const length = file.readAt(buffer.subarray(0, to - from), offset);
+          if (!sameBytes(buffer, 0, length, part, from, to)) {
+            throw new Malformed("snapshot reads back differently", offset);
+          }
+          offset += length;
+        }
+      }
+    } finally {
+      file.close();
+    }
+  }
+
+  async #writeAll(path: string, parts: readonly Uint8Array[]): Promise<void> {
     const file = this.files.open(path, { mode: "empty" });
     try {
-      file.writeAt(bytes, 0);
+      let offset = 0;
+      for (const part of parts) {
+        file.writeAt(part, offset);
+        offset += part.length;
+      }
       await file.sync();
     } finally {
       file.close();
