@@ -8,3 +8,4 @@ export { FailoverBuffers } from "./failover_buffers.ts";
 export type { TakeLate } from "./publish_buffer.ts";
 export { repeatAcks } from "./repeated_acks.ts";
 export { repropose } from "./reproposal.ts";
+export { metaStepDown, stepDown } from "./step_down.ts";
