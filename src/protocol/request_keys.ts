@@ -23,6 +23,8 @@ interface Received {
 
 /** A reply subject nearly identifies a request, so only this many bytes at each end of its payload are hashed. */
 const SAMPLE_BYTES = 128;
+/** The leader may change the case of a header value before it proposes a message. */
+const IGNORE_CASE = 0x20202020;
 
 const encoder = new TextEncoder();
 const parts = new MessageParts();
@@ -46,7 +48,7 @@ export function streamPublishKey(seed: number, subject: Uint8Array, message: Rec
   begin(seed);
   add(subject, 0, subject.length);
   add(buffer, replyStart, replyEnd);
-  add(buffer, headersStart, payloadStart);
+  add(buffer, headersStart, payloadStart, IGNORE_CASE);
   return endWithPayload(buffer, payloadStart, payloadEnd, replyEnd > replyStart);
 }
 
@@ -57,7 +59,7 @@ export function packedStreamPublishKey(seed: number, { bytes, bounds }: PackedMe
   begin(seed);
   add(bytes, parts.subjectStart, parts.subjectEnd);
   add(bytes, bounds[mark + 2]!, bounds[mark + 3]!);
-  add(bytes, parts.headersStart, parts.headersEnd);
+  add(bytes, parts.headersStart, parts.headersEnd, IGNORE_CASE);
   return endWithPayload(bytes, parts.dataStart, parts.dataEnd, bounds[mark + 3]! > bounds[mark + 2]!);
 }
 
@@ -104,17 +106,17 @@ function begin(seed: number): void {
   lanes[1] = 0x2545f491;
 }
 
-function add(bytes: Uint8Array, from: number, to: number): void {
+function add(bytes: Uint8Array, from: number, to: number, mask = 0): void {
   let a = lanes[0]!;
   let b = lanes[1]! + to - from | 0;
   let at = from;
   for (; at + 4 <= to; at += 4) {
-    const word = bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24;
+    const word = bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24 | mask;
     a = scramble(a ^ word, 0x85ebca6b);
     b = scramble(b + word | 0, 0xc2b2ae35);
   }
   let rest = 1;
-  for (; at < to; at++) rest = rest << 8 | bytes[at]!;
+  for (; at < to; at++) rest = rest << 8 | bytes[at]! | mask & 0xff;
   lanes[0] = scramble(a ^ rest, 0x85ebca6b);
   lanes[1] = scramble(b + rest | 0, 0xc2b2ae35);
 }

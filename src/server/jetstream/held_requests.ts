@@ -3,6 +3,7 @@
  * When this server becomes leader, it executes the requests that may be unanswered and resumes the pull requests.
  */
 import type { Clock } from "../../ports/clock.ts";
+import { latin1 } from "../../protocol/bytes.ts";
 import { apiKey, type RequestKey } from "../../protocol/request_keys.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { ReplyLog } from "../requests/mod.ts";
@@ -98,13 +99,17 @@ export class HeldRequests {
   /** Removes and returns the requests to execute, in arrival order. */
   take(now: Millis): { readonly others: readonly HeldRequest[]; readonly pulls: readonly HeldPull[] } {
     const pulls = [...this.#pulls.values()];
-    const others = this.#others.toReversed().filter((held) => this.#mayReplay(held, now)).reverse();
+    const shared = sharedReplySubjects(this.#cluster === undefined ? [] : this.#others);
+    const others = this.#others.toReversed().filter((held) => this.#mayReplay(held, shared, now)).reverse();
     this.clear();
     return { others, pulls };
   }
 
-  #mayReplay(held: HeldRequest, now: Millis): boolean {
-    if (this.#cluster === undefined || !isWrite(held.operation)) return held.at >= now - MAX_AGE;
+  #mayReplay(held: HeldRequest, shared: ReadonlySet<string>, now: Millis): boolean {
+    if (this.#cluster === undefined || !isWrite(held.operation)) {
+      // A read may have been answered already, and a second reply on a shared subject would pass for another request's.
+      return held.at >= now - MAX_AGE && !shared.has(latin1(held.request.reply));
+    }
     return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(keyOf(held));
   }
 
@@ -113,6 +118,16 @@ export class HeldRequests {
     this.#others = [];
     this.#awaitingReply = [];
   }
+}
+
+function sharedReplySubjects(requests: readonly HeldRequest[]): ReadonlySet<string> {
+  const seen = new Set<string>();
+  const shared = new Set<string>();
+  for (const { request } of requests) {
+    const subject = latin1(request.reply);
+    (seen.has(subject) ? shared : seen).add(subject);
+  }
+  return shared;
 }
 
 function isWrite({ isRepeatable, answer }: ApiOperation): boolean {

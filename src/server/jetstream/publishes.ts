@@ -1,4 +1,4 @@
-/** Messages that are published to streams' own subjects, and what their publishers hear of them. */
+/** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { writeDecimal } from "../../protocol/bytes.ts";
@@ -9,17 +9,18 @@ import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import type { Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { isPlain, type PlainAnswers, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import { admitPublish } from "./publish_admission.ts";
+import { Republishing, SubjectRewriting } from "./republishing.ts";
 
 const encoder = new TextEncoder();
-/** What stands in headers that say when a message may be stored. */
-const CONDITION = encoder.encode("Nats-");
-const DUPLICATE = encoder.encode(', "duplicate": true}');
-const HEADERS_MAX = 65_535;
-/** What a message for STAN clients has besides subject, headers and data, at most. */
-const ENVELOPE = 64;
-const END = 0x7d;
+/** Every header that makes a publish conditional has this prefix. */
+const CONDITION_PREFIX = encoder.encode("Nats-");
+const DUPLICATE_SUFFIX = encoder.encode(', "duplicate": true}');
+const CLOSING_BRACE = 0x7d;
+const MAX_HEADER_BYTES = 65_535;
+/** An upper bound on what a STAN delivery adds to a message's subject, headers and data. */
+const STAN_ENVELOPE_BYTES = 64;
 
 export interface PublishParts {
   readonly machine: Machine;
@@ -27,159 +28,150 @@ export interface PublishParts {
   readonly clock: Clock;
   readonly publisher: Publisher;
   readonly domain: string;
-  /** Keeps what is published while another server leads; absent alone. */
-  readonly keep: ((message: Inbound, take: TakeLate) => void) | undefined;
+  /** Buffers a publish while another server leads; absent on a standalone server. */
+  readonly keep: ((message: Inbound, stream: TakeLate) => void) | undefined;
 }
 
-/** A stream's subject, as long as somebody listens there. */
-interface Door {
-  /** One for each subject. */
+/** The subscriptions of one stream, and what its configuration implies for each publish. */
+interface Endpoint {
   readonly subscriptions: readonly BusSubscription[];
-  /** All that the door depends on, in JSON. */
-  readonly rules: string;
-  /** The channel's name, where that is the stream's only subject. */
-  readonly name: Uint8Array | undefined;
-  /** An answer up to the sequence. */
-  readonly answer: Uint8Array;
-  readonly takeLate: TakeLate;
-  /** The seed of the request keys. */
-  readonly seed: number;
-  /** The subject transform in JSON. */
-  readonly transformRule: string | undefined;
-  /** Under which subjects messages are stored. */
+  /** The settings that this endpoint was built from, in JSON. */
+  readonly settings: string;
+  readonly transformSetting: string | undefined;
+  /** The only subject of a stream without a subject index. */
+  readonly literalSubject: Uint8Array | undefined;
+  /** An ack up to its sequence number. */
+  readonly ackPrefix: Uint8Array;
+  readonly keySeed: number;
+  readonly buffered: TakeLate;
   readonly transform: SubjectRewriting | undefined;
-  readonly republished: Republishing | undefined;
+  readonly republish: Republishing | undefined;
 }
 
 export class StreamPublishes implements PlainAnswers {
   readonly #parts: PublishParts;
   /** By channel. */
-  readonly #doors = new Map<string, Door>();
-  #answer = new Uint8Array(512);
+  readonly #endpoints = new Map<string, Endpoint>();
+  #ackBuffer = new Uint8Array(512);
   #isLeading = false;
-  /** Another node hears for this one what is published. */
-  #isSpared = false;
+  /** True while only the preferred successor buffers publishes. */
+  #isUnsubscribed = false;
 
   constructor(parts: PublishParts) {
     this.#parts = parts;
   }
 
-  /** Listens for the channel's stream, if it is one. */
+  /** Brings the subscriptions in line with the channel's stream, which may be new, changed or gone. */
   follow(channel: string): void {
-    const { config, index } = this.#parts.machine.state.channels.get(channel)?.stream ?? {};
-    if (config === undefined || this.#isSpared) return this.#leave(channel);
-    const present = this.#doors.get(channel);
+    const { machine, bus, publisher, clock } = this.#parts;
+    const { config, index } = machine.state.channels.get(channel)?.stream ?? {};
+    if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
+    const previous = this.#endpoints.get(channel);
     const { subjects, subject_transform: transform, republish } = config;
-    const isKept = present !== undefined && (present.name === undefined) === (index !== undefined);
-    const rules = JSON.stringify([subjects, transform, republish]);
-    if (isKept && present.rules === rules) return;
-    const { publisher, clock } = this.#parts;
-    const transformRule = JSON.stringify(transform);
+    const settings = JSON.stringify([subjects, transform, republish, index === undefined]);
+    if (previous?.settings === settings) return;
+    const transformSetting = JSON.stringify(transform);
     // Request keys cover the stored subject, and the leader may have applied either transform to a buffered publish.
-    if (present !== undefined && present.transformRule !== transformRule) {
+    if (previous !== undefined && previous.transformSetting !== transformSetting) {
       publisher.replies.ledger.missedDecisions(clock.now());
     }
-    const hear = (message: Inbound) => {
-      if (!this.#isLeading) this.#parts.keep?.(message, this.#doors.get(channel)!.takeLate);
-      else if (!this.#takeDecided(channel, message)) this.#take(channel, message);
-    };
-    this.#doors.set(channel, {
-      subscriptions: subjects.map((subject) => this.#parts.bus.subscribe(subject, hear)),
-      rules,
-      name: index === undefined ? encoder.encode(channel) : undefined,
-      answer: this.#answerOf(config.name),
-      takeLate: {
-        keyOf: (message) => keyOf(this.#doors.get(channel)!, message),
-        replay: (message) => this.#take(channel, message),
-      },
-      seed: streamSeed(channel),
-      transformRule,
+    const endpoint: Endpoint = {
+      subscriptions: subjects.map((subject) =>
+        bus.subscribe(subject, (message) => this.#receive(channel, endpoint, message))
+      ),
+      settings,
+      transformSetting,
+      literalSubject: index === undefined ? encoder.encode(channel) : undefined,
+      ackPrefix: this.#ackPrefixOf(config.name),
+      keySeed: streamSeed(channel),
+      buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
       transform: transform && new SubjectRewriting(transform),
-      republished: republish && new Republishing(this.#parts.bus, config.name, republish),
-    });
-    for (const subscription of present?.subscriptions ?? []) subscription.unsubscribe();
+      republish: republish && new Republishing(bus, config.name, republish),
+    };
+    this.#endpoints.set(channel, endpoint);
+    for (const subscription of previous?.subscriptions ?? []) subscription.unsubscribe();
   }
 
-  /** Listens for all streams that there are. Alone, only one that leads does. */
+  /** Calls {@link follow} for every stream. */
   followAll(): void {
-    const { streams } = this.#parts.machine.state;
-    const channels = new Set([...streams.values()].map(({ name }) => name));
-    for (const channel of new Set([...this.#doors.keys(), ...channels])) this.follow(channel);
+    const channels = [...this.#parts.machine.state.streams.values()].map(({ name }) => name);
+    for (const channel of new Set([...this.#endpoints.keys(), ...channels])) this.follow(channel);
   }
 
-  /** `true`: another node hears for this one what is published, until `false`. */
+  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
   spare(spared: boolean): void {
-    this.#isSpared = spared;
+    this.#isUnsubscribed = spared;
     this.followAll();
   }
 
-  /** What comes in is stored from now on. */
+  /** This server has become the leader. */
   open(): void {
     this.#isLeading = true;
     this.followAll();
   }
 
-  /** Another server leads. */
+  /** This server is no longer the leader. */
   yield(): void {
     this.#isLeading = false;
   }
 
   close(): void {
-    for (const channel of [...this.#doors.keys()]) this.#leave(channel);
+    for (const channel of [...this.#endpoints.keys()]) this.#unsubscribe(channel);
   }
 
-  #leave(channel: string): void {
-    for (const subscription of this.#doors.get(channel)?.subscriptions ?? []) subscription.unsubscribe();
-    this.#doors.delete(channel);
+  #unsubscribe(channel: string): void {
+    for (const subscription of this.#endpoints.get(channel)?.subscriptions ?? []) subscription.unsubscribe();
+    this.#endpoints.delete(channel);
   }
 
-  /** Returns whether an earlier leader stored or refused this publish, which reached that leader sooner. */
-  #takeDecided(channel: string, message: Inbound): boolean {
-    const { publisher: { replies: { ledger } }, clock } = this.#parts;
-    return !ledger.isEmpty && ledger.takeDecided(keyOf(this.#doors.get(channel)!, message), clock.now());
+  #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
+    if (!this.#isLeading) return this.#parts.keep?.(message, endpoint.buffered);
+    const { ledger } = this.#parts.publisher.replies;
+    // The publish may have reached the previous leader sooner than this one.
+    if (!ledger.isEmpty && ledger.takeDecided(keyOf(endpoint, message), this.#parts.clock.now())) return;
+    this.#admit(channel, message);
   }
 
-  #take(channel: string, message: Inbound): void {
-    const { machine, publisher } = this.#parts;
-    const known = machine.state.channels.get(channel);
-    const door = this.#doors.get(channel);
-    if (known?.stream === undefined || door === undefined) return;
-    const refusal = this.#refusalOf(known.stream, message);
-    if (refusal !== undefined) return this.#refuse(known.stream, door, message, refusal);
-    const { buffer, headersStart, payloadStart } = message;
-    const isConditional = door.name === undefined ||
-      (payloadStart > headersStart && hasCondition(buffer, headersStart, payloadStart));
-    if (publisher.handlePlain(channel, storedSubject(door, message), message, isConditional)) return;
-    this.#refuse(known.stream, door, message, notStored("too many publishes are waiting"));
+  #admit(channel: string, received: Inbound): void {
+    const { machine: { state }, publisher } = this.#parts;
+    const known = state.channels.get(channel);
+    const endpoint = this.#endpoints.get(channel);
+    if (known?.stream === undefined || endpoint === undefined) return;
+    const message = this.#refusalOf(known.stream, received) ?? admitPublish(state, known, received);
+    if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
+    if ("err_code" in message) return this.#refuse(known.stream, endpoint, received, message);
+    const isConditional = endpoint.literalSubject === undefined || hasCondition(message);
+    if (publisher.handlePlain(channel, storedSubject(endpoint, message), message, isConditional)) return;
+    this.#refuse(known.stream, endpoint, message, notStored("too many publishes are waiting"));
   }
 
   #refusalOf({ config, index }: Stream, message: Inbound): ApiError | undefined {
-    const { sealed, max_msg_size: most } = config;
+    const { sealed, max_msg_size: maxSize } = config;
     const { headersStart, payloadStart, payloadEnd, subjectStart, subjectEnd } = message;
     const size = payloadEnd - headersStart;
     if (sealed) return ApiErrors.streamSealed;
     if (index?.isComplete === false) {
       return notStored("the stream's messages could not be read when the server started");
     }
-    if (payloadStart - headersStart > HEADERS_MAX) return ApiErrors.headersTooLarge;
-    // STAN clients have to get it, too.
+    if (payloadStart - headersStart > MAX_HEADER_BYTES) return ApiErrors.headersTooLarge;
+    // STAN clients can subscribe to a stream without an index, so the message must fit into a STAN delivery.
     const isDeliverable = index !== undefined ||
-      size + subjectEnd - subjectStart + ENVELOPE <= this.#parts.bus.maxPayload;
-    return (most > 0 && size > most) || !isDeliverable ? ApiErrors.messageTooLarge : undefined;
+      size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#parts.bus.maxPayload;
+    return (maxSize > 0 && size > maxSize) || !isDeliverable ? ApiErrors.messageTooLarge : undefined;
   }
 
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
+    const { channels } = this.#parts.machine.state;
     const messages = batch.packed();
-    const walks = outcomes.map((outcome) => new PublishOutcomes(outcome));
+    const results = outcomes.map((outcome) => new PublishOutcomes(outcome));
     for (let i = 0; i < messages.count; i++) {
       const place = batch.placeOf(i);
-      const what = walks[place]!.next();
+      const result = results[place]!.next();
       if (!isPlain(messages.bounds, i * MARKS)) continue;
       const channel = batch.channels[place]!;
-      this.reply(channel, replyOf(messages, i), what);
-      if ("sequence" in what && !what.isDuplicate) {
-        this.#doors.get(channel)?.republished?.send(messages, i, what);
-      }
+      this.reply(channel, replySubjectOf(messages, i), result);
+      if (!("sequence" in result) || result.isDuplicate) continue;
+      this.#endpoints.get(channel)?.republish?.send(messages, i, result, channels.get(channel)?.lastTimestamp);
     }
   }
 
@@ -189,67 +181,66 @@ export class StreamPublishes implements PlainAnswers {
     for (let i = 0; i < messages.count; i++) {
       if (!isPlain(messages.bounds, i * MARKS)) continue;
       const channel = batch.channels[batch.placeOf(i)]!;
-      const reply = replyOf(messages, i).slice();
+      const subject = replySubjectOf(messages, i).slice();
       const key = packedStreamPublishKey(streamSeed(channel), messages, i);
-      this.#parts.publisher.replies.record(key, () => this.reply(channel, reply, error));
+      this.#parts.publisher.replies.record(key, () => this.reply(channel, subject, error));
     }
   }
 
-  reply(channel: string, reply: Uint8Array, what: Stored | ApiError): void {
-    const stream = this.#parts.machine.state.channels.get(channel)?.stream;
-    if (reply.length === 0 || stream?.config.no_ack === true) return;
-    if (!("sequence" in what)) return this.#tellError(reply, stream?.config.name ?? "", what);
-    // One that does not lead any more says so, too: it has been agreed upon.
-    const answer = this.#doors.get(channel)?.answer ?? this.#answerOf(stream?.config.name ?? "");
-    const room = answer.length + 20 + DUPLICATE.length;
-    if (this.#answer.length < room) this.#answer = new Uint8Array(2 * room);
-    const into = this.#answer;
-    into.set(answer);
-    let end = writeDecimal(what.sequence, into, answer.length);
-    if (what.isDuplicate) {
-      into.set(DUPLICATE, end);
-      end += DUPLICATE.length;
-    } else into[end++] = END;
-    this.#parts.bus.publish(reply, into, 0, end);
+  /** The outcome is committed, so a server that has just lost its leadership may send it too. */
+  reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
+    const config = this.#parts.machine.state.channels.get(channel)?.stream?.config;
+    if (subject.length === 0 || config?.no_ack === true) return;
+    if (!("sequence" in outcome)) return this.#sendError(subject, config?.name ?? "", outcome);
+    const prefix = this.#endpoints.get(channel)?.ackPrefix ?? this.#ackPrefixOf(config?.name ?? "");
+    const maxLength = prefix.length + 20 + DUPLICATE_SUFFIX.length;
+    if (this.#ackBuffer.length < maxLength) this.#ackBuffer = new Uint8Array(2 * maxLength);
+    const ack = this.#ackBuffer;
+    ack.set(prefix);
+    let end = writeDecimal(outcome.sequence, ack, prefix.length);
+    if (outcome.isDuplicate) {
+      ack.set(DUPLICATE_SUFFIX, end);
+      end += DUPLICATE_SUFFIX.length;
+    } else ack[end++] = CLOSING_BRACE;
+    this.#parts.bus.publish(subject, ack, 0, end);
   }
 
-  #answerOf(stream: string): Uint8Array {
+  #ackPrefixOf(stream: string): Uint8Array {
     const { domain } = this.#parts;
-    const more = domain === "" ? "" : `, "domain":${JSON.stringify(domain)}`;
-    return encoder.encode(`{"stream":${JSON.stringify(stream)}${more}, "seq":`);
+    const domainField = domain === "" ? "" : `, "domain":${JSON.stringify(domain)}`;
+    return encoder.encode(`{"stream":${JSON.stringify(stream)}${domainField}, "seq":`);
   }
 
-  #refuse({ config }: Stream, door: Door, message: Inbound, error: ApiError): void {
-    const reply = message.buffer.slice(message.replyStart, message.replyEnd);
-    this.#parts.publisher.replies.record(keyOf(door, message), () => {
-      if (reply.length > 0 && config.no_ack !== true) this.#tellError(reply, config.name, error);
+  #refuse({ config }: Stream, endpoint: Endpoint, message: Inbound, error: ApiError): void {
+    const subject = message.buffer.slice(message.replyStart, message.replyEnd);
+    this.#parts.publisher.replies.record(keyOf(endpoint, message), () => {
+      if (subject.length > 0 && config.no_ack !== true) this.#sendError(subject, config.name, error);
     });
   }
 
-  #tellError(reply: Uint8Array, stream: string, error: ApiError): void {
-    this.#parts.bus.publish(reply, encoder.encode(JSON.stringify({ error, stream, seq: 0 })));
+  #sendError(subject: Uint8Array, stream: string, error: ApiError): void {
+    this.#parts.bus.publish(subject, encoder.encode(JSON.stringify({ error, stream, seq: 0 })));
   }
 }
 
-function storedSubject({ name, transform }: Door, { buffer, subjectStart, subjectEnd }: Inbound): Uint8Array {
-  const given = name ?? buffer.subarray(subjectStart, subjectEnd);
-  return transform?.apply(given) ?? given;
+function storedSubject({ literalSubject, transform }: Endpoint, message: Inbound): Uint8Array {
+  const subject = literalSubject ?? message.buffer.subarray(message.subjectStart, message.subjectEnd);
+  return transform?.apply(subject) ?? subject;
 }
 
-function keyOf(door: Door, message: Inbound): RequestKey {
-  return streamPublishKey(door.seed, storedSubject(door, message), message);
+function keyOf(endpoint: Endpoint, message: Inbound): RequestKey {
+  return streamPublishKey(endpoint.keySeed, storedSubject(endpoint, message), message);
 }
 
-/** Where a message's publisher waits for its answer. */
-function replyOf({ bytes, bounds }: PackedMessages, i: number): Uint8Array {
+function replySubjectOf({ bytes, bounds }: PackedMessages, i: number): Uint8Array {
   return bytes.subarray(bounds[i * MARKS + 2]!, bounds[i * MARKS + 3]!);
 }
 
-function hasCondition(buffer: Uint8Array, start: number, end: number): boolean {
-  const last = end - CONDITION.length;
-  for (let i = start; i <= last; i++) {
-    if (buffer[i] !== CONDITION[0] || buffer[i + 1] !== CONDITION[1]) continue;
-    if (CONDITION.every((byte, j) => buffer[i + j] === byte)) return true;
+function hasCondition({ buffer, headersStart, payloadStart }: Inbound): boolean {
+  const last = payloadStart - CONDITION_PREFIX.length;
+  for (let i = headersStart; i <= last; i++) {
+    if (buffer[i] !== CONDITION_PREFIX[0] || buffer[i + 1] !== CONDITION_PREFIX[1]) continue;
+    if (CONDITION_PREFIX.every((byte, j) => buffer[i + j] === byte)) return true;
   }
   return false;
 }
