@@ -34,6 +34,8 @@ const UNLIMITED = { max_memory: -1, max_storage: -1 };
 
 /** The page yields to other work after this long. */
 const SLICE: Millis = 5;
+/** Each stream's state takes a store read, and this many reads run concurrently. */
+const CONCURRENT_READS = 32;
 
 /** Returns the page without `server_id` and `now`. */
 export async function jetStreamPage(parts: PageParts, options: PageWish): Promise<object> {
@@ -106,12 +108,16 @@ async function streamDetails(
   };
   const placement = clusterInfo(cluster, parts.clusterName);
   const details: object[] = [];
-  for (const channel of channels) {
+  let states: (object | undefined)[] = [];
+  for (const [i, channel] of channels.entries()) {
     await yieldIfDue();
-    if (!exists(parts, channel)) continue;
+    if (i % CONCURRENT_READS === 0) {
+      states = await Promise.all(channels.slice(i, i + CONCURRENT_READS).map((each) => stateOf(parts, each)));
+    }
+    const state = states[i % CONCURRENT_READS];
+    if (state === undefined || !exists(parts, channel)) continue;
     const { config, created } = channel.stream;
-    const { state } = await streamInfo(parts, channel, undefined) as { state: object };
-    const consumers = options.consumers && exists(parts, channel) ? consumersOf(channel) : [];
+    const consumers = options.consumers ? consumersOf(channel) : [];
     const consumerDetails: object[] = [];
     for (const shown of consumers) {
       await yieldIfDue();
@@ -136,6 +142,10 @@ async function streamDetails(
     });
   }
   return details;
+}
+
+async function stateOf(parts: PageParts, channel: StreamChannel): Promise<object | undefined> {
+  return exists(parts, channel) ? (await streamInfo(parts, channel, undefined) as { state: object }).state : undefined;
 }
 
 /**

@@ -185,6 +185,7 @@ function durableMetrics({ address, now, leader }: Measured, { durables, oldest }
   ]);
 }
 
+// long: a flat table of metrics
 function serverMetrics(server: Measured, listed: Listed): string {
   const { address, streaming, traffic, state } = server;
   const labels = labelText({ server_id: address });

@@ -1,7 +1,7 @@
 /**
  * Monitoring: the status page, the `/streaming` pages, metrics, and the start-up log lines.
- * Reads the streaming state and the stores.
- * Must not depend on request handling or consensus; the caller passes in the leadership state.
+ * Knows the streaming state and the stores, and only reads them.
+ * Must not know request handling or consensus; the caller passes in the leadership state.
  */
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
 export { healthOf } from "./health.ts";

@@ -201,7 +201,9 @@ function objectField(name, show) {
   return ({ bytes }) => {
     const info = parsed(textOf(bytes));
     if (info?.deleted === true) return name === "size" ? make("em", "deleted") : "";
-    return typeof info?.[name] === (show === String ? "string" : "number") ? show(info[name]) : "";
+    const value = info?.[name];
+    const isValid = show === String ? typeof value === "string" : typeof value === "number";
+    return isValid ? show(value) : "";
   };
 }
 
