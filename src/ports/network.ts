@@ -68,6 +68,10 @@ export interface Connection {
   readonly tls?: TlsInfo | undefined;
   /** Whether its bytes travel in the frames of WebSocket. */
   readonly isWebSocket?: boolean;
+  /** Whether WebSocket compression was negotiated. */
+  readonly isDeflated?: boolean;
+  /** The bytes received so far, including those of an incomplete WebSocket message that `read` cannot return yet. */
+  readonly receivedBytes?: number;
   /** Resolves with the count of bytes put at the start of `into`; 0 when the peer has closed. Rejects with NetworkFailed. */
   read(into: Uint8Array): Promise<number>;
   /** Resolves when all of `bytes` is handed to the operating system. Rejects with NetworkFailed. */
@@ -93,10 +97,14 @@ export interface ListenOptions extends Address {
    * are slower on them.
    */
   readonly upgradable?: boolean;
+  /** A hint that unencrypted WebSocket will be served, which is cheaper on the same streams where the runtime has them. */
+  readonly forWebSocket?: boolean;
 }
 
 /** What a WebSocket client asks with. */
 export interface WebSocketRequest {
+  /** Without the query. */
+  readonly path: string;
   /** As it calls this server: `host` or `host:port`. */
   readonly host: string;
   /** Of the page that asks; `undefined` for programs. */
@@ -109,8 +117,8 @@ export interface WebSocketRequest {
 export interface WebSocketOptions {
   /** Compresses messages, with clients that can do so. */
   readonly compression: boolean;
-  /** Bytes of the largest message that is taken, as it is without compression. */
-  readonly maxMessage: number;
+  /** The size limit of a message after decompression, in bytes. */
+  maxMessageOf(request: WebSocketRequest): number;
   /** How long the handshake may take, milliseconds. */
   readonly timeout: number;
   /** Why a client may not connect; `undefined` when it may. */
@@ -119,6 +127,16 @@ export interface WebSocketOptions {
 
 /** WebSocket as the server side. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
 export type WebSocketHandshake = (connection: Connection, options: WebSocketOptions) => Promise<Connection>;
+
+export interface WebSocketClientOptions {
+  /** The value of the Host field. */
+  readonly host: string;
+  readonly path: string;
+  /** Offers compression to the server. */
+  readonly compression: boolean;
+  /** The size limit of a message after decompression, in bytes. */
+  readonly maxMessage: number;
+}
 
 export interface Network {
   /** This machine's addresses that other machines can reach: neither loopback nor of one link only. */
@@ -140,8 +158,10 @@ export interface Network {
   secureServer(connection: Connection, options: TlsOptions): Promise<Connection>;
   /** TLS as the client side. */
   secureClient(connection: Connection, options: TlsOptions): Promise<Connection>;
-  /** Absent where there is no WebSocket. Rejects with NetworkFailed (`ENOTSUP`) when the runtime is too old for it. */
+  /** Loads the server side of WebSocket. Absent on a network without it. */
   webSockets?(): Promise<WebSocketHandshake>;
+  /** Upgrades a dialed connection to WebSocket. The caller limits the time by closing it. Rejects with NetworkFailed. */
+  webSocketClient?(connection: Connection, options: WebSocketClientOptions): Promise<Connection>;
   /** What a web server answers. Absent where there are none. Rejects with NetworkFailed. */
   download?(
     url: string,

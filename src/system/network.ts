@@ -9,6 +9,7 @@ import {
   type Network,
   NetworkFailed,
   type TlsOptions,
+  type WebSocketClientOptions,
   type WebSocketHandshake,
 } from "../ports/network.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -31,6 +32,7 @@ export function systemNetwork(): Network {
     secureServer,
     secureClient,
     webSockets,
+    webSocketClient,
     download,
   };
 }
@@ -48,9 +50,13 @@ async function secureClient(connection: Connection, options: TlsOptions): Promis
 }
 
 async function webSockets(): Promise<WebSocketHandshake> {
-  if (!isCurrentRuntime) throw needsCurrentRuntime("WebSocket");
   const { openWebSockets } = await import("./web_sockets.ts");
   return await openWebSockets();
+}
+
+async function webSocketClient(connection: Connection, options: WebSocketClientOptions): Promise<Connection> {
+  const { upgradeToWebSocket } = await import("./web_socket_client.ts");
+  return await upgradeToWebSocket(connection, options);
 }
 
 async function download(
@@ -90,7 +96,8 @@ function addresses(): readonly string[] {
 
 async function listen(options: ListenOptions): Promise<Listener> {
   if (options.upgradable && !isCurrentRuntime) throw needsCurrentRuntime("TLS with client certificates");
-  if (!options.upgradable) return await listenEverywhere(options, listenPlain);
+  const needsStreams = options.upgradable || (options.forWebSocket && isCurrentRuntime);
+  if (!needsStreams) return await listenEverywhere(options, listenPlain);
   const { listenUpgradable } = await import("./upgradable_listener.ts");
   return await listenEverywhere(options, listenUpgradable);
 }

@@ -1,8 +1,8 @@
 /**
- * WebSocket as the server side of any connection: `node:http` reads the request, and the package `ws`, which is loaded when
- * a server uses it, answers it and reads and writes the frames.
+ * The server side of WebSocket, on any connection. The upgrade request is parsed here, because `node:http` cannot serve a
+ * given stream before Deno 2.9. The package `ws` replies to it and handles the frames.
  */
-import http from "node:http";
+import { Buffer } from "node:buffer";
 import type { Duplex } from "node:stream";
 import {
   type Address,
@@ -12,133 +12,128 @@ import {
   type WebSocketHandshake,
   type WebSocketOptions,
 } from "../ports/network.ts";
+import { HTTP_HEAD_END, MAX_HTTP_HEAD, parseHttpHead } from "../protocol/http_head.ts";
 import type { Millis } from "../protocol/units.ts";
 import { encryptedStream } from "./encrypted_stream.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
-
-/** What is used of the package, which brings no types. */
-interface WebSocketEnd {
-  /** 3 once it is closed. */
-  readonly readyState: number;
-  close(code: number): void;
-  terminate(): void;
-  once(event: "close", heard: () => void): void;
-}
-
-interface WebSocketServer {
-  on(event: "wsClientError", heard: (error: Error, stream: Duplex) => void): void;
-  handleUpgrade(
-    request: http.IncomingMessage,
-    stream: Duplex,
-    head: Uint8Array,
-    done: (socket: WebSocketEnd) => void,
-  ): void;
-}
-
-interface Driver {
-  readonly WebSocketServer: new (options: object) => WebSocketServer;
-  createWebSocketStream(socket: WebSocketEnd): Duplex;
-}
-
-/** Written in the import itself, it would be fetched with every server. */
-const DRIVER = "./web_socket_driver.ts";
+import {
+  DEFLATE_OPTIONS,
+  loadWebSocketLibrary,
+  NORMAL_CLOSURE,
+  type UpgradeRequest,
+  type WebSocketEnd,
+  type WebSocketLibrary,
+} from "./web_socket_library.ts";
 
 const ACTION = "websocket handshake error";
-/** Below this, compressing costs more than it saves. */
-const COMPRESSED_FROM = 64;
-const NORMAL_CLOSURE = 1000;
 const CLOSED = 3;
-/** How long the peer may take to say goodbye. */
-const PARTING: Millis = 500;
+/** How long the peer may take to reply to a close frame. */
+const CLOSE_TIMEOUT: Millis = 500;
 
-/** A connection whose client has not got its answer yet. */
-interface Arrival {
+/** A connection whose handshake is in progress. */
+interface Handshake {
   readonly connection: Connection;
+  readonly stream: Duplex;
   readonly options: WebSocketOptions;
-  done(connection: Connection): void;
-  failed(cause: Error): void;
+  resolve(connection: Connection): void;
+  reject(cause: Error): void;
 }
 
 export async function openWebSockets(): Promise<WebSocketHandshake> {
-  const driver: Driver = await import(DRIVER);
-  const arrivals = new Map<Duplex, Arrival>();
-  const server = http.createServer();
-  server.on("upgrade", (request, stream, head) => {
-    const arrival = arrivals.get(stream);
-    if (arrival !== undefined) upgrade(driver, arrival, request, stream, head);
-  });
-  server.on("request", ({ socket }) => refuse(arrivals.get(socket), socket, 400, "no request for a WebSocket"));
-  server.on("clientError", (error, stream) => refuse(arrivals.get(stream), stream, 400, error.message));
+  const library = await loadWebSocketLibrary();
   return async (connection, options) => {
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
     const gone = () => reject(new NetworkFailed("ECONNRESET", `${ACTION}: the client went away`));
     const { stream } = encryptedStream(connection, gone);
     stream.on("error", reject);
-    arrivals.set(stream, { connection, options, done: resolve, failed: reject });
+    const handshake = { connection, stream, options, resolve, reject };
     try {
-      server.emit("connection", stream);
-      // A socket is paused until somebody wants to read it.
-      stream.resume();
+      readRequest(handshake, (request, rest) => upgrade(library, handshake, request, rest));
       return await withTimeLimit(promise, options.timeout, ACTION);
     } catch (cause) {
       stream.destroy();
       void connection.close();
       throw networkFailure(ACTION, cause);
-    } finally {
-      arrivals.delete(stream);
     }
   };
 }
 
+/** Calls `done` with the request and the bytes after it, unless the request is refused as malformed. */
+function readRequest(handshake: Handshake, done: (request: UpgradeRequest, rest: Uint8Array) => void): void {
+  const { stream } = handshake;
+  let received = Buffer.alloc(0);
+  const onData = (chunk: Uint8Array) => {
+    received = Buffer.concat([received, chunk]);
+    const end = received.subarray(0, MAX_HTTP_HEAD).indexOf(HTTP_HEAD_END);
+    const isGet = "GET ".startsWith(received.toString("latin1", 0, 4));
+    if (isGet && end < 0 && received.length < MAX_HTTP_HEAD) return;
+    stream.off("data", onData).pause();
+    if (isGet && end < 0) return refuse(handshake, 400, `the request is longer than ${MAX_HTTP_HEAD} bytes`);
+    const head = isGet ? parseHttpHead(received.toString("latin1", 0, end)) : undefined;
+    const url = /^GET (\S+) HTTP\/1\.[01]$/.exec(head?.firstLine ?? "")?.[1];
+    if (head === undefined || url === undefined) return refuse(handshake, 400, "not an HTTP GET request");
+    if (!/\bupgrade\b/i.test(head.fields.get("connection") ?? "")) {
+      return refuse(handshake, 400, "no request for a WebSocket");
+    }
+    done(
+      { method: "GET", url, headers: Object.fromEntries(head.fields) },
+      received.subarray(end + HTTP_HEAD_END.length),
+    );
+    stream.resume();
+  };
+  stream.on("data", onData).resume();
+}
+
 function upgrade(
-  { WebSocketServer, createWebSocketStream }: Driver,
-  arrival: Arrival,
-  request: http.IncomingMessage,
-  stream: Duplex,
-  head: Uint8Array,
+  library: WebSocketLibrary,
+  handshake: Handshake,
+  upgradeRequest: UpgradeRequest,
+  rest: Uint8Array,
 ): void {
-  const { connection, options } = arrival;
-  const { host = "", origin = request.headers["sec-websocket-origin"], cookie: cookies = "" } = request.headers;
-  const isEncrypted = connection.tls !== undefined;
-  const refusal = options.refusalOf({ host, origin: origin?.toString(), cookies, isEncrypted });
-  if (refusal !== undefined) return refuse(arrival, stream, 403, refusal);
-  const server = new WebSocketServer({
+  const { connection, stream, options } = handshake;
+  const { url, headers } = upgradeRequest;
+  const { host = "", origin = headers["sec-websocket-origin"], cookie: cookies = "" } = headers;
+  const request = { path: url.split("?")[0]!, host, origin, cookies, isEncrypted: connection.tls !== undefined };
+  const refusal = options.refusalOf(request);
+  if (refusal !== undefined) return refuse(handshake, 403, refusal);
+  const server = new library.WebSocketServer({
     noServer: true,
     clientTracking: false,
-    maxPayload: options.maxMessage,
-    perMessageDeflate: options.compression && {
-      threshold: COMPRESSED_FROM,
-      serverNoContextTakeover: true,
-      clientNoContextTakeover: true,
-    },
+    maxPayload: options.maxMessageOf(request),
+    perMessageDeflate: options.compression && DEFLATE_OPTIONS,
   });
-  server.on("wsClientError", (error) => refuse(arrival, stream, 400, error.message));
-  server.handleUpgrade(request, stream, head, (socket) => {
-    arrival.done(new WebSocketConnection(connection, socket, createWebSocketStream(socket)));
+  server.on("wsClientError", (error) => refuse(handshake, 400, error.message));
+  server.handleUpgrade(upgradeRequest, stream, rest, (socket) => {
+    handshake.resolve(new WebSocketConnection(handshake, socket, library.createWebSocketStream(socket)));
   });
 }
 
-/** Answers with an HTTP status. `reason` is for the log: the client is not told. */
-function refuse(arrival: Arrival | undefined, stream: Duplex, status: 400 | 403, reason: string): void {
-  const text = http.STATUS_CODES[status];
+/** Replies with an HTTP status. `reason` goes to the log, not to the client. */
+function refuse({ stream, reject }: Handshake, status: 400 | 403, reason: string): void {
+  const text = status === 400 ? "Bad Request" : "Forbidden";
   const fields = "Connection: close\r\nContent-Length: 0\r\nSec-WebSocket-Version: 13";
-  stream.end(`HTTP/1.1 ${status} ${text}\r\n${fields}\r\n\r\n`, () => {
-    arrival?.failed(new NetworkFailed("", `${ACTION}: ${reason}`));
-  });
+  stream.end(
+    `HTTP/1.1 ${status} ${text}\r\n${fields}\r\n\r\n`,
+    () => reject(new NetworkFailed("", `${ACTION}: ${reason}`)),
+  );
 }
 
-/** The bytes in the frames. */
+/** The payload of the frames, as a byte stream. */
 class WebSocketConnection extends StreamConnection {
   readonly isWebSocket = true;
+  readonly isDeflated: boolean;
+  receivedBytes = 0;
   readonly #plain: Connection;
   readonly #socket: WebSocketEnd;
   #closed: Promise<void> | undefined;
 
-  constructor(plain: Connection, socket: WebSocketEnd, stream: Duplex) {
-    super(stream);
-    this.#plain = plain;
+  constructor({ connection, stream }: Handshake, socket: WebSocketEnd, payloads: Duplex) {
+    super(payloads);
+    this.#plain = connection;
     this.#socket = socket;
+    this.isDeflated = socket.extensions !== "";
+    stream.on("data", (chunk: Uint8Array) => this.receivedBytes += chunk.length);
   }
 
   get local(): Address {
@@ -153,7 +148,7 @@ class WebSocketConnection extends StreamConnection {
     return this.#plain.tls;
   }
 
-  /** Lets the client know that this is no accident. */
+  /** Sends a close frame first, so that the client sees a normal closure. */
   override close(): Promise<void> {
     return this.#closed ??= new Promise((resolve) => {
       const end = () => {
@@ -162,7 +157,7 @@ class WebSocketConnection extends StreamConnection {
         void this.#plain.close();
         resolve();
       };
-      const timer = setTimeout(end, this.#socket.readyState === CLOSED ? 0 : PARTING);
+      const timer = setTimeout(end, this.#socket.readyState === CLOSED ? 0 : CLOSE_TIMEOUT);
       this.#socket.once("close", end);
       this.#socket.close(NORMAL_CLOSURE);
     });

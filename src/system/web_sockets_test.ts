@@ -5,7 +5,7 @@ import { systemNetwork } from "./network.ts";
 
 const network = systemNetwork();
 const PATIENT = 60_000;
-const usual = { compression: false, maxMessage: 1_000_000, timeout: PATIENT, refusalOf: () => undefined };
+const usual = { compression: false, maxMessageOf: () => 1_000_000, timeout: PATIENT, refusalOf: () => undefined };
 
 /** Takes one client; `outcome` is its connection, or why there is none. */
 async function listening(
@@ -14,7 +14,7 @@ async function listening(
   encrypted = false,
 ): Promise<void> {
   const handshake = await network.webSockets!();
-  const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable: !encrypted });
+  const listener = await network.listen({ host: "127.0.0.1", port: 0, forWebSocket: !encrypted });
   const take = async () => {
     const plain = (await listener.accept())!;
     const connection = encrypted ? await network.secureServer(plain, serverIdentity) : plain;
@@ -61,7 +61,7 @@ for (const compression of [false, true]) {
 }
 
 Deno.test("WebSocket: a message that is too large ends the connection", () =>
-  listening({ maxMessage: 1_000 }, async (port, outcome) => {
+  listening({ maxMessageOf: () => 1_000 }, async (port, outcome) => {
     const client = new WebSocket(`ws://127.0.0.1:${port}/`);
     await opened(client);
     const connection = await outcome as Connection;
@@ -81,7 +81,13 @@ Deno.test("WebSocket: over TLS, where the request says so", async () => {
     const answer = new TextDecoder().decode(await readAll(client, 12));
     assert.equal(answer, "HTTP/1.1 101");
     assert.ok(await outcome);
-    assert.deepEqual(asked, [{ host: "a.test", origin: "https://b.test", cookies: "a=b; c=d", isEncrypted: true }]);
+    assert.deepEqual(asked, [{
+      path: "/",
+      host: "a.test",
+      origin: "https://b.test",
+      cookies: "a=b; c=d",
+      isEncrypted: true,
+    }]);
     client.close();
   }, true);
 });
@@ -104,6 +110,8 @@ const refusals: readonly [what: string, sent: Uint8Array, answer: string, reason
   ["a plain request", request({ Upgrade: "", Connection: "" }), "HTTP/1.1 400", /no request for a WebSocket/],
   ["a bad key", request({ Host: "good.test", "Sec-WebSocket-Key": "x" }), "HTTP/1.1 400", /Sec-WebSocket-Key/],
   ["what is no HTTP", new TextEncoder().encode("CONNECT {}\r\nPING\r\n\r\n"), "HTTP/1.1 400", /handshake error: ./],
+  ["a head that is too long", request({ Cookie: "x".repeat(20_000) }), "HTTP/1.1 400", /longer than 16384 bytes/],
+  ["a malformed field", request({ "Bad Name": "x" }), "HTTP/1.1 400", /not an HTTP GET request/],
 ];
 
 for (const [what, sent, answer, reason] of refusals) {
@@ -124,3 +132,40 @@ Deno.test("WebSocket: a handshake that does not end is ended", () =>
     assert.equal(await client.read(new Uint8Array(1)), 0);
     client.close();
   }));
+
+const asClient = { host: "a.test", path: "/x/leafnode", compression: false, maxMessage: 1_000_000 };
+
+async function dialWebSocket(port: number, options: Partial<typeof asClient> = {}): Promise<Connection> {
+  const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
+  return await network.webSocketClient!(plain, { ...asClient, ...options });
+}
+
+for (const [offered, allowed] of [[false, true], [true, false], [true, true]] as const) {
+  Deno.test(`WebSocket client: bytes pass both ways, compression offered ${offered} and allowed ${allowed}`, () =>
+    listening({ compression: allowed }, async (port, outcome) => {
+      const client = await dialWebSocket(port, { compression: offered });
+      const server = await outcome as Connection;
+      assert.deepEqual([client.isDeflated, server.isDeflated], [offered && allowed, offered && allowed]);
+      const sent = data.slice();
+      for (const [from, to] of [[client, server], [server, client]] as const) {
+        const [, received] = await Promise.all([from.write(sent), readAll(to, data.length)]);
+        assert.deepEqual([received, sent], [data, data]);
+        assert.equal(to.receivedBytes! < data.length, offered && allowed);
+      }
+      void server.close();
+      assert.equal(await client.read(new Uint8Array(1)), 0);
+      await client.close();
+    }));
+}
+
+Deno.test("WebSocket client: a refusal and an oversized message are errors", async () => {
+  await listening({ refusalOf: () => "no" }, async (port) => {
+    await assert.rejects(dialWebSocket(port), /the server replied "HTTP\/1.1 403 Forbidden"/);
+  });
+  await listening({}, async (port, outcome) => {
+    const client = await dialWebSocket(port, { maxMessage: 1_000 });
+    await (await outcome as Connection).write(new Uint8Array(1_001));
+    await assert.rejects(client.read(new Uint8Array(1)), NetworkFailed);
+    await client.close();
+  });
+});

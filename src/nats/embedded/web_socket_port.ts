@@ -84,7 +84,7 @@ export class WebSocketPort {
     const inside = await this.#parts.handshake(secured, {
       compression,
       timeout: handshakeTimeout,
-      maxMessage: limits.maxPayload + FRAME_ROOM,
+      maxMessageOf: () => limits.maxPayload + FRAME_ROOM,
       refusalOf: (request) => {
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
@@ -115,8 +115,8 @@ export async function listenForWebSockets(
   try {
     const handshake = await network.webSockets?.();
     if (handshake === undefined) throw new NetworkFailed("ENOTSUP", "there is no WebSocket here");
-    const upgradable = tls === undefined || demandsCertificates(tls);
-    return { handshake, listener: await network.listen({ host, port, upgradable }) };
+    const listening = { host, port, upgradable: demandsCertificates(tls), forWebSocket: tls === undefined };
+    return { handshake, listener: await network.listen(listening) };
   } catch (cause) {
     if (!(cause instanceof NetworkFailed)) throw cause;
     throw new WebSocketPortFailed(cause.code, cause.message, { cause });

@@ -4,7 +4,7 @@ import type { WebSocketRequest } from "../../../ports/network.ts";
 
 /** Why a client is refused because of the page that it is in; `undefined` when it is not. */
 export function originFault(
-  { host, origin, isEncrypted }: Omit<WebSocketRequest, "cookies">,
+  { host, origin, isEncrypted }: Omit<WebSocketRequest, "cookies" | "path">,
   rules: OriginRules,
 ): string | undefined {
   const { sameOrigin = false, allowedOrigins = [] } = rules;

@@ -1,0 +1,57 @@
+/** Loads the package `ws` on first use, and declares the parts of it that are used: it has no types of its own. */
+import type { Duplex, Writable } from "node:stream";
+
+/** A literal in `import()` would make every server fetch the package. */
+const DRIVER = "./web_socket_driver.ts";
+
+/** Compressing a smaller message costs more than it saves. nats-server requires that no context is kept. */
+export const DEFLATE_OPTIONS = { threshold: 64, serverNoContextTakeover: true, clientNoContextTakeover: true } as const;
+export const NORMAL_CLOSURE = 1000;
+
+export interface WebSocketEnd {
+  /** 3 once it is closed. */
+  readonly readyState: number;
+  /** The names of the negotiated extensions. */
+  readonly extensions: string;
+  close(code: number): void;
+  once(event: "close", listener: () => void): void;
+}
+
+export interface UpgradeRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+interface WebSocketServer {
+  on(event: "wsClientError", listener: (error: Error) => void): void;
+  handleUpgrade(request: UpgradeRequest, stream: Duplex, rest: Uint8Array, done: (socket: WebSocketEnd) => void): void;
+}
+
+export interface PerMessageDeflate {
+  offer(): object;
+  /** Throws if the server's parameters are not acceptable. */
+  accept(parameters: unknown): void;
+  cleanup(): void;
+}
+
+type Sent = (error?: Error | null) => void;
+
+export interface FrameSender {
+  send(data: Uint8Array, options: { binary: true; fin: true; mask: true; compress: boolean }, done: Sent): void;
+  pong(data: Uint8Array, mask: true, done: Sent): void;
+  close(code: number, reason: undefined, mask: true, done: Sent): void;
+}
+
+export interface WebSocketLibrary {
+  readonly WebSocketServer: new (options: object) => WebSocketServer;
+  readonly PerMessageDeflate: new (options: object) => PerMessageDeflate;
+  readonly Receiver: new (options: object) => Writable;
+  readonly Sender: new (stream: Duplex, extensions: object) => FrameSender;
+  readonly extension: { format(extensions: object): string; parse(field: string): Record<string, unknown> };
+  createWebSocketStream(socket: WebSocketEnd): Duplex;
+}
+
+export function loadWebSocketLibrary(): Promise<WebSocketLibrary> {
+  return import(DRIVER);
+}
