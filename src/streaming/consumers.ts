@@ -71,7 +71,10 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
 function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {
   const { outlet, dispatch } = consumer;
   const waitBefore = ackWait(outlet);
-  if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) dropSelection(consumer);
+  if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) {
+    releaseInterest(context, consumer);
+    dropSelection(consumer);
+  }
   consumer.config = config;
   configureOutlet(outlet, config);
   storeConsumer(context, consumer);
@@ -84,14 +87,22 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   armAtMost(context, outlet, dispatch.deadlines.next);
 }
 
-/** Of a work queue each message is for one consumer. */
+/** The consumer's filters are about to change, so an interest stream must check whether its messages are still needed. */
+function releaseInterest(context: Context, consumer: Consumer): void {
+  const { channel, pending } = consumer.outlet;
+  if (!context.leading || channel.stream!.config.retention !== "interest") return;
+  const undelivered = selectionOf(consumer)?.after(consumer.group.lastSent, Infinity) ?? [];
+  for (const sequence of [...pending.keys(), ...undelivered]) context.emit({ kind: "done with", channel, sequence });
+}
+
+/** In a work queue, at most one consumer may match each subject. */
 function conflictInQueue({ stream, consumers }: Channel, config: ConsumerConfig): ApiError | undefined {
   if (stream!.config.retention !== "workqueue") return undefined;
   const filters = filtersOf(config);
   for (const { config: other } of consumers.values()) {
     const others = filtersOf(other);
-    if (filters.length === 0 || others.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
-    if (filters.some((filter) => others.some((each) => overlap(filter, each)))) {
+    if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
+    if (others.length === 0 || filters.some((filter) => others.some((each) => overlap(filter, each)))) {
       return ApiErrors.consumerWorkQueueNotUnique;
     }
   }

@@ -7,12 +7,13 @@ import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import { ByteTable, type CommitParts, replyTo, settle } from "../requests/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
+import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
 import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "./advisories.ts";
 import type { ConsumerServices, ServiceParts } from "./consumer_services.ts";
 import { HeldAcks } from "./held_acks.ts";
-import { sendStatus } from "./statuses.ts";
+import { sendNoResponders } from "./statuses.ts";
 
 const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
@@ -35,6 +36,7 @@ export class Acks {
   #subscriptions: AckSubscriptions | undefined;
   #isLeading = false;
   readonly #held = new HeldAcks();
+  readonly #sampler = new AckSampler();
 
   constructor(parts: AckParts) {
     this.#parts = parts;
@@ -100,7 +102,9 @@ export class Acks {
     if (consumer === undefined || consumer.config.ack_policy === "none") {
       // As if nobody listened, unless another server's consumer may be meant.
       const isOurs = !this.#mayBeForeign && !this.#isHeardAfar(message);
-      return reply !== undefined && isOurs ? sendStatus(this.#parts.bus, reply, "503") : undefined;
+      if (reply === undefined || !isOurs) return;
+      const subject = decoder.decode(message.buffer.subarray(message.subjectStart, message.subjectEnd));
+      return sendNoResponders(this.#parts.bus, reply, subject);
     }
     const ack = ackIn(message);
     if (ack === undefined || this.#isForeign(consumer, message)) return;
@@ -149,6 +153,9 @@ export class Acks {
     if (ack.kind === "term") {
       const { reason } = ack;
       advisories.message("ended", consumer, { sequence, deliveries, number, ...(reason === "" ? {} : { reason }) });
+    } else if (consumer.config.sample_freq !== undefined) {
+      const delayNanos = this.#sampler.sample(consumer, sequence, clock.now());
+      if (delayNanos !== undefined) advisories.ackSample(consumer, { sequence, deliveries, number, delayNanos });
     }
     if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.outlet, sequence);
     else machine.acknowledgeUpTo(consumer, sequence, number);

@@ -1,5 +1,6 @@
 /** What the JetStream API tells about consumers. */
 import type { MessageLog } from "../../ports/store.ts";
+import { shownConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { ackFloorOf, countPending, cursorOf } from "../../streaming/mod.ts";
 import { messagesBehind, pendingBehind } from "./contents.ts";
@@ -36,7 +37,7 @@ export function consumerInfo(
     stream_name: channel.stream.config.name,
     name,
     created: apiTime(created),
-    config,
+    config: shownConsumerConfig(config),
     delivered: { consumer_seq: delivered, stream_seq: cursor, ...activeAt(sentAt) },
     ack_floor: { consumer_seq: floor.number, stream_seq: floor.sequence, ...activeAt(ackedAt) },
     num_ack_pending: countPending(consumer),

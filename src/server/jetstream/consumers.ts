@@ -5,9 +5,11 @@ import {
   ApiErrors,
   changedByLimits,
   type ConsumerConfig,
+  consumerNamesProblem,
   invalidConsumer,
-  isName,
+  isSameConsumer,
   JsonFields,
+  parseApiTime,
   pauseLeft,
   readConsumerConfig,
   refusalToChangeConsumer,
@@ -15,6 +17,7 @@ import {
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
+import { overlap } from "../../protocol/subjects.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Consumer, consumerGroup } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
@@ -141,23 +144,13 @@ function create(parts: ConsumerParts, request: ApiRequest, durably: boolean): Ap
   if (fields.text("stream_name") !== stream) return ApiErrors.streamMismatch;
   const { unknown } = fields;
   if (unknown !== undefined) return invalidConsumer(`this server does not support "${unknown}"`);
-  const problem = namesProblem(name, filter.join("."), new JsonFields(given), durably);
+  const problem = consumerNamesProblem(name, filter.join("."), new JsonFields(given), durably);
   return problem ?? onStream(parts, request, (channel) => {
     const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
     if (changed !== undefined) return changed;
-    const config = readConsumerConfig(given, channel.stream.config);
+    const config = readConsumerConfig(given, channel.stream.config, parts.journal.describe !== undefined);
     return isApiError(config) ? config : createOn(parts, channel, { name, action, config });
   });
-}
-
-/** What the subject and the configuration say of names has to go together. */
-function namesProblem(name: string, filter: string, config: JsonFields, durably: boolean): ApiError | undefined {
-  const durable = config.text("durable_name") || undefined;
-  if (durably && durable === undefined) return ApiErrors.consumerDurableNameNotSet;
-  if (name === "" && durable !== undefined) return ApiErrors.consumerEphemeralWithDurable;
-  if (name !== "" && durable !== undefined && durable !== name) return ApiErrors.consumerDurableNameMismatch;
-  if (!isName(name || config.text("name") || "_")) return ApiErrors.consumerDurableNameInvalid;
-  return filter !== "" && filter !== config.text("filter_subject") ? ApiErrors.consumerFilterMismatch : undefined;
 }
 
 function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
@@ -203,10 +196,9 @@ async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, aske
   const config = { ...settings, name, ...(pause === undefined ? {} : { pause_until: pause }) };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
-    const isSame = JSON.stringify(present.config) === JSON.stringify(config);
-    if (isSame) return infoOf(parts, channel, present);
+    if (isSameConsumer(present.config, config)) return infoOf(parts, channel, present);
     if (asked.action === "create") return ApiErrors.consumerExists;
-    const refusal = refusalToChangeConsumer(present.config, config);
+    const refusal = refusalOfOverlap(channel, config) ?? refusalToChangeConsumer(present.config, config);
     if (refusal !== undefined) return refusal;
     // Queue workers that start together each bring an inbox. The first one wins, and the others must join it.
     const { deliver_subject: subject } = present.config;
@@ -215,7 +207,7 @@ async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, aske
   }
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
-  const start = await startOf(parts, channel, config);
+  const start = present === undefined ? await startOf(parts, channel, config) : undefined;
   const refusal = await commitOn(parts, [settingOf(parts, channel, { name, config, group: { name: group } }, start)]);
   if (refusal !== undefined) return refusal;
   if (present === undefined) parts.advisories.consumer(channel.stream.config.name, name, "create");
@@ -224,7 +216,22 @@ async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, aske
   return infoOf(parts, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
 }
 
-/** Whoever copies the stream takes from the answer where that begins, though messages may be on their way already. */
+/**
+ * The filters of a work queue's consumers stay disjoint after an update. This is checked before the commit, because nodes
+ * of earlier releases apply every update.
+ */
+function refusalOfOverlap({ stream, consumers }: StreamChannel, config: ConsumerConfig): ApiError | undefined {
+  if (stream.config.retention !== "workqueue") return undefined;
+  const filters = (each: ConsumerConfig) => each.filter_subjects ?? [each.filter_subject ?? ">"];
+  const own = filters(config);
+  if (own.join(" ") === filters(consumers.get(config.name!)!.config).join(" ")) return undefined;
+  const others = [...consumers.values()].filter(({ name }) => name !== config.name).flatMap((each) =>
+    filters(each.config)
+  );
+  return own.some((a) => others.some((b) => overlap(a, b))) ? ApiErrors.consumerWorkQueueNotUnique : undefined;
+}
+
+/** A mirror takes its start position from the reply, so the reply must not reflect deliveries that have begun since. */
 function asBegun({ begunAt: lastSent, ...consumer }: Consumer): ShownConsumer {
   const group = { ...consumer.group, lastSent, members: [], placeholder: undefined, redeliveries: new Map() };
   return { ...consumer, group, delivered: 0, numbers: new Map() };
@@ -280,7 +287,7 @@ async function startOf(parts: ConsumerParts, channel: StreamChannel, config: Con
     case "by_start_sequence":
       return from(config.opt_start_seq!);
     case "by_start_time": {
-      const time = BigInt(Date.parse(config.opt_start_time!)) * 1_000_000n;
+      const time = parseApiTime(config.opt_start_time!)!;
       const first = await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall());
       return from(first);
     }
@@ -297,13 +304,15 @@ async function pause(
   shown: ShownConsumer,
   request: ApiRequest,
 ): Promise<ApiAnswer> {
-  const until = fieldsOf(request).text("pause_until") || undefined;
-  if (Number.isNaN(Date.parse(until ?? "2000"))) return ApiErrors.badRequest;
-  const { pause_until: _before, ...rest } = shown.config;
+  const until = fieldsOf(request).time("pause_until");
+  const { pause_until: before, ...rest } = shown.config;
   const left = pauseLeft({ ...(until && { pause_until: until }) }, parts.clock.wall());
-  const config = left > 0n ? { ...rest, pause_until: until! } : rest;
+  const config: ConsumerConfig = left > 0n ? { ...rest, pause_until: until! } : rest;
   const refusal = await commitOn(parts, [settingOf(parts, channel, { ...shown, config })]);
   if (refusal !== undefined) return refusal;
+  if (config.pause_until !== before) {
+    parts.advisories.pause(channel.stream.config.name, shown.name, left > 0n, until ?? apiTime(0n));
+  }
   return {
     paused: left > 0n,
     pause_until: until ?? apiTime(0n),

@@ -7,7 +7,7 @@ import type { ConsumerServices } from "./consumer_services.ts";
 import { adopt, type ConsumerParts, findConsumer } from "./consumers.ts";
 import type { HeldPull } from "./held_requests.ts";
 import { readPullRequest } from "./pull_requests.ts";
-import { sendStatus } from "./statuses.ts";
+import { sendNoResponders, sendStatus } from "./statuses.ts";
 import { findStream, onStream } from "./streams.ts";
 
 export interface PullParts extends ConsumerParts {
@@ -25,8 +25,7 @@ export function pullOperations(parts: PullParts): ApiOperations {
         const channel = findStream(parts.machine, request);
         const shown = channel === undefined ? undefined : findConsumer(channel, name);
         const consumer = channel?.consumers.get(name) ?? (shown && await adopt(parts, channel!, shown));
-        // As if nobody listened there.
-        if (consumer === undefined) return sendStatus(parts.bus, reply, "503");
+        if (consumer === undefined) return sendNoResponders(parts.bus, reply, request.subject);
         parts.services.ask(consumer, reply, text);
       },
       lasting: {

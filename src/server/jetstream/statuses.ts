@@ -17,6 +17,11 @@ export function sendStatus(
   bus.publishAs!(inbox, inbox, reply, bytes, 0, bytes.length, bytes.length);
 }
 
+/** Replies as the NATS server does when nobody is subscribed to `subject`. */
+export function sendNoResponders(bus: MessageBus, inbox: Uint8Array, subject: string | undefined): undefined {
+  sendStatus(bus, inbox, "503", subject === undefined ? {} : { "Nats-Subject": subject });
+}
+
 /** What clients compare with what they have got. */
 export function heartbeatOf({ delivered, group }: Consumer): Readonly<Record<string, number>> {
   return { "Nats-Last-Consumer": delivered, "Nats-Last-Stream": group.lastSent };
