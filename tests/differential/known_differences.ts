@@ -1,14 +1,6 @@
 /** The differences from nats-server that the test tolerates. Any other difference fails it. */
-import type { Fields, History, Step } from "./history.ts";
-import type { Difference } from "./observation.ts";
-
-export interface Sighting extends Difference {
-  readonly step: Step;
-  readonly before: History;
-  /** The whole observations of nats-server and of this server. */
-  readonly oracle: Fields;
-  readonly ours: Fields;
-}
+import type { Step } from "./history.ts";
+import { at, consumerField, happened, hasMessageBetween, naks, purges, type Sighting } from "./sighting.ts";
 
 export interface KnownDifference {
   readonly name: string;
@@ -16,16 +8,6 @@ export interface KnownDifference {
   readonly diverges?: true;
   readonly matches: (sighting: Sighting) => boolean;
 }
-
-/** nats-server is wrong here, or the value is the server's own choice. These entries stay. */
-const DELIBERATE: readonly KnownDifference[] = [
-  {
-    name: "nats-server lists sequence 0 as deleted in a stream that never had a message",
-    matches: ({ path, oracle }) =>
-      /^stream\.state\.(num_)?deleted$/.test(path) && JSON.stringify(stateOf(oracle).deleted) === "[0]",
-  },
-  { name: "the page size of a stream info's subjects", matches: ({ path }) => path === "stream.limit" },
-];
 
 /** Faults of this server. Remove an entry together with its cause. */
 const OPEN: readonly KnownDifference[] = [
@@ -38,26 +20,121 @@ const OPEN: readonly KnownDifference[] = [
     name: "a purge of nothing omits `purged`",
     matches: ({ path, actual }) => path.endsWith(".purged") && actual === undefined,
   },
+];
+
+/** nats-server contradicts its own documentation or its own state. This server keeps the correct behaviour. */
+const ORACLE_FAULTS: readonly KnownDifference[] = [
   {
-    name: "a no-responders status lacks Nats-Subject",
-    matches: ({ path, expected }) => path.endsWith(".headers") && Object.keys(expected ?? {}).join() === "Nats-Subject",
+    name: "nats-server lists sequence 0 as deleted in a stream that never had a message",
+    matches: ({ path, oracle }) =>
+      /^stream\.state\.(num_)?deleted$/.test(path) && String(at(oracle, "stream.state.deleted")) === "0",
   },
   {
-    name: "a republished message lacks Nats-Time-Stamp",
-    matches: ({ path }) => /^received\.republished.*Nats-Time-Stamp$/.test(path),
+    name: "nats-server finds nothing for multi_last if up_to_seq is beyond the end",
+    matches: ({ step, path }) =>
+      step.kind === "direct get" && String(step.fields.up_to_seq).startsWith("@last+") && path.startsWith("received."),
   },
   {
-    name: "STREAM.MSG.GET refuses start_time",
-    matches: ({ step, path }) => step.kind === "get" && "start_time" in step.fields && path.startsWith("received."),
+    name: "nats-server counts a redelivery that max_bytes refused in num_redelivered",
+    matches: (sighting) =>
+      consumerField(sighting)?.field === "num_redelivered" && isGreater(sighting) && happened(sighting, naks) &&
+      happened(sighting, (step) => step.kind === "pull" && "max_bytes" in step.fields),
   },
   {
-    name: "deleting a missing message has another error code",
-    matches: ({ step, path }) => step.kind === "delete message" && path.startsWith("received.reply.0.error."),
+    name: "nats-server's pending count in an ack subject misses the message that is being published",
+    matches: ({ step, path, expected, actual }) =>
+      step.kind === "publish" && path.endsWith(".ack.pending") && actual === Number(expected) + 1,
+  },
+  {
+    name: "nats-server stops notifying a consumer whose filter was removed",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      const isUnfiltered = at(consumer?.oracle, "config.filter_subject") === undefined &&
+        at(consumer?.oracle, "config.filter_subjects") === undefined;
+      return consumer !== undefined && isUnfiltered && isUnderserved(sighting) &&
+        happened(sighting, changesFilter(consumer.name));
+    },
+  },
+  {
+    name: "a purge on nats-server neither wakes a consumer that it unblocks nor keeps queued redeliveries",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      if (consumer?.field !== "delivered.consumer_seq" || isGreater(sighting)) return false;
+      const wasBlocked = purges(sighting.step) && Number(at(consumer.oracle, "config.max_ack_pending")) < 1000;
+      const nak = sighting.before.findIndex(naks);
+      return wasBlocked || (nak >= 0 && sighting.before.slice(nak).some(purges));
+    },
+  },
+  {
+    name: "a filtered purge on nats-server raises the ack floor past unacknowledged deliveries",
+    diverges: true,
+    matches: (sighting) =>
+      consumerField(sighting)?.field === "ack_floor.consumer_seq" && isGreater(sighting) && purges(sighting.step),
   },
 ];
 
-export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [...DELIBERATE, ...OPEN];
+/** Both behaviours are valid, and this server's is deliberate. */
+const CHOICES: readonly KnownDifference[] = [
+  { name: "the page size of a stream info's subjects", matches: ({ path }) => path === "stream.limit" },
+  {
+    name: "an error reply has no zero-valued result fields",
+    matches: ({ step, path, ours }) =>
+      step.kind === "pause" && /\.(paused|pause_until)$/.test(path) && at(ours, "received.reply.0.error") !== undefined,
+  },
+  {
+    name: "a consumer that a work queue refuses for two reasons may be told the other one",
+    matches: ({ path, oracle, ours }) =>
+      path.startsWith("received.reply.0.error.") &&
+      [10098, 10101].includes(at(ours, "received.reply.0.error.err_code") as number) &&
+      [10012, 10026, 10100, 10148, 10149].includes(at(oracle, "received.reply.0.error.err_code") as number),
+  },
+  {
+    name: "a cursor or ack floor may stand anywhere in a range that has no message for the consumer",
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field.endsWith(".stream_seq") === true &&
+        !hasMessageBetween(sighting, consumer.oracle, Number(sighting.expected), Number(sighting.actual));
+    },
+  },
+  {
+    name: "num_redelivered does not count messages that reached max_deliver",
+    matches: (sighting) =>
+      consumerField(sighting)?.field === "num_redelivered" && isGreater(sighting) && happened(sighting, naks) &&
+      happened(sighting, (step) => "fields" in step && Number(step.fields.max_deliver) > 0),
+  },
+  {
+    name: "a NAK of the last permitted delivery ends the message at once, not at the next pull",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_ack_pending" && isGreater(sighting) && naks(sighting.step) &&
+        Number(at(consumer.oracle, "config.max_deliver")) > 0;
+    },
+  },
+  {
+    name: "a new filter applies to all messages after the last delivery, even if an idle pull had passed them",
+    diverges: true,
+    matches: (sighting) => changesFilter(consumerField(sighting)?.name)(sighting.step) && isUnderserved(sighting),
+  },
+];
 
-function stateOf(observation: Fields): Fields {
-  return (observation.stream as Fields).state as Fields | undefined ?? {};
+export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [...OPEN, ...ORACLE_FAULTS, ...CHOICES];
+
+/** Whether nats-server's number is the greater one. */
+function isGreater({ expected, actual }: Sighting): boolean {
+  return Number(expected) > Number(actual);
+}
+
+/** Whether nats-server has delivered fewer messages, or has fewer left to deliver. */
+function isUnderserved(sighting: Sighting): boolean {
+  return ["num_pending", "delivered.consumer_seq"].includes(consumerField(sighting)?.field ?? "") &&
+    !isGreater(sighting);
+}
+
+function changesFilter(consumer: string | undefined): (step: Step) => boolean {
+  return (step) =>
+    step.kind === "update consumer" && step.consumer === consumer &&
+    ("filter_subject" in step.fields || "filter_subjects" in step.fields);
 }

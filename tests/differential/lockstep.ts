@@ -78,9 +78,8 @@ async function converge(
     }
     const [expected, actual] = current as [Fields, Fields];
     const found = differences(expected, actual);
-    const entries = found.map((difference) =>
-      known.find(({ matches }) => matches({ ...difference, step, before, oracle: expected, ours: actual }))
-    );
+    const context = { step, before, oracle: expected, ours: actual, published: sessions[0].published };
+    const entries = found.map((difference) => known.find(({ matches }) => matches({ ...difference, ...context })));
     const matched = entries.filter((entry) => entry !== undefined);
     // Once the states have diverged, every other difference may be a consequence.
     const diverged = matched.some(({ diverges }) => diverges);

@@ -21,11 +21,12 @@ interface ConsumerState {
 export class Session {
   /** The requests sent so far, one line each, with their placeholders resolved. */
   readonly transcript: string[] = [];
+  /** The subject of every message that the stream accepted, by sequence. */
+  readonly published = new Map<number, string>();
   readonly #connection: NatsConnection;
   readonly #stream: string;
   readonly #consumers = new Map<string, ConsumerState>();
   readonly #replies = new Map<string, (reply: Msg) => void>();
-  readonly #lastBySubject = new Map<string, number>();
   #streamConfig: Fields | undefined;
   #lastSequence = 0;
   #requests = 0;
@@ -156,7 +157,7 @@ export class Session {
     }));
     const acks = this.#received.reply = replies.map(bodyOf);
     for (const [i, { seq, duplicate }] of acks.entries()) {
-      if (typeof seq === "number" && seq > 0 && !duplicate) this.#lastBySubject.set(messages[i]!.subject, seq);
+      if (typeof seq === "number" && seq > 0 && !duplicate) this.published.set(seq, messages[i]!.subject);
     }
   }
 
@@ -214,7 +215,7 @@ export class Session {
   async #resolve(fields: Fields, subject = ""): Promise<Fields> {
     const resolved = { ...fields };
     for (const [name, value] of Object.entries(fields)) {
-      if (value === "@subject") resolved[name] = this.#lastBySubject.get(subject) ?? 0;
+      if (value === "@subject") resolved[name] = [...this.published].findLast(([, each]) => each === subject)?.[0] ?? 0;
       const [, what, offset] = /^@(last|time)([+-]\d+)$/.exec(String(value)) ?? [];
       if (what === undefined) continue;
       const sequence = Math.max(this.#lastSequence + Number(offset), name.startsWith("Nats-") ? 0 : 1);

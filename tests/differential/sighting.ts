@@ -1,0 +1,61 @@
+/** A difference together with its circumstances, and the questions that known differences ask about them. */
+import { matches } from "../../src/protocol/subjects.ts";
+import type { Fields, History, Json, Step } from "./history.ts";
+import type { Difference } from "./observation.ts";
+
+export interface Sighting extends Difference {
+  readonly step: Step;
+  readonly before: History;
+  /** The whole observations of nats-server and of this server. */
+  readonly oracle: Fields;
+  readonly ours: Fields;
+  /** The subject of every message that the stream has accepted, by sequence. */
+  readonly published: ReadonlyMap<number, string>;
+}
+
+/** Returns the value at a dotted path, or `undefined`. */
+export function at(value: Json | undefined, path: string): Json | undefined {
+  return path.split(".").reduce((inner, name) => (inner as Fields | null | undefined)?.[name], value);
+}
+
+/** Whether this step or an earlier one satisfies `test`. */
+export function happened({ step, before }: Sighting, test: (step: Step) => boolean): boolean {
+  return test(step) || before.some(test);
+}
+
+/** A rollup is a purge on nats-server. */
+export function purges(step: Step): boolean {
+  return step.kind === "purge" ||
+    (step.kind === "publish" && step.messages.some(({ fields }) => "Nats-Rollup" in fields));
+}
+
+export function naks(step: Step): boolean {
+  return step.kind === "ack" && step.body.startsWith("-NAK");
+}
+
+export interface ConsumerField {
+  readonly name: string;
+  /** The path inside the consumer info, such as `ack_floor.stream_seq`. */
+  readonly field: string;
+  readonly oracle: Fields;
+  readonly ours: Fields;
+}
+
+/** Returns `undefined` unless the difference is in a consumer info, whether observed or part of a reply. */
+export function consumerField({ path, oracle, ours }: Sighting): ConsumerField | undefined {
+  const [, prefix, field] = /^(consumers\.\w+|received\.reply\.0)\.(.+)$/.exec(path) ?? [];
+  if (prefix === undefined || at(oracle, `${prefix}.delivered`) === undefined) return undefined;
+  const info = at(oracle, prefix) as Fields;
+  return { name: info.name as string, field: field!, oracle: info, ours: at(ours, prefix) as Fields };
+}
+
+/** Whether the stream now has a message that matches the consumer's filters after one sequence and up to the other. */
+export function hasMessageBetween({ oracle, published }: Sighting, info: Fields, a: number, b: number): boolean {
+  const first = at(oracle, "stream.state.first_seq") as number;
+  const deleted = (at(oracle, "stream.state.deleted") ?? []) as number[];
+  const filters = (at(info, "config.filter_subjects") ?? [at(info, "config.filter_subject") ?? ">"]) as string[];
+  return [...published].some(([sequence, subject]) =>
+    sequence > Math.min(a, b) && sequence <= Math.max(a, b) && sequence >= first && !deleted.includes(sequence) &&
+    filters.some((filter) => matches(filter, subject))
+  );
+}
