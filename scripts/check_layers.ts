@@ -36,11 +36,11 @@ const layers: readonly Layer[] = [
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
   ...infrastructure.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
-  ...["src/jetstream/", "src/migrate/"].map((place) => ({
-    place,
+  {
+    place: "src/migrate/",
     mayImport: ["src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
-  })),
+  },
   ...serverLayers,
   { place: "src/server/", mayImport: belowServer, remedy: throughPorts },
   {
@@ -116,7 +116,6 @@ const layers: readonly Layer[] = [
       "src/compose/stopped_server.ts",
       "src/compose/plugins/",
       "src/go_cluster/",
-      "src/jetstream/mod.ts",
       "src/migrate/mod.ts",
       "src/raft/mod.ts",
       "src/store/",

@@ -36,7 +36,7 @@ const pureFiles = [
     "progress",
     "consumer_place",
   ]
-    .flatMap((name) => [`src/jetstream/${name}.ts`, `src/migrate/${name}.ts`]),
+    .map((name) => `src/migrate/${name}.ts`),
   "src/raft/log/wal_format.ts",
   "src/store/retention.ts",
   "src/store/file/format/record.ts",
