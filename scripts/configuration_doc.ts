@@ -18,19 +18,22 @@ const introduction = `# Configuration
 
 <!-- Made by scripts/configuration_doc.ts from the option rows in src/config; change those and run it again. -->
 
-Everything can be set by flags, most of it by a configuration file. A flag wins over the file, the file over the default.
-Exceptions: \`-cluster_peers\` and \`-encryption_key\` lose against their keys in the file, and a key in the environment
-variable \`NATS_STREAMING_ENCRYPTION_KEY\` beats both as soon as encryption is on.
+Options come from flags and from a configuration file. A flag overrides the file, and the file overrides the default. The
+exceptions are \`-cluster_peers\` and \`-encryption_key\`, which the file overrides, and the environment variable
+\`NATS_STREAMING_ENCRYPTION_KEY\`, which overrides both once encryption is enabled.
 
-- \`-c file\` reads the file for the NATS part and, unless \`-sc\` is given, for the streaming part.
-- \`-sc file\` reads it for the streaming part and, unless \`-c\` is given, for the NATS part; then warnings are errors.
-- \`-t\` makes warnings about the NATS part errors. The server starts when there are none.
+The options have two parts: those of the embedded NATS server, and the streaming options, which cover the store, Raft and
+STAN clients. "The Go server" is nats-streaming-server 0.25.6.
+
+- \`-c file\` reads the NATS options and, unless \`-sc\` is given, the streaming options.
+- \`-sc file\` reads the streaming options and, unless \`-c\` is given, the NATS options; NATS warnings are then errors.
+- \`-t\` treats NATS warnings and ignored security keys as errors. As in the Go server, the server starts if there are none.
 
 ## Flags
 
-One dash or two, \`-name=value\` or \`-name value\`. Booleans only take a value after \`=\` (\`-clustered=false\`): what follows
-behind a blank is no value. The first argument that does not begin with a dash ends the flags. Of a repeated flag the
-last counts. Sizes take suffixes as in files; durations are numbers with units: \`ns us ms s m h\`, e.g. \`1h30m\`.
+Flags take one dash or two, as \`-name=value\` or \`-name value\`. A boolean takes a value only after \`=\`
+(\`-clustered=false\`). The first argument without a leading dash ends the flags. If a flag is repeated, the last value
+applies. Sizes take the same suffixes as in files. Durations are numbers with the units \`ns us ms s m h\`, e.g. \`1h30m\`.
 
 ## Files
 
@@ -54,22 +57,23 @@ streaming {
 }
 \`\`\`
 
-- A file is UTF-8, or UTF-16 with its mark, as Windows editors save it.
-- A key is followed by \`:\`, \`=\` or a blank. Items end with a new line, \`,\` or \`;\`; blanks alone do not separate.
-- Keys are found in any letter case. A repeated key replaces the earlier one whole: two \`streaming\` blocks are not joined,
-  which the log warns of.
-- \`#\` and \`//\` begin comments. Strings stand in double quotes with escapes (\`\\t \\n \\r \\" \\\\ \\xHH\`), in single quotes
-  without, or in none, if they do not begin with a dot (\`dir: "./data"\`); several lines stand between \`(\` and a \`)\`
-  on a line of its own. JSON works too.
+- Files are UTF-8, or UTF-16 with a byte order mark.
+- A key is followed by \`:\`, \`=\` or a space. Items end with a newline, \`,\` or \`;\`.
+- Keys are case-insensitive. A repeated key replaces the earlier one, with a warning for blocks: two \`streaming\` blocks
+  are not merged.
+- \`#\` and \`//\` start comments. JSON is valid too.
+- Strings are in double quotes with escapes (\`\\t \\n \\r \\" \\\\ \\xHH\`), in single quotes without escapes, or unquoted
+  unless they start with a dot (\`dir: "./data"\`). A multi-line string goes between \`(\` and a \`)\` on its own line.
 - \`true yes on\` and \`false no off\` are booleans.
-- Sizes: \`k m g t p e\` are powers of 1000, \`kb mb gb tb pb eb\` of 1024. So \`10m\` is ten million: durations such as \`"10m"\`
-  need quotes.
-- \`$name\` stands for a key read before in a map that is open, or for a variable of the environment, whose text is read as
-  a value. Where a text is wanted, a name or a password that looks like a number or holds blanks is taken as it is.
-- \`include "path"\` puts the keys of another file here; the path is relative to the including file.
-- Without a \`streaming\` block all top-level keys are streaming keys as well. A \`cluster\` block with \`listen\`, \`host\`,
-  \`port\`, \`routes\` or \`name\` then is the one of the NATS part only and does not switch clustering on.
-- Unknown streaming keys are ignored with a warning; unknown keys inside the blocks of the NATS part are errors.
+- The size suffixes \`k m g t p e\` are powers of 1000, and \`kb mb gb tb pb eb\` powers of 1024. \`10m\` is therefore ten
+  million; quote durations, as in \`"10m"\`.
+- \`$name\` refers to an earlier key of an enclosing map, or else to an environment variable, which is parsed as a value.
+  Where a string is expected, a value that looks like a number or contains spaces is used verbatim.
+- \`include "path"\` inserts the keys of another file. The path is relative to the including file.
+- Without a \`streaming\` block, all top-level keys are also read as streaming keys. A \`cluster\` block with \`listen\`,
+  \`host\`, \`port\`, \`routes\` or \`name\` then configures NATS routes only.
+- Unknown keys at the top level and in the \`streaming\` block are ignored with a warning. If one resembles or contains a
+  security key, the log and the status page show an error and \`-t\` fails. Unknown keys in other blocks are fatal.
 `;
 
 interface Section {
@@ -91,7 +95,7 @@ const sections: readonly Section[] = [
   },
   {
     title: "Streaming: tls",
-    text: "Group `tls` of the streaming block: our own connections to NATS.",
+    text: "Group `tls` of the streaming block: the streaming server's NATS connections.",
     rows: inGroup("streaming.tls"),
   },
   {
@@ -101,7 +105,7 @@ const sections: readonly Section[] = [
   },
   {
     title: "Streaming: limits of one channel",
-    text: "Entries of `store_limits.channels`. What is left out is inherited; 0 is unlimited.",
+    text: "Entries of `store_limits.channels`. Omitted limits are inherited; 0 is unlimited.",
     rows: inGroup("streaming.store_limits.channels"),
   },
   {
@@ -118,7 +122,7 @@ const sections: readonly Section[] = [
   },
   {
     title: "Streaming: cluster",
-    text: "Group `cluster`; its presence switches clustering on.",
+    text: "Group `cluster`; its presence enables clustering.",
     rows: (row) =>
       row.group === "streaming.cluster" ||
       (row.group === undefined && row.field?.startsWith("streaming.cluster.") === true),
@@ -126,7 +130,7 @@ const sections: readonly Section[] = [
   {
     title: "NATS server",
     text:
-      "Top-level keys. They configure the embedded NATS server; logging, monitoring and the pid file also hold for the streaming part.",
+      "Top-level keys. They configure the embedded NATS server; logging, monitoring and the pid file also apply to the streaming server.",
     rows: (row) => row.group === "nats" || (natsRows.includes(row) && row.group !== "nats.authorization"),
   },
   { title: "NATS server: authorization", rows: inGroup("nats.authorization") },
@@ -136,7 +140,7 @@ const sections: readonly Section[] = [
   { title: "NATS server: jetstream", rows: inGroup("nats.jetstream") },
   {
     title: "NATS server: tls",
-    text: "For clients and HTTPS, inside of `cluster` for routes, of `websocket` for browsers, and of `leafnodes`.",
+    text: "At the top level for clients and HTTPS; also inside `cluster`, `websocket` and `leafnodes`.",
     rows: inGroup("nats.tls"),
   },
   { title: "NATS server: cluster", text: "Routes to other NATS servers.", rows: inGroup("nats.cluster") },
@@ -145,7 +149,7 @@ const sections: readonly Section[] = [
   { title: "NATS server: websocket authorization", rows: inGroup("nats.websocket.authorization") },
   {
     title: "NATS server: leafnodes",
-    text: "Connections with other NATS servers that keep to themselves; see [leaf nodes](leaf-nodes.md).",
+    text: "Hubs and leaf nodes; see [leaf nodes](leaf-nodes.md).",
     rows: inGroup("nats.leafnodes"),
   },
   { title: "NATS server: leafnodes authorization", rows: inGroup("nats.leafnodes.authorization") },
@@ -158,7 +162,7 @@ export function configurationDoc(): string {
   const refused = UNSUPPORTED_NATS_KEYS.map((key) => `\`${key}\``).join(", ");
   const idle = OPTION_ROWS.filter((row) => row.idle === true).map(idleText).join("");
   return `${introduction}\n${parts.join("\n")}\n## Options that do nothing\n\n` +
-    `They are taken, so that command lines and files of the Go server go on working:\n\n${idle}\n## NATS features that are refused\n\n` +
+    `These are accepted so that the Go server's command lines and files keep working:\n\n${idle}\n## NATS features that are refused\n\n` +
     `Top-level keys of features that this server does not have are errors, unless their value is \`false\`: ${refused}.\n`;
 }
 
@@ -196,6 +200,7 @@ const typeNames: Readonly<Record<Exclude<ValueKind, "special">, string>> = {
 
 /** Returns the type's name in the manual. */
 function typeText(row: OptionRow): string {
+  if (row.type !== undefined) return row.type;
   if (row.kind !== "special") return typeNames[row.kind];
   if (/^(?:Map|What the user|Permissions of)/.test(row.help)) return "map";
   if (/^Array/.test(row.help)) return "list";
