@@ -20,11 +20,11 @@ export class VirtualServers {
   readonly random = new SeededRandom(1);
   readonly #disks = new Map<string, MemoryFiles>();
 
-  /** Starts a server, or starts it again on what its disk holds. */
-  start(name: string, args: readonly string[]): VirtualServer {
+  /** Starts a server, or starts it again on what its disk holds. `config` is the text of the file that `-c` names. */
+  start(name: string, args: readonly string[], config = ""): VirtualServer {
     const disk = this.#disks.get(name)?.afterKill() ?? new MemoryFiles();
     this.#disks.set(name, disk);
-    return new VirtualServer(this, name, args, disk);
+    return new VirtualServer(this, name, args, disk, config);
   }
 
   /** Lets time pass until something has come to its end. */
@@ -44,10 +44,10 @@ export class VirtualServer {
   readonly #clock: ProcessClock;
   readonly #disk: MemoryFiles;
 
-  constructor(servers: VirtualServers, name: string, args: readonly string[], disk: MemoryFiles) {
+  constructor(servers: VirtualServers, name: string, args: readonly string[], disk: MemoryFiles, config = "") {
     this.#disk = disk;
     this.#clock = new ProcessClock(servers.clock);
-    const parsed = parseCommandLine(args, { read: () => "", env: () => undefined });
+    const parsed = parseCommandLine(args, { read: () => config, env: () => undefined });
     if (parsed.kind !== "run") throw new Error(`${args.join(" ")} is no command line that starts a server`);
     const { debug, trace } = parsed.options.streaming;
     this.log = new RecordingLog({ debugging: debug, tracing: trace });
