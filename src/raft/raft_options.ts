@@ -51,6 +51,8 @@ export interface RaftOptions {
   /** Log entries, and bytes of them, after which a snapshot is taken. */
   readonly snapshotEntries?: number;
   readonly snapshotBytes?: number;
+  /** Limits the size of the entries that `trailingLogs` retains. */
+  readonly trailingBytes?: number;
   /** Bytes after which the log goes on in another file: 8 MiB by default, at least 256. */
   readonly segmentBytes?: number;
   /** Bounds on what is under way and in memory ({@link DEFAULT_LIMITS}); whole numbers above 0. */
@@ -101,6 +103,7 @@ export interface CheckedOptions {
   readonly logSnapshots: number;
   readonly snapshotEntries: number;
   readonly snapshotBytes: number;
+  readonly trailingBytes: number;
   readonly segmentBytes: number;
   readonly limits: RaftLimits;
   readonly allowAddRemoveNode: boolean;
@@ -158,6 +161,9 @@ export function checkOptions(options: RaftOptions): CheckedOptions {
     logSnapshots: options.logSnapshots ?? 2,
     snapshotEntries: options.snapshotEntries ?? 8192,
     snapshotBytes: options.snapshotBytes ?? 64 * 1024 * 1024,
+    // One entry holds a batch of up to 512 KiB, so the count alone would retain gigabytes.
+    trailingBytes: options.trailingBytes ??
+      32 * 1024 * 1024 * Math.max(1, (options.trailingLogs ?? 0) / DEFAULT_LIMITS.trailingEntries),
     ...checkSizes(options),
     allowAddRemoveNode: options.allowAddRemoveNode ?? false,
     proceedOnRestoreFailure: options.proceedOnRestoreFailure ?? false,

@@ -217,8 +217,8 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 26,
     changes: [{
       file: "raft.ts",
-      find: "Math.min(log.snapshot.index, log.lastIndex - limits.trailingEntries, log.applied, log.durable)",
-      replace: "Math.min(log.lastIndex - limits.trailingEntries, log.applied, log.durable)",
+      find: "Math.min(log.snapshot.index, trailingAfter, log.applied, log.durable)",
+      replace: "Math.min(trailingAfter, log.applied, log.durable)",
     }],
   },
 ];

@@ -24,6 +24,8 @@ export class Raft {
   readonly #applyQueue: ApplyQueue;
   #lastRead = 0;
   #wasHandedOver = false;
+  /** Entries up to this index exceed the byte limit of the trailing log. */
+  #trailingAfter = 0;
 
   constructor(options: CoreOptions) {
     const { timeouts: { heartbeatInterval }, random } = options;
@@ -152,8 +154,11 @@ export class Raft {
     this.#follow(this.#state.term, "");
   }
 
-  /** A snapshot of this node is durable and verified; older entries become removable. */
-  snapshotTaken(snapshot: SnapshotMark): void {
+  /**
+   * A snapshot of this node is durable and verified, so older entries become removable. Entries up to `trailingAfter` do
+   * not count as trailing entries.
+   */
+  snapshotTaken(snapshot: SnapshotMark, trailingAfter = 0): void {
     const { log } = this.#state;
     assert(
       snapshot.index <= log.applied,
@@ -161,6 +166,7 @@ export class Raft {
     );
     if (snapshot.index <= (log.snapshot?.index ?? 0)) return;
     log.snapshot = snapshot;
+    this.#trailingAfter = trailingAfter;
     this.#cutLog();
   }
 
@@ -411,12 +417,14 @@ export class Raft {
   #cutLog(): void {
     const { log, limits, outbox, switching } = this.#state;
     if (log.snapshot === undefined || switching) return;
-    const spare = Math.min(log.snapshot.index, log.lastIndex - limits.trailingEntries, log.applied, log.durable);
+    const trailingAfter = Math.max(log.lastIndex - limits.trailingEntries, this.#trailingAfter);
+    const spare = Math.min(log.snapshot.index, trailingAfter, log.applied, log.durable);
     if (spare <= log.baseIndex) return;
     const through = this.#leader?.neededFrom(spare) ?? spare;
     if (through <= log.baseIndex) return;
     // Each cut is a sync: where the log grows beyond the snapshot, not one a tick.
-    const isWorthIt = through === log.snapshot.index || through - log.baseIndex >= limits.trailingEntries / 8;
+    const isWorthIt = through === log.snapshot.index || through === this.#trailingAfter ||
+      through - log.baseIndex >= limits.trailingEntries / 8;
     if (!isWorthIt) return;
     log.cutThrough(through);
     outbox.cutLog(through);

@@ -114,6 +114,12 @@ export class RaftDirectory {
     return this.#snapshot;
   }
 
+  /** Frees the states of the snapshots that were read at the start. Their marks stay available. */
+  releaseSnapshotStates(): void {
+    if (this.#opened !== undefined) this.#opened = { ...this.#opened, found: [] };
+    this.#snapshot &&= { mark: this.#snapshot.mark, state: new Uint8Array(0) };
+  }
+
   /** Changes the member record durably; what is already so is not written again. */
   updateMember(changes: Partial<MemberRecord>): void {
     const next = { ...this.#member, ...changes };

@@ -265,3 +265,15 @@ Deno.test("a tenth of all messages is lost, and a fresh node gets snapshot and m
   await cluster.untilEqual(10_000);
   assert.deepEqual(fresh.replica.messages, leader.replica.messages);
 });
+
+Deno.test("the trailing log is limited in bytes as well as in entries", async () => {
+  const cluster = new TestCluster(22);
+  cluster.trio({ snapshotBytes: 20_000, trailingBytes: 10_000, segmentBytes: 4_000 });
+  const leader = await cluster.untilLeader();
+  for (let i = 0; i < 15; i++) await fill(cluster, leader, 10, `${i}`.padEnd(1_000, "."));
+  await cluster.clock.advance(20_000);
+  for (const node of cluster.alive) {
+    const bytes = node.files.tree("/raft/test/log").filter(({ path }) => path.endsWith(".wal")).length * 4_000;
+    assert.ok(bytes >= 10_000 && bytes <= 70_000, `node ${node.name} keeps ${bytes} of 150,000 bytes`);
+  }
+});

@@ -121,6 +121,7 @@ export class Snapshotter {
   #becomeUsable(): void {
     const { directory, node, applier, log } = this.#parts;
     this.#isUsable = true;
+    directory.releaseSnapshotStates();
     node.update((raft) => raft.setElectable(true));
     directory.report.tell(log);
     applier.release();
@@ -187,7 +188,7 @@ export class Snapshotter {
       this.#retryAfter = 0;
       log.debug(`took snapshot ${index} of ${state.length} bytes`);
       if (this.#parts.stopped()) return;
-      node.update((raft) => raft.snapshotTaken(mark));
+      node.update((raft) => raft.snapshotTaken(mark, this.#trailingAfter()));
       // A state that this node came to by itself knows no channel whose messages are in doubt.
       if (directory.member.doubtful) void this.endDoubt();
     } catch (error) {
@@ -198,6 +199,17 @@ export class Snapshotter {
     } finally {
       this.#isTaking = false;
     }
+  }
+
+  /** Returns the index after which the log's entries fit into `trailingBytes`. */
+  #trailingAfter(): number {
+    const { directory: { wal }, options } = this.#parts;
+    let index = wal.lastIndex;
+    for (let bytes = 0; index > wal.baseIndex; index--) {
+      bytes += wal.bytesBetween(index, index);
+      if (bytes > options.trailingBytes) break;
+    }
+    return index;
   }
 
   /** Though nothing more may come to be applied: the log is to be cut all the same. */
