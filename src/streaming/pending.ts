@@ -25,7 +25,10 @@ export function release(context: Context, subscription: Subscription, sequence: 
   context.acked(subscription, sequence);
   const isCompared = subscription.group !== undefined && (consumer === undefined || isShared(consumer));
   if (isCompared && subscription.freshAcks++ === 0) context.withFreshAcks.push(subscription);
-  if (wasFull) askIfRoom(context, subscription);
+  if (!wasFull) return;
+  askIfRoom(context, subscription);
+  // Even without further messages: the pass ends the no-wait pulls that `max_ack_pending` has kept waiting.
+  if (consumer !== undefined) context.askDispatch(consumer);
 }
 
 /** Asks for a delivery round if the subscription has room and its channel has messages after its position. */
