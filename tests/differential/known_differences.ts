@@ -1,4 +1,5 @@
 /** The differences from nats-server that the test tolerates. Any other difference fails it. */
+import { overlap } from "../../src/protocol/subjects.ts";
 import type { Step } from "./history.ts";
 import { at, consumerField, happened, hasMessageBetween, naks, purges, type Sighting } from "./sighting.ts";
 
@@ -44,6 +45,35 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
     name: "nats-server's pending count in an ack subject misses the message that is being published",
     matches: ({ step, path, expected, actual }) =>
       step.kind === "publish" && path.endsWith(".ack.pending") && actual === Number(expected) + 1,
+  },
+  {
+    name: "nats-server counts a message twice if two filters of a consumer match it",
+    matches: (sighting) =>
+      isPendingCount(sighting) && isGreater(sighting) && happened(sighting, (step) => {
+        const [a, b] = ("fields" in step && step.fields.filter_subjects || []) as string[];
+        return b !== undefined && overlap(a!, b);
+      }),
+  },
+  {
+    name: "nats-server's pending count for last_per_subject omits messages that it will deliver",
+    matches: (sighting) =>
+      isPendingCount(sighting) && !isGreater(sighting) &&
+      happened(sighting, (step) => "fields" in step && step.fields.deliver_policy === "last_per_subject"),
+  },
+  {
+    name: "nats-server's ack floor lags after a purge or after max_deliver",
+    matches: (sighting) =>
+      /^ack_floor\.\w+_seq$/.test(consumerField(sighting)?.field ?? "") && !isGreater(sighting) &&
+      (happened(sighting, purges) || mayHaveExhausted(sighting)),
+  },
+  {
+    name: "with ack policy all, nats-server ignores the ack of a pending message after that of a later redelivery",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_ack_pending" && isGreater(sighting) && sighting.step.kind === "ack" &&
+        at(consumer.oracle, "config.ack_policy") === "all" && sighting.before.some(naks);
+    },
   },
   {
     name: "nats-server stops notifying a consumer whose filter was removed",
@@ -101,8 +131,7 @@ const CHOICES: readonly KnownDifference[] = [
   {
     name: "num_redelivered does not count messages that reached max_deliver",
     matches: (sighting) =>
-      consumerField(sighting)?.field === "num_redelivered" && isGreater(sighting) && happened(sighting, naks) &&
-      happened(sighting, (step) => "fields" in step && Number(step.fields.max_deliver) > 0),
+      consumerField(sighting)?.field === "num_redelivered" && isGreater(sighting) && mayHaveExhausted(sighting),
   },
   {
     name: "a NAK of the last permitted delivery ends the message at once, not at the next pull",
@@ -125,6 +154,15 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [...OPEN, ...ORACLE
 /** Whether nats-server's number is the greater one. */
 function isGreater({ expected, actual }: Sighting): boolean {
   return Number(expected) > Number(actual);
+}
+
+function isPendingCount(sighting: Sighting): boolean {
+  return sighting.path.endsWith(".ack.pending") || consumerField(sighting)?.field === "num_pending";
+}
+
+function mayHaveExhausted(sighting: Sighting): boolean {
+  return happened(sighting, naks) &&
+    happened(sighting, (step) => "fields" in step && Number(step.fields.max_deliver) > 0);
 }
 
 /** Whether nats-server has delivered fewer messages, or has fewer left to deliver. */
