@@ -31,6 +31,7 @@ function node() {
       member,
       wal: { term: () => 1 },
       report: { tell() {} },
+      releaseSnapshotStates() {},
       updateMember: (changes: object) => Object.assign(member, changes),
       snapshots: { write: ({ mark }: Snapshot) => Promise.resolve(events.push(`wrote ${mark.index}`)) },
     },
