@@ -46,6 +46,13 @@ export interface Loss {
  */
 export type MessageVisitor = (sequence: Sequence, buffer: Uint8Array, start: number, end: number) => boolean;
 
+export interface CompactionRequest {
+  /** Returns the same for a sequence throughout the compaction. */
+  isLive(sequence: Sequence): boolean;
+  /** Resolves when other work has had its turn. */
+  pause(): Promise<void>;
+}
+
 /**
  * The messages of one channel. `first` and `last` are 0 when nothing was ever stored; `first` is `last + 1` when all are
  * gone.
@@ -108,11 +115,27 @@ export interface MessageLog {
    */
   erase(sequence: Sequence): Awaitable<void>;
 
-  /**
-   * Gives back the room of messages that nobody needs any more, where that is worth it; some work at a time. `keepPlaces`: empty
-   * ones have to be under their sequences, as other nodes compare. Absent where nothing is gained.
-   */
+  /** No store implements this any more: see {@link compact}. */
   squeeze?(isNeeded: (sequence: Sequence) => boolean, keepPlaces: boolean): void;
+
+  /** As {@link bytes}, including evicted messages that still take space. Absent where {@link compact} is. */
+  readonly footprint?: number | undefined;
+
+  /**
+   * Frees the space of evicted messages and of those that are not live, where that is worth the work. Other calls may be made
+   * meanwhile. The caller must have recorded durably that these messages are removed; some of them may stay readable. Returns
+   * `false` after a failure, which it logs.
+   */
+  compact?(request: CompactionRequest): Awaitable<boolean>;
+
+  /** Whether a sequence that {@link read} skips was removed, rather than lost. */
+  wasCompacted?(sequence: Sequence): boolean;
+
+  /**
+   * The messages after `last` and before `sequence`, which is appended next, were removed: leaves a gap as compaction would.
+   * Returns `false` when they have to be appended.
+   */
+  skipRemoved?(sequence: Sequence): Awaitable<boolean>;
 
   /** Forgets every message above `sequence`, durably where messages are; what is appended next follows on what is left. */
   forgetAfter(sequence: Sequence): Awaitable<void>;

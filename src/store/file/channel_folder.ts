@@ -12,7 +12,7 @@ export const DAMAGED_FOLDER = "damaged";
 const SUBSCRIPTIONS = "subs.dat";
 const MESSAGES = /^msgs\..+\.dat$/;
 /** `.new` is on its way to its place, `.bak` on its way to the archive, `.damaged` what was found where there is a new one now. */
-const OWN_FILE = /^(subs\.dat|\.notes|\.first|\.gap|msgs\..+\.(dat|idx))(\.(new|bak|damaged))?$/;
+const OWN_FILE = /^(subs\.dat|\.notes|\.first|\.gap|\.sparse|msgs\..+\.(dat|idx))(\.(new|bak|damaged))?$/;
 
 /** File systems take no longer names; in bytes. */
 const MAX_NAME_BYTES = 255;

@@ -299,6 +299,7 @@ class FileStore implements Store {
     if (channel === undefined) throw new StoreFailed("refused", "not found");
     await this.#jobs.delete(channel, async () => {
       await this.#maintaining?.catch(() => {});
+      await channel.messages.stopCompacting();
       await channel.messages.settle();
       await channel.subscriptions.settle();
       await channel.notes.settle();
@@ -397,6 +398,7 @@ class FileStore implements Store {
   async #close(): Promise<void> {
     const failures: unknown[] = [];
     await this.#maintaining?.catch((error) => failures.push(error));
+    for (const { messages } of this.#channels.values()) await messages.stopCompacting();
     try {
       if (this.#context.writer.failure === undefined) {
         await this.#syncAll().catch((error) => failures.push(error));

@@ -1,5 +1,5 @@
 /** A channel's messages in memory: blocks in ascending order, with holes where sequences were never stored. */
-import type { ChannelLimits, MessageLog, MessageVisitor } from "../../ports/store.ts";
+import type { ChannelLimits, CompactionRequest, MessageLog, MessageVisitor } from "../../ports/store.ts";
 import { eraseContent } from "../../protocol/erased_message.ts";
 import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
 import { ReadCursor, visitBlock } from "./read_cursor.ts";
@@ -10,10 +10,8 @@ import { exceeds, limitsReached } from "../retention.ts";
 /** Nothing precedes a message in memory. */
 const NO_HEADER = 0;
 
-/** Blocks that are looked at in one go. */
-const BLOCKS_AT_ONCE = 64;
-/** After all were looked at, so many bytes have to come before that is done again. */
-const SQUEEZED_EVERY = 4 * 1024 * 1024;
+/** Compaction looks at this many blocks before it lets other work run. */
+const BLOCKS_AT_ONCE = 16;
 
 export class MemoryLog implements MessageLog {
   first: Sequence = 0;
@@ -29,10 +27,9 @@ export class MemoryLog implements MessageLog {
   #warned = false;
   /** Whether no message is older than one before it. */
   #ordered = true;
-  /** The block that {@link squeeze} looks at next. */
-  #squeezed = 0;
-  /** From how many bytes on it looks. */
-  #squeezeFrom = 0;
+  /** Whether gaps can come from compaction, and the gaps that do not, by their first and last sequences. */
+  #isCompacted = false;
+  #lost: [Sequence, Sequence][] = [];
 
   constructor(name: string, limits: ChannelLimits, warn: (text: string) => void) {
     this.#name = name;
@@ -88,30 +85,40 @@ export class MemoryLog implements MessageLog {
     });
   }
 
-  squeeze(isNeeded: (sequence: Sequence) => boolean, keepPlaces: boolean): void {
-    if (keepPlaces || this.bytes < this.#squeezeFrom) return;
-    const blocks = this.#blocks;
-    for (let looked = 0; looked < BLOCKS_AT_ONCE; looked++) {
-      // The last one is being written to.
-      if (this.#squeezed >= blocks.length - 1) {
-        this.#squeezed = 0;
-        this.#squeezeFrom = this.bytes + SQUEEZED_EVERY;
-        break;
-      }
-      const block = blocks[this.#squeezed]!;
-      const runs = neededRuns(block, Math.max(block.first, this.first), isNeeded);
-      const left = runs.reduce((sum, { end }) => sum + end, 0);
-      if (left * 2 > block.data.length) {
-        this.#squeezed++;
-        continue;
-      }
-      const start = Math.max(block.first, this.first);
-      this.count += runs.reduce((sum, { count }) => sum + count, 0) - (block.last - start + 1);
-      this.bytes += left - (block.end - block.payloadStart(block.entryAt(start), NO_HEADER));
-      blocks.splice(this.#squeezed, 1, ...runs);
-      this.#squeezed += runs.length;
+  get footprint(): number {
+    return this.bytes;
+  }
+
+  async compact({ isLive, pause }: CompactionRequest): Promise<boolean> {
+    this.#isCompacted = true;
+    for (let next = this.first, looked = 1;; looked++) {
+      const place = firstBlockFrom(this.#blocks, next);
+      // The last block is being written to.
+      if (place >= this.#blocks.length - 1) return true;
+      next = this.#blocks[place]!.last + 1;
+      this.#compactBlock(place, isLive);
+      if (looked % BLOCKS_AT_ONCE === 0) await pause();
     }
-    if (this.count > 0) this.first = Math.max(this.first, blocks[0]!.first);
+  }
+
+  #compactBlock(place: number, isLive: (sequence: Sequence) => boolean): void {
+    const block = this.#blocks[place]!;
+    const start = Math.max(block.first, this.first);
+    const runs = neededRuns(block, start, isLive);
+    const left = runs.reduce((sum, { end }) => sum + end, 0);
+    if (left * 2 > block.data.length) return;
+    this.count += runs.reduce((sum, { count }) => sum + count, 0) - (block.last - start + 1);
+    this.bytes += left - (block.end - block.payloadStart(block.entryAt(start), NO_HEADER));
+    this.#blocks.splice(place, 1, ...runs);
+    this.first = Math.max(this.first, this.#blocks[0]!.first);
+  }
+
+  wasCompacted(sequence: Sequence): boolean {
+    return this.#isCompacted && !this.#lost.some(([from, to]) => sequence >= from && sequence <= to);
+  }
+
+  skipRemoved(): boolean {
+    return this.#isCompacted = true;
   }
 
   sequenceAt(timestamp: Nanos, now?: Nanos): Sequence {
@@ -193,12 +200,14 @@ export class MemoryLog implements MessageLog {
   }
 
   skipTo(sequence: Sequence): void {
+    this.#lost = [...this.#lost.filter(([, to]) => to >= this.first), [this.last + 1, sequence - 1]];
     this.last = sequence - 1;
     if (this.count === 0) this.first = sequence;
   }
 
   empty(restartAt: Sequence = 0): void {
     this.#blocks.length = 0;
+    this.#lost = [];
     this.count = this.bytes = 0;
     this.last = restartAt > 0 ? restartAt - 1 : 0;
     this.first = this.last > 0 ? this.last + 1 : 0;

@@ -12,9 +12,15 @@ export class MsgStamp {
   readonly bytes = new Uint8Array(11);
   length = 0;
 
-  /** Messages of one batch share their time, so that mostly there is nothing to do. */
+  /** Messages of one batch have the same time or consecutive ones, so most calls convert no BigInt. */
   set(time: Nanos): void {
     if (time === this.time) return;
+    if (this.length > 0 && (this.bytes[1]! & 0x7f) < 0x7f && time === this.time + 1n) {
+      this.time = time;
+      this.low++;
+      this.bytes[1]!++;
+      return;
+    }
     this.time = time;
     // With its sign it is always a small integer, and in an entry it is the same.
     this.low = Number(BigInt.asIntN(32, time));

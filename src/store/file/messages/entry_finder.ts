@@ -101,9 +101,7 @@ export class EntryFinder {
     for (const slice of slices) {
       if (slice.latest <= time || slice.liveCount === 0) continue;
       const from = Math.max(slice.first, first);
-      const found = slice.ordered && slice.contiguous
-        ? this.#searchOrdered(slice, from, time)
-        : this.#searchAll(slice, from, time);
+      const found = slice.ordered ? this.#searchOrdered(slice, from, time) : this.#searchAll(slice, from, time);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -117,7 +115,7 @@ export class EntryFinder {
       if (this.find(slice, middle) && this.time > time) high = middle;
       else low = middle + 1;
     }
-    return low;
+    return slice.contiguous || !this.find(slice, low) ? low : this.sequence;
   }
 
   #searchAll(slice: Slice, from: Sequence, time: Nanos): Sequence | undefined {

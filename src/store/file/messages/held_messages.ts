@@ -57,10 +57,16 @@ export class HeldMessages {
     return this.slices.find((each) => each.first <= sequence && each.last >= sequence);
   }
 
-  /** Another slice, of as many messages, has taken the place of one that is held whole. */
-  replace(place: number, fresh: Slice): void {
-    this.bytes += fresh.liveBytes - this.slices[place]!.liveBytes;
-    this.slices[place] = fresh;
+  /** A compacted slice takes the place of adjacent ones. */
+  replace(old: readonly Slice[], merged: Slice): void {
+    const { first } = this;
+    const place = this.slices.indexOf(old[0]!);
+    this.slices = this.slices.toSpliced(place, old.length, merged);
+    this.count += merged.liveCount - old.reduce((sum, { liveCount }) => sum + liveCount, 0);
+    this.bytes += merged.liveBytes - old.reduce((sum, { liveBytes }) => sum + liveBytes, 0);
+    if (place > 0) return;
+    this.first = merged.first;
+    this.evictBefore(first);
   }
 
   /** What comes next goes into `slice`. */

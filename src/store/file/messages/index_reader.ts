@@ -28,9 +28,36 @@ export function recordOf(slice: Slice, sequence: Sequence, checksum: Checksum | 
   if (slice.contiguous) return Math.min(sequence - slice.first, slice.flushed.records);
   let low = 0;
   let high = slice.flushed.records;
+  while (high - low > ENTRIES_PER_SEARCH) {
+    // Probes at multiples of a fixed stride stay valid, and few, while the slice grows.
+    const middle = Math.max(1, Math.round((low + high) / 2 / PROBE_STRIDE)) * PROBE_STRIDE;
+    let probed = slice.probes.get(middle);
+    if (probed === undefined) {
+      slice.probes.set(middle, probed = entrySequence(readEntries(slice, middle, 1, checksum).words, 0));
+    }
+    if (probed < sequence) low = middle + 1;
+    else high = middle;
+  }
+  while (low < high) {
+    const { words, count } = readEntries(slice, low, high - low, checksum);
+    const found = firstEntryFrom(words, count, sequence);
+    low += found;
+    if (found < count) break;
+  }
+  return low;
+}
+
+/** A search in a slice with gaps reads this many entries at once; it remembers the probes that led there. */
+const ENTRIES_PER_SEARCH = 256;
+const PROBE_STRIDE = 128;
+
+/** Returns the number of the first of `count` entries at or above `sequence`; `count` if there is none. */
+export function firstEntryFrom(words: Uint32Array, count: number, sequence: Sequence): number {
+  let low = 0;
+  let high = count;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (entrySequence(readEntries(slice, middle, 1, checksum).words, 0) < sequence) low = middle + 1;
+    if (entrySequence(words, middle * ENTRY_WORDS) < sequence) low = middle + 1;
     else high = middle;
   }
   return low;

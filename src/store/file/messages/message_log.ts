@@ -1,6 +1,11 @@
 /** A channel's messages in files: appended, flushed, read; the newest are also in memory. */
-import { FileFailed } from "../../../ports/files.ts";
-import { type ChannelLimits, type MessageLog, type MessageVisitor, StoreFailed } from "../../../ports/store.ts";
+import {
+  type ChannelLimits,
+  type CompactionRequest,
+  type MessageLog,
+  type MessageVisitor,
+  StoreFailed,
+} from "../../../ports/store.ts";
 import {
   type Awaitable,
   isLater,
@@ -15,7 +20,7 @@ import type { FileContext } from "../context.ts";
 import { truncateSlices } from "./truncation.ts";
 import { EntryFinder } from "./entry_finder.ts";
 import { FirstNote } from "./first_note.ts";
-import { DelayedFlush, type Flushable, FlushQueue, type WriteSteps } from "../disk/mod.ts";
+import { DelayedFlush, diskFailure, type Flushable, FlushQueue, type WriteSteps } from "../disk/mod.ts";
 import type { KnownSlice } from "../inventory.ts";
 import { gapFiller } from "./gap_filler.ts";
 import { GapNote } from "./gap_note.ts";
@@ -24,7 +29,8 @@ import { readMessages } from "./message_reader.ts";
 import { eraseMessage, rewriteMessage } from "./message_repair.ts";
 import { ReadCache } from "./read_cache.ts";
 import { Slice, unflushedBytes } from "./slice.ts";
-import { isWorthSqueezing, squeezeSlice } from "./slice_squeezing.ts";
+import { LogCompactor } from "./log_compactor.ts";
+import { SparseMark } from "./sparse_mark.ts";
 import { SliceCleanup } from "./slice_cleanup.ts";
 import { removeSliceFiles } from "./slice_files.ts";
 import { type SliceLimits, sliceLimits } from "./slice_limits.ts";
@@ -37,9 +43,6 @@ const MAX_GAP = 1_000_000;
 const REMOVED_AT_ONCE = 16;
 /** Smaller steps back come with stores of other servers, and too often for a slice each. */
 const CLOCK_SET_BACK: Nanos = 60_000_000_000n;
-
-/** After all slices were looked at, so many bytes have to come before that is done again. */
-const SQUEEZED_EVERY = 32 * 1024 * 1024;
 
 export class FileMessageLog implements MessageLog, Flushable {
   /** Slices that were closed since the last flush. */
@@ -57,9 +60,9 @@ export class FileMessageLog implements MessageLog, Flushable {
   /** Messages above were appended after that flush began. */
   #flushTarget: Sequence = 0;
   #warned = false;
-  /** The place of the slice that {@link squeeze} looks at next, and from how many bytes on it does. */
-  #nextToSqueeze = 1;
-  #squeezeFrom = 0;
+  readonly #compactor: LogCompactor;
+  /** The messages before this sequence were removed: it follows the last record without filler. */
+  #resumesAt: Sequence = 0;
   /** New slices that were rolled back, whose files may be there. */
   #givenUp: readonly Slice[] = [];
 
@@ -67,6 +70,7 @@ export class FileMessageLog implements MessageLog, Flushable {
   readonly firstNote: FirstNote;
   readonly gapNote: GapNote;
   readonly summary: SummaryFile;
+  readonly sparseMark: SparseMark;
   /** What {@link first} was when the present flush began. */
   #flushedFirst: Sequence = 0;
 
@@ -90,6 +94,13 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.firstNote = new FirstNote(directory, context);
     this.gapNote = new GapNote(directory, context);
     this.summary = new SummaryFile(directory, context);
+    this.sparseMark = new SparseMark(directory, context);
+    this.#compactor = new LogCompactor({
+      ...{ channel, context, held: this.#held, tail: this.#tail, cache: this.#cache },
+      ...{ firstNote: this.firstNote, sparseMark: this.sparseMark },
+      flush: () => this.flushNow(),
+      erase: (sequence) => this.#eraseStored(sequence),
+    });
   }
 
   get first(): Sequence {
@@ -106,6 +117,10 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   get bytes(): number {
     return this.#held.bytes;
+  }
+
+  get footprint(): number {
+    return this.#held.slices.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   get lastTimestamp(): Nanos {
@@ -131,8 +146,16 @@ export class FileMessageLog implements MessageLog, Flushable {
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     this.#flushes.check();
     if (sequence <= this.last) return;
-    if (this.last > 0 && sequence > this.last + 1) this.#fillGap(sequence, timestamp);
-    this.#put(this.#writeSlice(timestamp), sequence, timestamp, fields, start, end);
+    const resumes = sequence === this.#resumesAt;
+    if (this.last > 0 && sequence > this.last + 1 && !resumes) this.#fillGap(sequence, timestamp);
+    this.#put(
+      resumes ? this.#held.slices.at(-1)! : this.#writeSlice(timestamp),
+      sequence,
+      timestamp,
+      fields,
+      start,
+      end,
+    );
     if (this.#held.exceeds(this.#limits)) this.#enforceLimits();
     if (this.#delayed !== undefined || this.#flushes.running) return;
     if (this.#tail.unwritten > this.context.options.bufferSize) {
@@ -164,6 +187,7 @@ export class FileMessageLog implements MessageLog, Flushable {
   #writeSlice(time: Nanos): Slice {
     const newest = this.#held.slices.at(-1);
     const takesMore = newest !== undefined && newest.last >= this.#held.numbered &&
+      newest.number > this.#compactor.closedUpTo &&
       newest.lastTime - time < CLOCK_SET_BACK &&
       !this.#sliceLimits.reached(newest, this.context.tick);
     if (takesMore) return newest;
@@ -312,6 +336,11 @@ export class FileMessageLog implements MessageLog, Flushable {
   erase(sequence: Sequence): Awaitable<void> {
     const flushed = this.flushNow();
     if (isLater(flushed)) return flushed.then(() => this.erase(sequence));
+    this.#compactor.erased(sequence);
+    this.#eraseStored(sequence);
+  }
+
+  #eraseStored(sequence: Sequence): void {
     const slice = this.#held.sliceOf(sequence);
     if (slice === undefined) return;
     this.summary.remove();
@@ -323,29 +352,32 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#cache.clear(slice);
   }
 
-  /** One slice at a time; not the first one, which may be evicted in part, nor the last, which is written to. */
-  squeeze(isNeeded: (sequence: Sequence) => boolean): void {
-    const { slices } = this.#held;
-    if (this.#dirty || this.#flushes.running || this.bytes < this.#squeezeFrom) return;
-    const place = this.#nextToSqueeze++;
-    const slice = slices[place];
-    if (slice === undefined || place >= slices.length - 1 || slice.last >= this.#tail.first) {
-      this.#nextToSqueeze = 1;
-      this.#squeezeFrom = this.bytes + SQUEEZED_EVERY;
-      return;
-    }
+  compact(request: CompactionRequest): Promise<boolean> {
+    return this.#compactor.compact(request);
+  }
+
+  /** Resolves when no compaction is running. */
+  stopCompacting(): Promise<void> {
+    return this.#compactor.stop();
+  }
+
+  wasCompacted(sequence: Sequence): boolean {
+    return this.sparseMark.isSet && this.#held.sliceOf(sequence) !== undefined;
+  }
+
+  async skipRemoved(sequence: Sequence): Promise<boolean> {
+    await this.#compactor.stop();
+    await this.flushNow();
+    // The gap must lie inside a slice: one between slices means lost files.
+    if (this.#held.slices.at(-1)?.last !== this.last) return false;
     try {
-      if (!isWorthSqueezing(slice, this.#entries, isNeeded)) return;
-      const fresh = squeezeSlice(slice, this, isNeeded, this.context);
-      slice.close();
-      this.#cache.clear(slice);
-      this.#held.replace(place, fresh);
+      this.sparseMark.set();
     } catch (error) {
-      if (!(error instanceof FileFailed || error instanceof StoreFailed)) throw error;
-      this.context.ports.log.error(
-        `Channel ${this.channel}: ${slice.data.path} stays as large as it is: ${error.message}`,
-      );
+      throw diskFailure(error);
     }
+    this.#tail.trim(true);
+    this.#resumesAt = sequence;
+    return true;
   }
 
   sequenceAt(timestamp: Nanos, now?: Nanos): Sequence {
@@ -356,7 +388,10 @@ export class FileMessageLog implements MessageLog, Flushable {
     if (sequence >= this.last) return;
     const flushed = this.flushNow();
     if (isLater(flushed)) return flushed.then(() => this.forgetAfter(sequence));
+    if (this.#compactor.isRunning) return this.#compactor.stop().then(() => this.forgetAfter(sequence));
     if (sequence < this.first) return this.empty(sequence + 1);
+    this.#compactor.abort();
+    this.#resumesAt = 0;
     this.summary.remove();
     this.gapNote.cut(sequence);
     this.#held.numbered = Math.min(this.#held.numbered, sequence);
@@ -367,6 +402,7 @@ export class FileMessageLog implements MessageLog, Flushable {
   }
 
   skipTo(sequence: Sequence): void {
+    this.#resumesAt = 0;
     this.evictBefore((this.gapNote.gap?.to ?? -1) + 1);
     if (this.count > 0) this.gapNote.write({ from: this.last + 1, to: sequence - 1 });
     this.#held.numbered = sequence - 1;
@@ -375,6 +411,7 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   empty(restartAt: Sequence = 0): Awaitable<void> {
     if (this.#flushes.running) return this.#flushes.settle().then(() => this.empty(restartAt));
+    if (this.#compactor.isRunning) return this.#compactor.stop().then(() => this.empty(restartAt));
     this.context.writer.check();
     this.release();
     removeSliceFiles(this.directory, this.context);
@@ -398,6 +435,8 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   /** Closes files and forgets what is in memory, flushed or not. */
   release(): void {
+    this.#compactor.abort();
+    this.#resumesAt = 0;
     for (const slice of [...this.#held.slices, ...this.#held.evicted]) slice.close();
     this.#held.slices = [];
     this.firstNote.close();

@@ -6,6 +6,7 @@ import { type ReadCursor, visitBlock } from "../../memory/mod.ts";
 import type { ReadCache } from "./read_cache.ts";
 import { HEADER_SIZE } from "../format/mod.ts";
 import type { Slice, SliceBlock } from "./slice.ts";
+import { SparseBlock } from "./sparse_block.ts";
 import type { Tail } from "./tail.ts";
 
 /**
@@ -40,6 +41,7 @@ export function readMessages(
       return;
     }
     if (block === undefined) cursor.next = Math.min(slice.last + 1, tail.first);
+    else if (block instanceof SparseBlock) block.visit(cursor);
     else visitBlock(block, HEADER_SIZE, cursor);
   }
 }

@@ -2,7 +2,7 @@
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Checksum, ENTRY_WORDS } from "../format/mod.ts";
 import type { ReadCacheBudget } from "../read_cache_budget.ts";
-import { type Entries, readEntries, recordOf } from "./index_reader.ts";
+import { type Entries, firstEntryFrom, readEntries, recordOf } from "./index_reader.ts";
 import type { Slice, SliceBlock } from "./slice.ts";
 import { readRun } from "./slice_reader.ts";
 
@@ -90,7 +90,7 @@ export class ReadCache {
    * {@link at}. `false` if there is none. Throws FileFailed.
    */
   findEntry(slice: Slice, sequence: Sequence): boolean {
-    const record = recordOf(slice, sequence, this.#checksum);
+    const record = this.#cachedRecordOf(slice, sequence) ?? recordOf(slice, sequence, this.#checksum);
     if (record >= slice.flushed.records) return false;
     let entries = this.#entries;
     if (
@@ -106,6 +106,14 @@ export class ReadCache {
     this.words = entries.words;
     this.at = (record - entries.record) * ENTRY_WORDS;
     return true;
+  }
+
+  /** Spares a slice with gaps the search in its index file, when the entries read last have the answer. */
+  #cachedRecordOf(slice: Slice, sequence: Sequence): number | undefined {
+    if (this.#entriesOf !== slice || slice.contiguous) return undefined;
+    const { words, count, record } = this.#entries!;
+    const found = firstEntryFrom(words, count, sequence);
+    return found > 0 && found < count ? record + found : undefined;
   }
 
   /** Forgets what it has of a slice, or everything. */

@@ -84,6 +84,11 @@ export class Slice implements Extent {
   /** Length of the data file where that is beyond {@link end}: the rest is dead and is cut before the first append. */
   physicalEnd: Offset = VERSION_SIZE;
 
+  /** In a slice with gaps: the sequences of some flushed records, by their numbers. */
+  readonly probes = new Map<number, Sequence>();
+  /** Its index was rebuilt from a data file in which corrupt records could not be attributed to sequences. */
+  hasUnknownLoss = false;
+
   /** Length of the index file where that is beyond its entries, and of the data file where it was filled. */
   #allocated: Offset = 0;
   #dataAhead: Offset = 0;
@@ -146,6 +151,7 @@ export class Slice implements Extent {
     Object.assign(this, EMPTY_EXTENT);
     this.first = this.liveCount = this.liveBytes = 0;
     this.firstTime = 0n;
+    this.probes.clear();
   }
 
   /** What it holds now is in its files. */
@@ -275,6 +281,7 @@ export class Slice implements Extent {
     const { last, records, bytes, end, latest, lastTime, ordered } = this.flushed;
     Object.assign(this, { last, records, bytes, end, latest, lastTime, ordered });
     if (records === 0) this.first = 0;
+    this.probes.clear();
     this.#isUncut = this.created;
   }
 

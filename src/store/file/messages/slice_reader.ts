@@ -17,10 +17,11 @@ import {
 import type { Entries } from "./index_reader.ts";
 import { MessageHead } from "./message_head.ts";
 import { type Slice, SliceBlock } from "./slice.ts";
+import { SparseBlock } from "./sparse_block.ts";
 
 /**
- * Reads a run of messages that begins with the entry of record `entries.record`, as many as are adjacent in sequence and in
- * place and fit in `room` bytes, but at least one. Ends early before a damaged one; throws MessagesUnreadable if that is the first.
+ * Reads a run of messages that begins with the entry of record `entries.record`, as many as are adjacent in the file
+ * and fit in `room` bytes, but at least one. Ends early before a damaged one; throws MessagesUnreadable if that is the first.
  */
 export function readRun(slice: Slice, entries: Entries, room: number, checksum: Checksum | undefined): SliceBlock {
   const { words } = entries;
@@ -38,9 +39,11 @@ export function readRun(slice: Slice, entries: Entries, room: number, checksum: 
   if (good === 0) {
     let bad = 1;
     while (bad < count && problemOf(bad) !== undefined) bad++;
-    throw unreadable(problem!, slice, words, entrySequence(words, 0) + bad - 1);
+    throw unreadable(problem!, slice, words, entrySequence(words, (bad - 1) * ENTRY_WORDS));
   }
-  const block = new SliceBlock(slice, entries.record, entrySequence(words, 0), base, data, words);
+  const first = entrySequence(words, 0);
+  const hasGaps = entrySequence(words, (good - 1) * ENTRY_WORDS) !== first + good - 1;
+  const block = new (hasGaps ? SparseBlock : SliceBlock)(slice, entries.record, first, base, data, words);
   block.count = block.writtenEntries = good;
   block.end = block.writtenData = entryEnd(words, (good - 1) * WORDS) - base;
   return block;
@@ -55,13 +58,12 @@ function checkBounds(slice: Slice, words: Uint32Array, fileSize: Offset): void {
 
 function runLength(entries: Entries, base: Offset, room: number): number {
   const { words } = entries;
-  const first = entrySequence(words, 0);
   let end = entryEnd(words, 0);
   let count = 1;
   for (; count < entries.count; count++) {
     const at = count * ENTRY_WORDS;
     const next = entryEnd(words, at);
-    if (entrySequence(words, at) !== first + count || entryOffset(words, at) < end || next - base > room) break;
+    if (entryOffset(words, at) < end || next - base > room) break;
     end = next;
   }
   return count;

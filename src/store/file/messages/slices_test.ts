@@ -1,8 +1,6 @@
 /** Slices: when one is full, when it goes, and what lies in which. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import { type MemoryFiles, randomSurvival } from "../../../../tests/support/memory_files.ts";
-import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import {
   limitsWith,
   messagesOf,
@@ -14,7 +12,6 @@ import {
   textOf,
 } from "../../../../tests/support/store_messages.ts";
 import { Place } from "../../../../tests/support/store_place.ts";
-import type { MessageLog } from "../../../ports/store.ts";
 import { sliceLimits } from "./slice_limits.ts";
 
 const NO_LIMITS = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
@@ -195,45 +192,4 @@ Deno.test("limits are said to be reached once", async () => {
   assert.deepEqual(log.lines.filter((line) => line.includes("limits")), [
     'WRN Reached limits for store "foo" (msgs=3/2 bytes=204 B/0 B), dropping old messages to make room for new ones',
   ]);
-});
-
-/** Messages 11 to 40 lie in slices that can be written anew; of those every tenth is needed. */
-const isNeeded = (sequence: number) => sequence % 10 === 3;
-
-async function lookSqueezed(messages: MessageLog): Promise<void> {
-  const found = await messagesOf(messages);
-  assert.deepEqual(found.map(({ sequence }) => sequence), Array.from({ length: 50 }, (_, i) => i + 1));
-  for (const message of found) {
-    const { sequence } = message;
-    const isWhole = textOf(message) === `${sequence} ${"x".repeat(1_000)}`;
-    assert.ok(isWhole || (!isNeeded(sequence) && message.data.length === 0), `message ${sequence}`);
-  }
-}
-
-Deno.test("slices are written anew without what nobody needs, and a crash at any moment costs nothing else", async () => {
-  const place = new Place();
-  const options = { sliceMaxMessages: 10, sync: true };
-  const { store, foo: { messages } } = await place.withChannel(options);
-  for (let i = 1; i <= 50; i++) put(messages, "foo", i, `${i} ${"x".repeat(1_000)}`);
-  await messages.flush();
-  await store.maintain(10_000);
-  await store.maintain(20_000);
-  const { bytes } = messages;
-  const chance = new SeededRandom(5);
-  const crashes: MemoryFiles[] = [];
-  place.files.onCall = ({ kind }) => {
-    if (kind !== "open") crashes.push(place.files.afterKill(), place.files.afterCrash(randomSurvival(chance)));
-    return undefined;
-  };
-  for (let i = 0; i < 5; i++) messages.squeeze!(isNeeded, true);
-  place.files.onCall = undefined;
-  assert.ok(messages.bytes < bytes / 2 + 2_000, `${messages.bytes} of ${bytes} bytes are left`);
-  await lookSqueezed(messages);
-  await store.close();
-  assert.ok(crashes.length > 20, `${crashes.length} crashes`);
-  for (const files of [place.files, ...crashes]) {
-    const again = await new Place(files).again(options);
-    await lookSqueezed(again.foo.messages);
-    await again.store.close();
-  }
 });

@@ -1,9 +1,9 @@
 /** Short texts by key beside a channel's subscriptions, in `.notes`: a file that is made with the first of them. */
 import { type NoteLog, StoreFailed } from "../../../ports/store.ts";
 import { type Message, message, string } from "../../../protocol/schema.ts";
-import type { Offset } from "../../../protocol/units.ts";
+import type { Awaitable, Offset } from "../../../protocol/units.ts";
 import { type FileContext, join } from "../context.ts";
-import type { WriteSteps } from "../disk/mod.ts";
+import { diskFailure, type WriteSteps } from "../disk/mod.ts";
 import { MAX_TYPED_PAYLOAD } from "../format/mod.ts";
 import { rewriteNotes } from "./compaction.ts";
 import { RecordLog } from "./record_log.ts";
@@ -100,6 +100,22 @@ export class FileNoteLog extends RecordLog implements NoteLog {
       if (!this.#isMade) this.handle.discard();
     }
     yield [this.context.directories.changed(this.#directory)];
+  }
+
+  /** Records that a full disk took back are written before any later one: recovery relies on their order. */
+  override flush(): Awaitable<void> {
+    if (this.#isBehind && this.#isMade && !this.flushes.running) {
+      try {
+        this.rewrite();
+      } catch (error) {
+        throw diskFailure(error);
+      }
+    }
+    return super.flush();
+  }
+
+  override get unsynced(): boolean {
+    return super.unsynced || (this.#isBehind && this.#isMade);
   }
 
   override rollBack(): boolean {

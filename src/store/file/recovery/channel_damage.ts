@@ -5,7 +5,7 @@
 import type { Damage, StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
-import { type FileMessageLog, type Gap, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
+import { type FileMessageLog, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
 import { damageText } from "./recovery_failure.ts";
 
 /** A slice that could not be recovered; `number` Infinity: a file that is none. */
@@ -27,7 +27,7 @@ export function channelDamage(
   const worst = bad.toSorted((a, b) => a.number - b.number)[0];
   const readable = found.filter(({ number }) => worst === undefined || number < worst.number);
   const lost = lostBeginning(readable, messages.firstNote.read());
-  const sound = lost === undefined ? readable.slice(0, soundCount(readable, messages.gapNote.read())) : [];
+  const sound = lost === undefined ? readable.slice(0, soundCount(readable, messages)) : [];
   messages.adopt(worst === undefined ? found : readable, context.ports.clock.wall());
   if (worst === undefined && sound.length === found.length) return undefined;
   const after = sound.at(-1)?.last ?? 0;
@@ -50,12 +50,15 @@ export function channelDamage(
   };
 }
 
-/** Slices before the first one with a gap in it, or before it: where nodes agree there are none but those `known` to be lost for all. */
-function soundCount(slices: readonly Slice[], known: Gap | undefined): number {
+/** Slices before the first one with a gap in it, or before it: where nodes agree there are none but those known to be lost for all,
+ * and those that compaction left inside a slice. */
+function soundCount(slices: readonly Slice[], { gapNote, sparseMark }: FileMessageLog): number {
+  const known = gapNote.read();
+  const hasLoss = (slice: Slice) => sparseMark.isSet ? slice.hasUnknownLoss : !slice.contiguous;
   const isGap = (from: Sequence, to: Sequence) =>
     from <= to && (known === undefined || from < known.from || to > known.to);
   const gap = slices.findIndex((slice, i) =>
-    !slice.contiguous || (i > 0 && isGap(slices[i - 1]!.last + 1, slice.first - 1))
+    hasLoss(slice) || (i > 0 && isGap(slices[i - 1]!.last + 1, slice.first - 1))
   );
   return gap < 0 ? slices.length : gap;
 }

@@ -53,6 +53,8 @@ interface Damage {
 export interface FoundMessages {
   readonly entries: EntryList;
   readonly damaged: readonly DamagedMessage[];
+  /** Corrupt bytes that could not be attributed to sequences. */
+  readonly unattributed: string | undefined;
 }
 
 /** One that an index lists and that cannot be read. */
@@ -71,11 +73,15 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
   const message = new MessageHead();
   const damages: Damage[] = [];
   let damaged: DamagedMessage[] = [];
+  let unattributed: string | undefined;
   /** `next`: the sequence behind the damage, where a message was found there. */
   const addDamaged = (next: Sequence | undefined) => {
     const pieces = damages.splice(0).flatMap((each) => recordsIn(file, each));
     const first = entries.count > 0 || next === undefined ? entries.last + 1 : next - pieces.length;
-    if (first < 1 || (next !== undefined && first + pieces.length !== next)) return;
+    if (first < 1 || (next !== undefined && first + pieces.length !== next)) {
+      unattributed ??= `${pieces[0]!.problem} (file "${file.path}", offset ${pieces[0]!.from})`;
+      return;
+    }
     pieces.forEach(({ from, to, problem }, i) => {
       const sequence = first + i;
       damaged.push({ sequence, problem: `${problem} (file "${file.path}", offset ${from})` });
@@ -100,7 +106,7 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
     addDamaged(undefined);
   }
   damaged = damaged.filter(({ sequence }) => sequence <= entries.last);
-  return { entries, damaged };
+  return { entries, damaged, unattributed };
 }
 
 /** The records that damaged bytes are made of, as far as their headers tell. */

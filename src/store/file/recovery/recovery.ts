@@ -201,6 +201,7 @@ function recoverMessages(
   try {
     for (const { name, isFile } of files.list(messages.directory)) if (isFile) names.add(name);
     messages.firstNote.found(names);
+    messages.sparseMark.found(names);
     const data = [...names].filter((name) => name.startsWith("msgs.") && name.endsWith(".dat"));
     const newest = Math.max(...data.map((name) => parseInt(name.slice("msgs.".length))));
     const recoverOne = (slice: Slice) => {
@@ -228,7 +229,9 @@ function recoverMessages(
       }
     }
     const sound = slices.filter(({ number, records }) => records > 0 && bad.every((each) => each.number !== number));
-    const found = ascending(sound.sort((a, b) => a.number - b.number), messages.channel, context);
+    sound.sort((a, b) => a.number - b.number);
+    const kept = messages.sparseMark.isSet ? finishCompaction(sound, names, context) : sound;
+    const found = ascending(kept, messages.channel, context);
     if (replicated) return channelDamage(messages, found, bad, context);
     const missing = findMissing(messages, found, names, limits, context);
     losses.push(...missing.map((part) => missingLoss(messages, part)));
@@ -260,6 +263,27 @@ function sliceNumber(directory: string, name: string): number {
     { cause: `file "${join(directory, name)}"` },
     remedy,
   );
+}
+
+/** Removes what an interrupted compaction left: its temporary files, and slices that a later one has replaced. */
+function finishCompaction(
+  slices: readonly Slice[],
+  names: ReadonlySet<string>,
+  { ports: { files } }: FileContext,
+): Slice[] {
+  const kept: Slice[] = [];
+  for (const slice of slices) {
+    while (kept.length > 0 && kept.at(-1)!.last >= slice.first && kept.at(-1)!.last < slice.last) {
+      const { index, data } = kept.pop()!;
+      files.remove(index.path);
+      files.remove(data.path);
+    }
+    kept.push(slice);
+    for (const { path } of [slice.data, slice.index]) {
+      if (names.has(`${path.slice(slice.directory.length + 1)}.new`)) files.remove(`${path}.new`);
+    }
+  }
+  return kept;
 }
 
 /** Slices whose sequences do not follow on those before cannot be told apart from others: they are left out, and named. */

@@ -302,7 +302,11 @@ function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { chec
 
 /** Writes the index anew from the data file. Answers which messages in it cannot be read. Throws Unreadable. */
 function rebuild(slice: Slice, context: FileContext): readonly DamagedMessage[] {
-  const { entries: { words, count }, damaged } = findMessages(slice, context);
+  const { entries: { words, count }, damaged, unattributed } = findMessages(slice, context);
+  slice.hasUnknownLoss = unattributed !== undefined;
+  if (slice.hasUnknownLoss) {
+    context.ports.log.error(`Messages whose sequences are unknown cannot be read: ${unattributed}`);
+  }
   const summary = new Summary();
   summary.add(words, count);
   summary.settle(slice);

@@ -1,0 +1,131 @@
+/** Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. */
+import { type Clock, Pauses } from "../../ports/clock.ts";
+import { type MessageLog, StoreFailed } from "../../ports/store.ts";
+import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
+import type { Channel, Machine } from "../../streaming/mod.ts";
+import type { Outbound } from "./outbound.ts";
+import type { Recorder } from "./recorder.ts";
+
+const MIB = 1024 * 1024;
+/** The dead bytes that a stream may have besides half of its live bytes: at rest, and under load. */
+const SLACK_AT_REST = 4 * MIB;
+const SLACK_UNDER_LOAD = 64 * MIB;
+/** A store that has grown by this much since the last call is under load. */
+const LOAD_MIN = MIB;
+/** After a compaction that freed nothing, for example on a full disk, this many seconds pass before the next one. */
+const DELAY_AFTER_NO_GAIN = 10;
+/** The bytes that a message takes in a file store beyond the size that its stream counts. */
+const STORE_OVERHEAD = 26;
+
+interface Dependencies {
+  readonly machine: Machine;
+  readonly recorder: Recorder;
+  readonly outbound: Pick<Outbound, "perform">;
+  readonly clock: Clock;
+  /** Whether the channel's store is known to hold the messages that the state describes. */
+  isTrusted(channel: string): boolean;
+}
+
+interface History {
+  /** The store's size at the last call. */
+  footprint: number;
+  /** The estimate of dead bytes that the last compaction left: the estimate's error, and what was not worth freeing. */
+  residue: number;
+  /** The number of calls that must pass before the next compaction. */
+  delay: number;
+}
+
+export class StreamCompactor {
+  readonly #dependencies: Dependencies;
+  readonly #histories = new WeakMap<MessageLog, History>();
+  #due: Channel[] = [];
+  #isRunning = false;
+  #isStopped = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Called about once a second. */
+  maintain(): void {
+    if (this.#isRunning || this.#isStopped) return;
+    this.#due = [...this.#dependencies.machine.state.streams.values()].filter((channel) => this.#isDue(channel));
+    this.resume();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#due = [];
+  }
+
+  /** Begins a compaction that is due. It waits for a moment without staged publishes, such as after a batch was applied. */
+  resume(): void {
+    const { machine, recorder, outbound, isTrusted } = this.#dependencies;
+    while (!this.#isRunning && this.#due.length > 0) {
+      const channel = this.#due[0]!;
+      const messages = recorder.channels.get(channel.name)?.messages;
+      const isCurrent = machine.state.channels.get(channel.name) === channel && isTrusted(channel.name);
+      if (isCurrent && !machine.checkpoint(channel)) return;
+      this.#due.shift();
+      if (!isCurrent || messages === undefined) continue;
+      outbound.perform(machine.takeEffects());
+      void this.#compact(channel, messages);
+    }
+  }
+
+  #isDue(channel: Channel): boolean {
+    const { machine, recorder, clock } = this.#dependencies;
+    const { contents, ids, config } = channel.stream!;
+    const messages = recorder.channels.get(channel.name)?.messages;
+    const footprint = messages?.footprint ?? 0;
+    if (footprint < SLACK_AT_REST || !contents.isComplete) return false;
+    const history = this.#histories.get(messages!) ?? { footprint, residue: 0, delay: 0 };
+    this.#histories.set(messages!, history);
+    const isUnderLoad = footprint - history.footprint >= LOAD_MIN;
+    const dead = deadBytes(channel, messages!);
+    history.footprint = footprint;
+    history.residue = Math.min(history.residue, dead);
+    if (history.delay-- > 0) return false;
+    // A standalone server recovers message ids from the stored messages, including the dead ones.
+    const hasIds = !machine.isClustered &&
+      millisFromNanos(clock.wall() - BigInt(config.duplicate_window)) < ids.newestTime;
+    return dead - history.residue > contents.bytes / 2 + (isUnderLoad || hasIds ? SLACK_UNDER_LOAD : SLACK_AT_REST);
+  }
+
+  /** The stream has a current checkpoint, and only what that states as removed is dropped. */
+  async #compact(channel: Channel, messages: MessageLog): Promise<void> {
+    const { machine, recorder, clock } = this.#dependencies;
+    const { name, last, stream } = channel;
+    // STAN clients and the Go server expect no gaps, so a channel-backed stream loses only its evicted messages.
+    const live = stream!.index?.shareSequences();
+    const isLive = (sequence: Sequence) => live === undefined || sequence > last || live.has(sequence);
+    const { size } = stream!.contents;
+    const { footprint: footprintBefore = 0 } = messages;
+    this.#isRunning = true;
+    try {
+      if (!machine.isClustered) {
+        await recorder.flushSubscriptions();
+        await recorder.settle();
+      }
+      if (this.#isStopped || recorder.channels.get(name)?.messages !== messages) return;
+      const pauses = new Pauses(clock);
+      const isDone = await messages.compact?.({ isLive, pause: () => pauses.pause() });
+      // If the stream has changed in the meantime, its dead bytes include new ones: one more compaction must tell.
+      const isUnchanged = channel.last === last && stream!.contents.size === size;
+      const residue = isUnchanged && isDone ? deadBytes(channel, messages) : 0;
+      const { footprint = 0 } = messages;
+      const delay = footprint < footprintBefore ? 0 : DELAY_AFTER_NO_GAIN;
+      this.#histories.set(messages, { footprint, residue, delay });
+    } catch (error) {
+      // The applier meets the same failure and has the policy for it.
+      if (!(error instanceof StoreFailed)) throw error;
+    } finally {
+      this.#isRunning = false;
+      this.resume();
+    }
+  }
+}
+
+function deadBytes({ stream }: Channel, { footprint = 0 }: MessageLog): number {
+  return Math.max(0, footprint - stream!.contents.bytes - stream!.contents.size * STORE_OVERHEAD);
+}
