@@ -109,6 +109,7 @@ const StreamBody = message({
   created: int64(3),
   first: uint64(4),
   size: uint64(5),
+  version: uint64(6),
 });
 const ConsumerBody = message({
   channel: string(1),
@@ -367,8 +368,13 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
     return { kind, maxChannels, channels: channels.map(limitsFrom) };
   }
   if (kind === "set stream") {
-    const { first, size, ...rest } = body as Message<typeof StreamBody>;
-    return first === 0 && size === 0 ? { kind, ...rest } : { kind, ...rest, first, size };
+    const { first, size, version, ...rest } = body as Message<typeof StreamBody>;
+    return {
+      kind,
+      ...rest,
+      ...(first === 0 && size === 0 ? {} : { first, size }),
+      ...(version === 0 ? {} : { version }),
+    };
   }
   if (kind === "create channel") {
     const { channel, last } = body as Message<typeof ChannelBody>;

@@ -20,7 +20,7 @@ export const STRICT_STREAMS_VERSION = 2;
  * The operations version of this release. It grows when an operation, or the way one is applied, is added. A leader
  * proposes such an operation only when every member has announced its version.
  */
-export const OPERATIONS_VERSION = JETSTREAM_VERSION;
+export const OPERATIONS_VERSION = STRICT_STREAMS_VERSION;
 
 /**
  * Messages in the order they arrived, packed into one buffer so that none of them is an object. Message `i` has five
@@ -40,6 +40,22 @@ export interface PackedMessages {
 
 /** How many marks a message has in {@link PackedMessages.bounds}. */
 export const MARKS = 5;
+
+/**
+ * Where a packed message comes from:
+ *
+ * - `stan`: a STAN client. It has a guid and a client.
+ * - `copy`: a mirror, a source or a backup. Its position there stands in the place of the guid, and it has no client.
+ * - `plain`: a JetStream publisher, or the server itself. It has neither.
+ */
+export type MessageKind = "stan" | "copy" | "plain";
+
+/** Returns the kind of message `i`. The log has no field for it, so this is the one place that derives it. */
+export function messageKind({ bounds }: PackedMessages, i: number): MessageKind {
+  const mark = i * MARKS;
+  if (bounds[mark + 4]! > bounds[mark + 3]!) return "stan";
+  return bounds[mark + 2]! > bounds[mark + 1]! ? "copy" : "plain";
+}
 
 /** Whether these were stored before: a client's publish always has a guid. Copies keep their time. */
 export function isCopy({ bounds }: PackedMessages): boolean {
@@ -171,7 +187,7 @@ export interface SetLimits {
 export interface SetStream {
   readonly kind: "set stream";
   readonly channel: string;
-  /** A `StreamConfig` in JSON. */
+  /** A `StreamConfig` in JSON. Empty, from {@link STRICT_STREAMS_VERSION} on: only the version changes. */
   readonly config: string;
   /** Wall time; a stream that is there keeps its own. */
   readonly created: Nanos;
@@ -181,6 +197,11 @@ export interface SetStream {
    */
   readonly first?: Sequence;
   readonly size?: number;
+  /**
+   * The operations version that all members have announced: from now on its rules apply to the stream. Absent from entries of
+   * releases that know only {@link JETSTREAM_VERSION}.
+   */
+  readonly version?: number;
 }
 
 /** Gives a queue group a consumer, by which JetStream clients take part in it, or changes what that is like. */

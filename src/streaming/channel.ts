@@ -3,17 +3,27 @@ import { caseConflict, gatheredBy, Text } from "../protocol/errors.ts";
 import { type ChannelLimits, limitsOf } from "../protocol/limits.ts";
 import { APART, streamLimits } from "../protocol/jetstream/mod.ts";
 import { goDuration } from "../protocol/measures.ts";
-import type { CreateChannel, DeleteChannel, Expire, Publish, SetLimits } from "../protocol/operations.ts";
+import { MessageParts } from "../protocol/message_headers.ts";
+import {
+  type CreateChannel,
+  type DeleteChannel,
+  type Expire,
+  MARKS,
+  type PackedMessages,
+  type Publish,
+  type SetLimits,
+} from "../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../protocol/outcomes.ts";
-import { foldCase, matches } from "../protocol/subjects.ts";
-import { type Millis, millisFromNanos } from "../protocol/units.ts";
-import { publishTime } from "./channel_time.ts";
+import { foldCase } from "../protocol/subjects.ts";
+import { type Millis, millisFromNanos, type Sequence } from "../protocol/units.ts";
+import { timestampsOf } from "./channel_time.ts";
 import type { Context } from "./context.ts";
-import { trim, trimTo } from "./gathering.ts";
+import { limit, sizeOf, trim, trimTo } from "./gathering.ts";
 import { noteOrigins } from "./copies.ts";
 import { forgetHoles } from "./holes.ts";
 import { takeJudgement } from "./publish_conditions.ts";
 import type { Channel, State } from "./state.ts";
+import { countUsage } from "./stream_usage.ts";
 
 const DONE: Outcome = { kind: "done" };
 
@@ -38,11 +48,8 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
 }
 
 /** The stream of many subjects that gets what is published to this one. */
-function streamThatGathers({ streams }: State, subject: string): string | undefined {
-  for (const [name, { stream }] of streams) {
-    if (stream!.index !== undefined && stream!.config.subjects.some((each) => matches(each, subject))) return name;
-  }
-  return undefined;
+function streamThatGathers({ streams, subjects }: State, subject: string): string | undefined {
+  return subjects.findCovering(subject, ({ value }) => streams.get(value)!.stream!.index !== undefined)?.value;
 }
 
 /** As {@link refusalToCreate}, for several names in turn before any of them is created: each one allowed counts. */
@@ -113,9 +120,11 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   if (channel === undefined) return refused(Text.channelBeingDeleted);
   const first = channel.last + 1;
   const judgement = channel.stream === undefined ? undefined : takeJudgement(context, operation);
-  const { count } = judgement?.stored ?? operation.messages;
+  const stored = judgement?.stored ?? operation.messages;
+  const { count } = stored;
   channel.last += count;
-  channel.lastTimestamp = publishTime(channel, operation.time);
+  channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
+  if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;
   const { unstored, previous, firstLeft, origins } = judgement ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
@@ -127,8 +136,22 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
     ...(unstored && { unstored }),
     ...(previous && { previous }),
   };
-  context.recentPublishes.add(operation.messages, now, { channel: channel.name, outcome });
+  context.recentPublishes.add(operation.messages, now);
   return outcome;
+}
+
+const parts = new MessageParts();
+
+/** Adds stored messages to a channel-backed stream. It always discards old ones, so its limits are enforced once per batch. */
+function retain(context: Context, channel: Channel, first: Sequence, { count, bytes, bounds }: PackedMessages): void {
+  const { contents, config, sizing } = channel.stream!;
+  for (let i = 0; i < count; i++) {
+    parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+    contents.add(first + i, channel.name, sizeOf(parts, sizing));
+  }
+  const { size } = contents;
+  if (!config.sealed) limit(contents, config);
+  if (contents.size < size) trim(context, channel);
 }
 
 export function expire(context: Context, operation: Expire): Outcome {
@@ -173,6 +196,8 @@ export function deleteChannel(context: Context, operation: DeleteChannel, now: M
   state.channelsByFold.delete(foldCase(channel.name));
   if (channel.stream !== undefined) {
     state.streams.delete(channel.stream.config.name);
+    for (const subject of channel.stream.config.subjects) state.subjects.delete(subject);
+    countUsage(state, channel.stream, 0);
     for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer deleted", consumer });
     context.emit({ kind: "stream changed", channel: channel.name });
   }

@@ -1,10 +1,11 @@
 /** The times of a channel's messages: they do not go back, unless a clock was ahead. */
 import { Text } from "../protocol/errors.ts";
-import type { CorrectTime } from "../protocol/operations.ts";
+import { MessageParts } from "../protocol/message_headers.ts";
+import { type CorrectTime, type PackedMessages, STRICT_STREAMS_VERSION } from "../protocol/operations.ts";
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import type { Nanos } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
-import type { Channel } from "./state.ts";
+import type { Channel, Stream } from "./state.ts";
 
 /** The newest message may be so much younger than the clock says before its time is taken for wrong. */
 const MAX_AHEAD: Nanos = 60_000_000_000n;
@@ -16,6 +17,40 @@ type Times = Pick<Channel, "lastTimestamp">;
 /** The timestamp that messages published at `time` get. */
 export function publishTime({ lastTimestamp }: Times, time: Nanos): Nanos {
   return time > lastTimestamp ? time : lastTimestamp;
+}
+
+/** The timestamps of a publish: message `i` has `first + i * step`. */
+export interface Timestamps {
+  readonly first: Nanos;
+  readonly step: 0n | 1n;
+  /** The channel's newest timestamp afterwards. */
+  readonly last: Nanos;
+}
+
+/**
+ * Returns the timestamps of the messages that a publish stores. In a stream every message has its own, so that a start time
+ * selects it. A mirror keeps its source's timestamps, which can be equal, and its placeholders do not advance the time.
+ */
+export function timestampsOf(
+  end: Times,
+  stream: Stream | undefined,
+  time: Nanos,
+  messages: PackedMessages,
+): Timestamps {
+  const shared = publishTime(end, time);
+  if (stream === undefined || stream.version < STRICT_STREAMS_VERSION) return { first: shared, step: 0n, last: shared };
+  if (messages.count === 0) return { first: shared, step: 0n, last: end.lastTimestamp };
+  const isMirror = stream.config.mirror !== undefined;
+  if (isMirror && startsWithPlaceholder(messages)) return { first: shared, step: 0n, last: shared };
+  const first = shared === end.lastTimestamp && !isMirror ? shared + 1n : shared;
+  return { first, step: 1n, last: first + BigInt(messages.count - 1) };
+}
+
+const parts = new MessageParts();
+
+function startsWithPlaceholder({ bytes, bounds }: PackedMessages): boolean {
+  parts.find(bytes, bounds[0]!, bounds[1]!);
+  return parts.subjectStart === parts.subjectEnd;
 }
 
 /** Whether a clock that was ahead of `now` gave the newest message its time: then {@link correctTime} has to come first. */

@@ -22,6 +22,11 @@ export interface MachineSettings {
    * absent.
    */
   readonly publishMemory?: number;
+  /**
+   * `false` on a standalone server. It has no Raft log, so it writes checkpoints, and no older peers, so the current rules apply
+   * to every stream. True when absent.
+   */
+  readonly clustered?: boolean;
   /** Whether debug lines are logged. False when absent. */
   readonly debugging?: boolean;
 }

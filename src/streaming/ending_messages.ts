@@ -1,7 +1,7 @@
-/** Messages of a stream that go by themselves at a time of their own. */
+/** The expiry times of messages that have a TTL of their own. */
 import type { Millis, Sequence } from "../protocol/units.ts";
 
-/** With so many more than messages that are left, those that are gone are taken out. */
+/** Entries of removed messages are dropped when there are this many more than twice the live messages. */
 const SURPLUS = 1_000;
 
 interface Messages {
@@ -10,49 +10,81 @@ interface Messages {
 }
 
 export class EndingMessages {
-  /** Some of them may be gone already. */
+  /** May include messages that were removed in the meantime. */
   readonly #times = new Map<Sequence, Millis>();
-  /** None is due before. */
-  #next: Millis = Infinity;
+  /** A binary min-heap by time. An entry that differs from `#times` is stale. */
+  readonly #heapTimes: Millis[] = [];
+  readonly #heapSequences: Sequence[] = [];
+  /** Messages that were found due. They stay here until their removal is committed. */
+  readonly #due = new Set<Sequence>();
 
-  /** `left`: which messages the stream has. */
-  add(sequence: Sequence, at: Millis, left: Messages): void {
+  /** `live`: the stream's messages. */
+  add(sequence: Sequence, at: Millis, live: Messages): void {
     this.#times.set(sequence, at);
-    this.#next = Math.min(this.#next, at);
-    if (this.#times.size <= 2 * left.size + SURPLUS) return;
-    for (const each of this.#times.keys()) if (!left.has(each)) this.#times.delete(each);
+    this.#push(sequence, at);
+    if (this.#heapTimes.length <= 2 * live.size + SURPLUS) return;
+    this.#heapTimes.length = this.#heapSequences.length = 0;
+    for (const [each, time] of this.#times) {
+      if (!live.has(each)) this.delete(each);
+      else if (!this.#due.has(each)) this.#push(each, time);
+    }
   }
 
-  /** Whether it has a time of its own. */
   has(sequence: Sequence): boolean {
     return this.#times.has(sequence);
   }
 
-  /** When to ask again (wall time). */
+  /** No message is due before this wall time. */
   get next(): Millis {
-    return this.#next;
+    return this.#due.size > 0 ? 0 : this.#heapTimes[0] ?? Infinity;
   }
 
   delete(sequence: Sequence): void {
-    this.#times.delete(sequence);
+    if (this.#times.delete(sequence)) this.#due.delete(sequence);
   }
 
-  /** Those whose time has come (wall time), ascending. */
-  due(now: Millis): Sequence[] {
-    if (now < this.#next) return [];
-    const due: Sequence[] = [];
-    this.#next = Infinity;
-    for (const [sequence, at] of this.#times) {
-      if (at <= now) due.push(sequence);
-      else this.#next = Math.min(this.#next, at);
+  /** Returns up to `most` messages that are due at the wall time `now`, in ascending order. */
+  due(now: Millis, most = Infinity): Sequence[] {
+    while (this.#due.size < most && (this.#heapTimes[0] ?? Infinity) <= now) {
+      const sequence = this.#heapSequences[0]!;
+      if (this.#times.get(sequence) === this.#heapTimes[0]) this.#due.add(sequence);
+      this.#pop();
     }
-    // They stay until it is agreed that they are gone.
-    if (due.length > 0) this.#next = now;
-    return due.sort((a, b) => a - b);
+    return [...this.#due].filter((sequence) => this.#times.get(sequence)! <= now).sort((a, b) => a - b);
   }
 
   /** Pairs of sequence and time. */
   get pairs(): number[] {
-    return [...this.#times].flat();
+    const pairs: number[] = [];
+    for (const [sequence, at] of this.#times) pairs.push(sequence, at);
+    return pairs;
+  }
+
+  #push(sequence: Sequence, at: Millis): void {
+    let place = this.#heapTimes.length;
+    for (let parent; place > 0 && this.#heapTimes[parent = (place - 1) >> 1]! > at; place = parent) {
+      this.#put(place, this.#heapSequences[parent]!, this.#heapTimes[parent]!);
+    }
+    this.#put(place, sequence, at);
+  }
+
+  #pop(): void {
+    const times = this.#heapTimes;
+    const at = times.pop()!;
+    const sequence = this.#heapSequences.pop()!;
+    if (times.length === 0) return;
+    let place = 0;
+    for (let child = 1; child < times.length; child = 2 * place + 1) {
+      if (child + 1 < times.length && times[child + 1]! < times[child]!) child++;
+      if (times[child]! >= at) break;
+      this.#put(place, this.#heapSequences[child]!, times[child]!);
+      place = child;
+    }
+    this.#put(place, sequence, at);
+  }
+
+  #put(place: number, sequence: Sequence, at: Millis): void {
+    this.#heapTimes[place] = at;
+    this.#heapSequences[place] = sequence;
   }
 }

@@ -1,54 +1,49 @@
-/**
- * Streams of many subjects: which of their messages stay. Decided as each message comes, equally on all replicas, and again when
- * a server alone reads its store: limits need no record of what they removed.
- */
+/** Retention by limits: which messages a stream keeps when a message arrives or its limits change. */
 import { readTtl, type StreamConfig } from "../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../protocol/bytes.ts";
 import type { MessageParts } from "../protocol/message_headers.ts";
+import { STRICT_STREAMS_VERSION } from "../protocol/operations.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { resumeConsumers } from "./consumers.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
-import type { Subject } from "./subject.ts";
-import type { SubjectIndex } from "./subject_index.ts";
+import type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
 
-/** What comes to a stream. */
+/** A message that is about to be added to a stream. */
 export interface Arrival {
   readonly subject: ByteRun;
   readonly size: number;
-  /** It takes the place of all before it, or of those of its subject: `all` or `sub`. */
+  /** `all`: it replaces all earlier messages; `sub`: those of its subject. */
   readonly rollup?: string | undefined;
-  /** When it goes by itself (wall time). */
+  /** When its TTL ends (wall time). */
   readonly goneAt?: Millis | undefined;
 }
 
-/** A time that does not come. */
 const NEVER: Millis = Number.MAX_SAFE_INTEGER;
 
-/** When a message goes that was published at `time`; `undefined`: with all others of its age. */
+/** Returns when the TTL of a message published at `time` ends; `undefined` when it has none. */
 export function goneAt(ttl: string | undefined, time: Millis): Millis | undefined {
-  const stays = ttl === undefined ? undefined : readTtl(ttl);
-  return stays === undefined ? undefined : Math.min(time + stays, NEVER);
+  const lifetime = ttl === undefined ? undefined : readTtl(ttl);
+  return lifetime === undefined ? undefined : Math.min(time + lifetime, NEVER);
 }
 
-/** A message that had to go. */
-export interface Removed {
+export interface Removed extends RemovedMessage {
   readonly sequence: Sequence;
-  readonly name: ByteRun;
-  readonly size: number;
 }
 
-/** What nats-server adds to a message in its accounts: more where it has headers. */
-const OVERHEAD = 30;
-const HEADERS_OVERHEAD = 4;
+/** The bytes that nats-server counts for a message besides its subject, headers and data. */
+const FILE_OVERHEAD = 30;
+const FILE_HEADERS_OVERHEAD = 4;
+const MEMORY_OVERHEAD = 16;
 
-/** What a stored message counts in the stream's bytes. */
+/** Returns what a message counts in a stream's bytes. */
 export function sizeOf(
   { subjectStart, subjectEnd, headersStart, headersEnd, dataStart, dataEnd }: MessageParts,
+  sizing: Stream["sizing"] = "file",
 ): number {
   const headers = headersEnd - headersStart;
-  const overhead = headers === 0 ? OVERHEAD : OVERHEAD + HEADERS_OVERHEAD;
-  return subjectEnd - subjectStart + headers + dataEnd - dataStart + overhead;
+  const content = subjectEnd - subjectStart + headers + dataEnd - dataStart;
+  if (sizing === "memory") return content + MEMORY_OVERHEAD;
+  return content + FILE_OVERHEAD + (headers === 0 ? 0 : FILE_HEADERS_OVERHEAD);
 }
 
 export type StreamLimits = Pick<
@@ -56,135 +51,93 @@ export type StreamLimits = Pick<
   "max_msgs" | "max_bytes" | "max_msgs_per_subject" | "discard" | "discard_new_per_subject"
 >;
 
-/** Why there is no room for the message; `undefined`: there is, or it is made. */
-export function lackOfRoom(
-  index: SubjectIndex,
+/** Whether every node applies the rules of {@link STRICT_STREAMS_VERSION} to the stream. */
+export function isStrict({ version }: Stream): boolean {
+  return version >= STRICT_STREAMS_VERSION;
+}
+
+/** Returns why a stream with `discard: new` refuses the message; `undefined` when it takes it. */
+export function lackOfRoom(stream: Stream, { subject: name, size, rollup }: Arrival): string | undefined {
+  const { contents, config } = stream;
+  if (config.discard !== "new") return undefined;
+  const { max_msgs: maxMessages, max_bytes: maxBytes, max_msgs_per_subject: maxPerSubject } = config;
+  const subject = contents.subject(name);
+  const isSubjectFull = subject !== undefined && maxPerSubject > 0 && subject.count >= maxPerSubject;
+  const replacesSubject = rollup !== undefined && isStrict(stream);
+  if (isSubjectFull && config.discard_new_per_subject === true && !replacesSubject) {
+    return "maximum messages per subject exceeded";
+  }
+  if (maxMessages > 0 && contents.size >= maxMessages && !isSubjectFull) return "maximum messages exceeded";
+  if (maxBytes <= 0 || contents.bytes + size <= maxBytes) return undefined;
+  // A message on a full subject replaces that subject's oldest one.
+  const freed = isSubjectFull ? contents.sizeAt(subject.first) : 0;
+  const fits = isStrict(stream) ? freed >= size : contents.bytes - freed + size <= maxBytes;
+  return fits ? undefined : "maximum bytes exceeded";
+}
+
+/** Adds a message and removes those that it replaces or pushes over a limit. `removed` collects these, for a rollback. */
+export function take(
+  contents: StreamContents,
   limits: StreamLimits,
-  { subject: name, size }: Arrival,
-): string | undefined {
-  if (limits.discard !== "new") return undefined;
-  const { max_msgs: most, max_bytes: mostBytes, max_msgs_per_subject: mostOfSubject } = limits;
-  const subject = index.subject(name);
-  const isSubjectFull = subject !== undefined && mostOfSubject > 0 && subject.count >= mostOfSubject;
-  if (isSubjectFull && limits.discard_new_per_subject === true) return "maximum messages per subject exceeded";
-  if (most > 0 && index.size >= most && !isSubjectFull) return "maximum messages exceeded";
-  // A full subject gives the place of its oldest message.
-  const freed = isSubjectFull ? index.sizeAt(subject.first) : 0;
-  return mostBytes > 0 && index.bytes - freed + size > mostBytes ? "maximum bytes exceeded" : undefined;
+  sequence: Sequence,
+  { subject: name, size, rollup }: Arrival,
+  removed?: Removed[],
+): void {
+  const subject = contents.add(sequence, name, size);
+  if (rollup === "all") { while (contents.size > 1) remove(contents, contents.first, removed); }
+  limitSubject(contents, rollup === "sub" ? 1 : limits.max_msgs_per_subject, subject, removed);
+  if (limits.discard === "old") limitStream(contents, limits, removed);
 }
 
-/** Takes a message in, and answers which ones it pushes out. */
-export function take(index: SubjectIndex, limits: StreamLimits, sequence: Sequence, arrival: Arrival): Removed[] {
-  const { rollup } = arrival;
-  const subject = index.add(sequence, arrival.subject, arrival.size);
-  if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
-  const removed: Removed[] = [];
-  if (rollup === "all") removeAll(index, index.sequences().filter((each) => each !== sequence), removed);
-  if (rollup === "sub") removeAll(index, subject.sequences.filter((each) => each !== sequence), removed);
-  limitSubject(index, limits, subject, removed);
-  limitAll(index, limits, removed);
-  return removed;
-}
-
-/** Puts limits in force that are new. */
-export function limit(index: SubjectIndex, limits: StreamLimits): Removed[] {
-  const removed: Removed[] = [];
-  if (limits.max_msgs_per_subject > 0) {
-    for (const subject of index.subjects()) limitSubject(index, limits, subject, removed);
+/** Enforces limits on the messages that are there. A stream with `discard: new` keeps those above its totals. */
+export function limit(contents: StreamContents, limits: StreamLimits): void {
+  const { max_msgs_per_subject: maxPerSubject } = limits;
+  if (maxPerSubject > 0 && contents.size - contents.subjectCount >= maxPerSubject) {
+    for (const subject of contents.subjects()) limitSubject(contents, maxPerSubject, subject);
   }
-  limitAll(index, limits, removed);
-  return removed;
+  if (limits.discard === "old") limitStream(contents, limits);
 }
 
-function limitSubject(
-  index: SubjectIndex,
-  { max_msgs_per_subject: most }: StreamLimits,
-  subject: Subject,
-  removed: Removed[],
-) {
-  // One at least is left of it.
-  while (most > 0 && subject.count > most) remove(index, subject.first, removed);
+function limitSubject(contents: StreamContents, most: number, subject: SubjectMessages, removed?: Removed[]): void {
+  if (most <= 0 || subject.count <= most) return;
+  if (removed === undefined && contents.subjectCount === 1) removeOldest(contents, subject.count - most);
+  else while (subject.count > most) remove(contents, subject.first, removed);
 }
 
-function limitAll(
-  index: SubjectIndex,
-  { discard, max_msgs: most, max_bytes: mostBytes }: StreamLimits,
-  removed: Removed[],
-) {
-  if (discard !== "old") return;
-  while ((most > 0 && index.size > most) || (mostBytes > 0 && index.bytes > mostBytes && index.size > 0)) {
-    remove(index, index.first, removed);
+function limitStream(contents: StreamContents, limits: StreamLimits, removed?: Removed[]): void {
+  const { max_msgs: maxMessages, max_bytes: maxBytes } = limits;
+  if (removed === undefined && maxMessages > 0) removeOldest(contents, contents.size - maxMessages);
+  while ((maxMessages > 0 && contents.size > maxMessages) || (maxBytes > 0 && contents.bytes > maxBytes)) {
+    remove(contents, contents.first, removed);
   }
 }
 
-function removeAll(index: SubjectIndex, sequences: readonly Sequence[], removed: Removed[]): void {
-  for (const sequence of sequences) remove(index, sequence, removed);
-}
-
-function remove(index: SubjectIndex, sequence: Sequence, removed: Removed[]): void {
-  const gone = index.remove(sequence);
-  if (gone !== undefined) removed.push({ sequence, ...gone });
-}
-
-/** Limits that were in force up to some message. */
-export interface FormerLimits {
-  readonly upTo: Sequence;
-  readonly limits: StreamLimits;
-}
-
-/** Takes in once more what a store holds, in order, and comes to what was left of it; `isGone`: for another reason than limits. */
-export class Replay {
-  readonly #stream: Stream;
-  readonly #isGone: (sequence: Sequence, subject: ByteRun) => boolean;
-  /** How many of the stream's former limits are over. */
-  #former = 0;
-  #limits: StreamLimits;
-
-  /** `known`: the index knows already what was left up to this message, as its limits were then. */
-  constructor(stream: Stream, isGone: (sequence: Sequence, subject: ByteRun) => boolean, known: Sequence = 0) {
-    this.#stream = stream;
-    this.#isGone = isGone;
-    while ((stream.former[this.#former]?.upTo ?? Infinity) < known) this.#former++;
-    this.#limits = stream.former[this.#former]?.limits ?? stream.config;
-  }
-
-  take(sequence: Sequence, arrival: Arrival): void {
-    this.#goTo(sequence);
-    if (!this.#isGone(sequence, arrival.subject)) take(this.#stream.index!, this.#limits, sequence, arrival);
-  }
-
-  end(): void {
-    this.#goTo(Infinity);
-    this.#stream.index!.isComplete = true;
-  }
-
-  /** Puts in force what was before the message came, one after the other. */
-  #goTo(sequence: Sequence): void {
-    const { former, config, index } = this.#stream;
-    while (this.#former < former.length && former[this.#former]!.upTo < sequence) {
-      this.#limits = former[++this.#former]?.limits ?? config;
-      limit(index!, this.#limits);
-    }
+/** Removes `count` messages in bulk. Each step covers at most as many sequences as there are messages left to remove. */
+function removeOldest(contents: StreamContents, count: number): void {
+  for (const size = contents.size - count; contents.size > size;) {
+    contents.removeBefore(contents.first + contents.size - size);
   }
 }
 
-/** What is before the stream's first message is not needed by anybody: stores may forget it. */
-export function trim(context: Context, channel: Channel, ordered = false): void {
-  const { index } = channel.stream ?? {};
-  if (index !== undefined) trimTo(context, channel, index.first || channel.last + 1, ordered);
+function remove(contents: StreamContents, sequence: Sequence, removed: Removed[] | undefined): void {
+  const { name, size } = contents.remove(sequence)!;
+  removed?.push({ sequence, name, size });
 }
 
-/** As {@link trim}, where its first message is known: what comes next may have been judged already. */
-export function trimTo(context: Context, channel: Channel, first: Sequence, ordered = false): void {
+/** Lets the store evict everything before the stream's first message. `durably`: also across a restart. */
+export function trim(context: Context, channel: Channel, durably = false): void {
+  const { name, last, stream } = channel;
+  if (stream === undefined) return;
+  const first = stream.contents.first || last + 1;
+  if (stream.index !== undefined) trimTo(context, channel, first, durably);
+  // `expiredBefore` is replicated, and the first sequence of a channel-backed stream is not.
+  else context.emit({ kind: "trim", channel: name, first, ordered: durably });
+}
+
+/** As {@link trim} for an indexed stream, whose index may already include publishes that are yet to be applied. */
+export function trimTo(context: Context, channel: Channel, first: Sequence, durably = false): void {
   if (channel.stream?.index?.isComplete !== true) return;
-  if (first < channel.expiredBefore || (first === channel.expiredBefore && !ordered)) return;
+  if (first < channel.expiredBefore || (first === channel.expiredBefore && !durably)) return;
   channel.expiredBefore = first;
-  context.emit({ kind: "trim", channel: channel.name, first, ordered });
-}
-
-/** All messages of a stream have been read back: its consumers can be served. */
-export function replayed(context: Context, channel: Channel): void {
-  resumeConsumers(context, channel);
-  trim(context, channel);
-  context.askMore(channel);
+  context.emit({ kind: "trim", channel: channel.name, first, ordered: durably });
 }

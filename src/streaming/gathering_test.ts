@@ -13,13 +13,12 @@ import { MessageParts } from "../protocol/message_headers.ts";
 import { readPublishConditions, readStreamConfig, type StreamConfig } from "../protocol/jetstream/mod.ts";
 import { recoverState } from "./recovery.ts";
 import { readSummary, type StreamSummary, summaryOf } from "./stream_summary.ts";
-import { streamNote } from "./streams.ts";
 
 const CHANNEL = "$JS.s";
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
 
 function gathering(config: Partial<StreamConfig> = {}): MachineDriver {
-  const driver = new MachineDriver();
+  const driver = new MachineDriver({ clustered: false });
   configure(driver, config);
   return driver;
 }
@@ -283,9 +282,8 @@ function restarted(
   first: number,
   summary?: StreamSummary,
 ): Machine {
-  const { stream, last, lastTimestamp } = driver.channel(CHANNEL);
-  const floors = [...stream!.floors].map(([pattern, floor]) => [`floor/${pattern}`, String(floor)] as const);
-  const notes = new Map([["stream", streamNote(stream!)], ...floors]);
+  const { last, lastTimestamp } = driver.channel(CHANNEL);
+  const { notes } = driver.channels.get(CHANNEL)!;
   const channel = { name: CHANNEL, last, lastTimestamp, subscriptions: [], highestSubscriptionId: 0, notes };
   const machine = new Machine(SETTINGS, recoverState([], [channel]).state);
   const replay = machine.replay(CHANNEL, first, summary)!;
@@ -296,9 +294,8 @@ function restarted(
     parts.find(bytes, bounds[0]!, bounds[MARKS - 1]!);
     const { rollup } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
     const subject = { bytes, start: parts.subjectStart, end: parts.subjectEnd };
-    replay.take(sequence, { subject, size: sizeOf(parts), rollup });
+    replay.take(sequence, { subject, size: sizeOf(parts), rollup }, 0);
   }
   replay.end();
-  machine.replayed(CHANNEL);
   return machine;
 }

@@ -1,117 +1,72 @@
-/** Single messages of streams that are deleted: their places stay, and nobody gets them any more. */
+/** Deleting single messages. A channel-backed stream keeps their sequences, because its store keeps their records. */
 import { Text } from "../protocol/errors.ts";
 import type { DeleteMessage } from "../protocol/operations.ts";
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import { runsOf, sequencesIn } from "../protocol/sequence_runs.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
-import { removeMessage } from "./purge.ts";
+import { trim } from "./gathering.ts";
 import type { Channel, Stream } from "./state.ts";
 
-/** The sequences under which messages were deleted. */
-export class Holes {
-  readonly #sequences = new Set<Sequence>();
-  /** Ascending, once that was asked for. */
-  #sorted: readonly Sequence[] | undefined = [];
-
-  get size(): number {
-    return this.#sequences.size;
-  }
-
-  has(sequence: Sequence): boolean {
-    return this.#sequences.has(sequence);
-  }
-
-  add(sequence: Sequence): void {
-    this.#sequences.add(sequence);
-    this.#sorted = undefined;
-  }
-
-  delete(sequence: Sequence): void {
-    this.#sequences.delete(sequence);
-    this.#sorted = undefined;
-  }
-
-  /** All of them, ascending. */
-  get sorted(): readonly Sequence[] {
-    return this.#sorted ??= [...this.#sequences].sort((a, b) => a - b);
-  }
-
-  /** How many there are from this sequence on. */
-  countFrom(sequence: Sequence): number {
-    const { sorted } = this;
-    let low = 0;
-    let high = sorted.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (sorted[middle]! < sequence) low = middle + 1;
-      else high = middle;
-    }
-    return sorted.length - low;
-  }
-}
-
-/** With more than these a purge has to make room. */
-const HOLES_MAX = 1_000_000;
-/** Sequences that one note tells of. */
-const NOTED_TOGETHER = 1_000;
+/** A stream with this many deleted sequences must be purged before more are deleted. */
+const DELETED_MAX = 1_000_000;
+/** The number of consecutive sequences that one metadata record covers. */
+const RECORD_SPAN = 1_000;
+const PREFIX = "holes/";
 
 export function deleteMessage(context: Context, { channel: name, incarnation, sequence }: DeleteMessage): Outcome {
   const channel = context.state.channels.get(name);
-  const { holes, index } = channel?.stream ?? {};
-  if (holes === undefined || channel!.incarnation !== incarnation) return refused(Text.unknownChannel);
+  if (channel?.stream === undefined || channel.incarnation !== incarnation) return refused(Text.unknownChannel);
+  const { holes, index, contents } = channel.stream;
+  const notFound = refused(`sequence ${sequence} not found`);
   if (index !== undefined) {
-    return removeMessage(context, channel!, sequence) ? { kind: "done" } : refused(`sequence ${sequence} not found`);
+    if (index.remove(sequence) === undefined) return notFound;
+    trim(context, channel, true);
+    return { kind: "done" };
   }
-  const { last, expiredBefore, limits } = channel!;
-  // What the limit on messages has pushed out leaves no hole.
-  forgetHoles(context, channel!, Math.max(expiredBefore, limits.maxMessages > 0 ? last - limits.maxMessages + 1 : 0));
-  if (sequence < 1 || sequence > last || sequence < expiredBefore || holes.has(sequence)) {
-    return refused(`sequence ${sequence} not found`);
+  const { last, expiredBefore, limits: { maxMessages } } = channel;
+  const evictedBefore = maxMessages > 0 ? Math.min(last - maxMessages + 1, contents.first || last + 1) : 0;
+  forgetHoles(context, channel, Math.max(expiredBefore, evictedBefore));
+  if (sequence < 1 || sequence > last || sequence < expiredBefore || holes.has(sequence)) return notFound;
+  if (holes.size >= DELETED_MAX) {
+    return refused(`more than ${DELETED_MAX} messages were deleted one by one: purge the stream`);
   }
-  if (holes.size >= HOLES_MAX) {
-    return refused(`more than ${HOLES_MAX} messages were deleted one by one: purge the stream`);
-  }
+  contents.remove(sequence);
+  // The first sequence differs between nodes, so the set includes messages that this node has evicted.
   holes.add(sequence);
-  note(context, channel!, sequence);
+  record(context, channel, spanOf(sequence));
+  // The store must not begin before the stream does: deleted sequences below the first message are forgotten.
+  trim(context, channel);
   return { kind: "done" };
 }
 
-/** Whether the message was not deleted, or removed by a limit, as far as the stream knows rather than its store. */
+/** Whether the stream still has a message that its store has. */
 export function isLeft({ holes, index }: Stream, sequence: Sequence): boolean {
-  return index === undefined ? !holes.has(sequence) : index.subjectAt(sequence) !== undefined;
+  return index === undefined ? !holes.has(sequence) : index.has(sequence);
 }
 
-/** There are no messages before `first` any more, so that there are no holes. */
+/** Removes the messages below `first` from a channel-backed stream, together with the deleted sequences among them. */
 export function forgetHoles(context: Context, channel: Channel, first: Sequence): void {
-  const { holes } = channel.stream ?? {};
-  if (holes === undefined || holes.size === 0) return;
-  const gone = holes.sorted.filter((sequence) => sequence < first);
-  for (const sequence of gone) holes.delete(sequence);
-  const keys = new Set(gone.map(partOf));
-  for (const part of keys) note(context, channel, part * NOTED_TOGETHER);
+  const { stream } = channel;
+  if (stream === undefined) return;
+  if (stream.index === undefined) stream.contents.removeBefore(first);
+  for (const span of new Set(stream.holes.takeBefore(first).map(spanOf))) record(context, channel, span);
 }
 
-function partOf(sequence: Sequence): number {
-  return Math.floor(sequence / NOTED_TOGETHER);
+function spanOf(sequence: Sequence): number {
+  return Math.floor(sequence / RECORD_SPAN);
 }
 
-const PREFIX = "holes/";
-
-/** Notes those that are noted together with this one. */
-function note(context: Context, { name, stream }: Channel, sequence: Sequence): void {
-  const part = partOf(sequence);
-  const first = part * NOTED_TOGETHER;
-  const together: Sequence[] = [];
-  for (let each = first; each < first + NOTED_TOGETHER; each++) if (stream!.holes.has(each)) together.push(each);
-  const text = together.length === 0 ? undefined : runsOf(together).join(" ");
-  context.emit({ kind: "note", channel: name, key: PREFIX + part, text });
+function record(context: Context, { name, stream }: Channel, span: number): void {
+  const deleted = stream!.holes.between(span * RECORD_SPAN, (span + 1) * RECORD_SPAN);
+  const text = deleted.length === 0 ? undefined : runsOf(deleted).join(" ");
+  context.emit({ kind: "note", channel: name, key: PREFIX + span, text });
 }
 
-/** Takes in what notes tell. */
-export function restoreHoles({ holes }: Stream, notes: ReadonlyMap<string, string>): void {
-  for (const [key, text] of notes) {
-    if (!key.startsWith(PREFIX)) continue;
-    for (const sequence of sequencesIn(text.split(" ").map(Number))) holes.add(sequence);
+/** Restores the deleted sequences from a channel's metadata records, up to the last stored message. */
+export function restoreHoles({ holes }: Stream, notes: ReadonlyMap<string, string>, last: Sequence): void {
+  const records = [...notes].filter(([key]) => key.startsWith(PREFIX)).map(([, text]) => text.split(" ").map(Number));
+  for (const runs of records.sort((a, b) => a[0]! - b[0]!)) {
+    for (const sequence of sequencesIn(runs)) if (sequence <= last) holes.add(sequence);
   }
 }

@@ -1,8 +1,9 @@
 /** Which messages a stream of many subjects has, as that stands in a snapshot: written step by step, while the stream goes on. */
-import { type ByteRun, joined } from "../protocol/bytes.ts";
+import { copyBytes } from "../protocol/bytes.ts";
 import { bytes, type Message, message, packed } from "../protocol/schema.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { VarintReader, writeVarint } from "../protocol/varint.ts";
+import type { ChannelSnapshot } from "./snapshot.ts";
 import type { Subject } from "./subject.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 
@@ -28,7 +29,10 @@ export class IndexWriting {
   readonly #ending: number[];
   /** By the subjects' own ids. */
   readonly #places: Uint32Array;
-  readonly #names: Uint8Array[] = [];
+  /** One buffer, because an object per subject would take several times the memory of the index itself. */
+  #names: Uint8Array = new Uint8Array(256);
+  #namesEnd = 0;
+  #nameCount = 0;
   #messages: Uint8Array;
   #end = 0;
   /** The message that was written last. */
@@ -46,7 +50,7 @@ export class IndexWriting {
   step(): boolean {
     let left = STEP;
     this.#index.visit(this.#last + 1, (sequence, subject, size) => {
-      if (this.#end + MESSAGE_MAX > this.#messages.length) this.#grow();
+      this.#messages = withCapacity(this.#messages, this.#end + MESSAGE_MAX);
       let end = writeVarint(this.#messages, this.#end, sequence - this.#last);
       end = writeVarint(this.#messages, end, this.#placeOf(subject));
       this.#end = writeVarint(this.#messages, end, size);
@@ -60,21 +64,16 @@ export class IndexWriting {
     const known = this.#places[subject.id]!;
     if (known > 0) return known - 1;
     const { bytes, start, end } = subject.bytes;
-    this.#names.push(bytes.subarray(start, end), SUBJECT_END);
-    const count = this.#names.length / 2;
-    this.#places[subject.id] = count;
-    return count - 1;
-  }
-
-  #grow(): void {
-    const larger = new Uint8Array(2 * this.#messages.length);
-    larger.set(this.#messages);
-    this.#messages = larger;
+    const names = this.#names = withCapacity(this.#names, this.#namesEnd + SUBJECT_END.length + end - start);
+    const at = this.#nameCount === 0 ? 0 : copyBytes(SUBJECT_END, 0, SUBJECT_END.length, names, this.#namesEnd);
+    this.#namesEnd = copyBytes(bytes, start, end, names, at);
+    this.#places[subject.id] = ++this.#nameCount;
+    return this.#nameCount - 1;
   }
 
   get snapshot(): Message<typeof IndexSnapshot> {
     return {
-      subjects: joined(this.#names.slice(0, -1)),
+      subjects: this.#names.subarray(0, this.#namesEnd),
       messages: this.#messages.subarray(0, this.#end),
       ending: this.#ending,
     };
@@ -82,7 +81,7 @@ export class IndexWriting {
 }
 
 export function restoreIndex(index: SubjectIndex, { subjects, messages, ending }: Message<typeof IndexSnapshot>): void {
-  const ids = messages.length === 0 ? [] : linesIn(subjects).map((name) => index.table.take(name));
+  const ids = messages.length === 0 ? [] : addSubjects(index, subjects);
   const reader = new VarintReader();
   reader.reset(messages, 0, messages.length);
   let sequence = 0;
@@ -94,12 +93,45 @@ export function restoreIndex(index: SubjectIndex, { subjects, messages, ending }
   for (let i = 0; i < ending.length; i += 2) index.ending.add(ending[i]!, ending[i + 1]!, index);
 }
 
-function linesIn(bytes: Uint8Array): ByteRun[] {
-  const lines: ByteRun[] = [];
+/**
+ * Returns the ranges of at least `least` removed messages from `from` on, in an indexed stream's snapshot: each by its first
+ * sequence and the one after it. The stream's last sequence counts as live.
+ */
+export function* removedRanges(
+  { streams, last }: ChannelSnapshot,
+  from: Sequence,
+  least: number,
+): Iterable<[Sequence, Sequence]> {
+  const messages = streams[0]?.indexes[0]?.messages;
+  if (messages === undefined) return;
+  const reader = new VarintReader();
+  reader.reset(messages, 0, messages.length);
+  for (let live = 0; live < last;) {
+    const start = Math.max(live + 1, from);
+    if (reader.done) live = last;
+    else {
+      live += reader.readNumber();
+      reader.readNumber();
+      reader.readNumber();
+    }
+    if (live - start >= least) yield [start, live];
+  }
+}
+
+/** Returns the ids of the subjects in `bytes`, in their order. */
+function addSubjects(index: SubjectIndex, bytes: Uint8Array): number[] {
+  const ids: number[] = [];
   for (let start = 0;;) {
     const end = bytes.indexOf(SUBJECT_END[0]!, start);
-    if (end < 0) return [...lines, { bytes, start, end: bytes.length }];
-    lines.push({ bytes, start, end });
+    ids.push(index.table.take({ bytes, start, end: end < 0 ? bytes.length : end }));
+    if (end < 0) return ids;
     start = end + SUBJECT_END.length;
   }
+}
+
+function withCapacity(buffer: Uint8Array, capacity: number): Uint8Array {
+  if (capacity <= buffer.length) return buffer;
+  const larger = new Uint8Array(Math.max(capacity, 2 * buffer.length));
+  larger.set(buffer);
+  return larger;
 }

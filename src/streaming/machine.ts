@@ -35,12 +35,14 @@ import { judge, unjudge } from "./publish_conditions.ts";
 import type { KnownPublishes } from "./recent_publishes.ts";
 import { missing, offerQueued, overdue, redeliverAll, sentLate, undelivered } from "./redelivery.ts";
 import { encodeSnapshot, type FirstOf, recentPublishes, restoreSnapshot, SnapshotWriter } from "./snapshot.ts";
-import { type Client, type Consumer, emptyState, type State, type Subscription } from "./state.ts";
+import { type Channel, type Client, type Consumer, emptyState, type State, type Subscription } from "./state.ts";
 import { deleteMessage } from "./holes.ts";
-import { Replay, replayed } from "./gathering.ts";
+import { checkpoint, isSettled } from "./checkpoints.ts";
 import { settleMessages } from "./needs.ts";
-import { goneBefore, purge } from "./purge.ts";
-import { resume, type StreamSummary } from "./stream_summary.ts";
+import { purge } from "./purge.ts";
+import { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
+import { Replay } from "./stream_replay.ts";
+import type { StreamSummary } from "./stream_summary.ts";
 import { setStream } from "./streams.ts";
 import { revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";
 
@@ -65,6 +67,11 @@ export class Machine {
     return this.#context.leading;
   }
 
+  /** Whether a Raft log, rather than the store, restores the state after a restart. */
+  get isClustered(): boolean {
+    return this.#context.settings.clustered !== false;
+  }
+
   /** Effects since the last take, in order. */
   takeEffects(): Effect[] {
     return this.#context.take();
@@ -79,8 +86,13 @@ export class Machine {
    */
   apply(operation: Operation, index: number, now: Millis): Outcome {
     if (this.#writing !== undefined) this.#beforeOperation(operation);
-    const outcome = this.#apply(operation, index, now);
+    const channel = "channel" in operation ? this.state.channels.get(operation.channel) : undefined;
+    if (channel?.stream !== undefined) beforeStreamChange(this.#context, channel, operation);
+    const outcome = refusalBySeal(this.state, operation) ?? this.#apply(operation, index, now);
     releaseRemoved(this.#context, operation);
+    if (channel?.stream !== undefined && outcome.kind !== "channel deleted") {
+      afterStreamChange(this.#context, channel, operation.kind);
+    }
     this.state.digest = digestAfter(this.state, operation, outcome);
     return outcome;
   }
@@ -90,7 +102,10 @@ export class Machine {
     switch (operation.kind) {
       case "publish": {
         const outcome = publish(context, operation, now);
-        if (operation.original !== undefined && !isRefusal(outcome)) settleOriginal(context, operation.original);
+        if (operation.original === undefined || isRefusal(outcome)) return outcome;
+        settleOriginal(context, operation.original);
+        const from = this.state.channels.get(operation.original.channel);
+        if (from?.stream !== undefined) afterStreamChange(context, from, "expire");
         return outcome;
       }
       case "create channel":
@@ -136,16 +151,28 @@ export class Machine {
     return planChannel(this.#context, channel) ?? ALLOWED;
   }
 
+  /** Returns why the publish will be refused as a whole; `undefined` when it will be applied. */
+  refusalOf(publish: Publish): Refusal | undefined {
+    return refusalBySeal(this.state, publish);
+  }
+
   /**
-   * What is to be stored of a publish with conditions that will be applied next, where its first message follows on `last`.
-   * Asked once for each, in order; one that is not applied then must be given to {@link unjudge}.
+   * The first of a publish's two phases: returns the messages to store, if its first one gets the sequence after `last`.
+   *
+   *     judge → the store appends and flushes → apply
+   *                                           → unjudge, if the store is full
+   *
+   * Judging stages the publish: the stream's index, message ids and source positions include it at once, because the next
+   * publish of the same flush depends on them. `Channel.last` does not, so consumers cannot reach a staged message. Every
+   * publish is judged once, in log order, and no other operation is applied while one is staged.
    */
   judge(publish: Publish, last: Sequence): PackedMessages {
     this.#beforeChannel(publish.channel);
+    if (this.refusalOf(publish) !== undefined) return { ...publish.messages, count: 0 };
     return judge(this.#context, publish, last);
   }
 
-  /** The store did not take the publish: it may be given again. */
+  /** Rolls back a staged publish that the store did not take; the newest first. It may be judged again. */
   unjudge(publish: Publish): void {
     unjudge(this.#context, publish);
   }
@@ -286,20 +313,26 @@ export class Machine {
   }
 
   /**
-   * A server alone is about to read back all messages of a stream of many subjects, in order, which then says which of them
-   * are left, from the store's `first` on; `undefined`: that is known. With the summary of an earlier run, those behind its last message are enough.
+   * Begins to rebuild an indexed stream from a standalone server's store, whose first message is `first`. Returns `undefined`
+   * when the index is complete.
    */
-  replay(channel: string, first: Sequence = 0, summary?: StreamSummary): Replay | undefined {
-    const stream = this.state.channels.get(channel)?.stream;
-    if (stream?.index?.isComplete !== false) return undefined;
-    if (summary !== undefined) resume(stream, summary, first);
-    return new Replay(stream, goneBefore(stream), summary?.last);
+  replay(name: string, first: Sequence = 0, summary?: StreamSummary): Replay | undefined {
+    const channel = this.state.channels.get(name);
+    return channel?.stream?.recorded === undefined ? undefined : new Replay(this.#context, channel, first, summary);
   }
 
-  /** The messages of that stream have been read back. */
-  replayed(channel: string): void {
-    const known = this.state.channels.get(channel);
-    if (known !== undefined) replayed(this.#context, known);
+  /** The sizes of a channel-backed stream's messages were read from the store. */
+  measured(channel: Channel): void {
+    measured(this.#context, channel);
+  }
+
+  /**
+   * Records a stream's removals so far, for a compaction or a clean stop. Returns `false` while its contents include staged
+   * publishes or are incomplete.
+   */
+  checkpoint(channel: Channel): boolean {
+    checkpoint(this.#context, channel);
+    return isSettled(channel.stream!);
   }
 
   /** Begins a dispatch pass: returns the messages to offer to the consumer's receivers. See `dispatch.ts`. */

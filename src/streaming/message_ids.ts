@@ -20,6 +20,9 @@ export class MessageIds {
   /** The newest message that was given an id, however long ago. */
   newest: Pick<StoredId, "id" | "sequence"> = { id: "", sequence: 0 };
 
+  /** When the newest id was added (wall time). */
+  newestTime: Millis = 0;
+
   get size(): number {
     return this.#stored.size;
   }
@@ -36,6 +39,7 @@ export class MessageIds {
 
   add(stored: StoredId): void {
     this.newest = stored;
+    this.newestTime = stored.time;
     this.#stored.set(stored.id, stored);
     if (this.#stored.size > IDS_MAX) this.#stored.delete(this.#stored.keys().next().value!);
   }

@@ -10,8 +10,9 @@ import { Text } from "../protocol/errors.ts";
 import type { ByteRun } from "../protocol/bytes.ts";
 import { sequencesIn } from "../protocol/sequence_runs.ts";
 import type { Sequence } from "../protocol/units.ts";
+import { checkpointRemovals } from "./checkpoints.ts";
 import type { Context } from "./context.ts";
-import { trim } from "./gathering.ts";
+import { type Arrival, isStrict, type Removed, type StreamLimits, take, trim } from "./gathering.ts";
 import { consumersMatching, selectionOf } from "./selection.ts";
 import type { Channel, Consumer, Stream } from "./state.ts";
 import type { Subject } from "./subject.ts";
@@ -25,6 +26,22 @@ export function keepsNeeded({ stream }: Channel): boolean {
 export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
   if (channel.stream!.config.retention !== "interest") return true;
   return consumersMatching(channel, subject).some(({ config }) => config.direct !== true);
+}
+
+const NO_LIMITS: StreamLimits = { max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1, discard: "old" };
+
+/**
+ * Adds a message to an indexed stream and applies its retention. A message that no consumer is interested in only takes a
+ * sequence, and its rollup applies. `removed` collects the removed messages, for a rollback.
+ */
+export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arrival, removed?: Removed[]): void {
+  const stream = channel.stream!;
+  const index = stream.index!;
+  const isWanted = isOfInterest(channel, arrival.subject);
+  take(index, isWanted || !isStrict(stream) ? stream.config : NO_LIMITS, sequence, arrival, removed);
+  if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
+  const gone = isWanted ? undefined : index.remove(sequence);
+  if (gone !== undefined) removed?.push({ sequence, ...gone });
 }
 
 /** Those of these messages that may go; without `candidates` of all. */
@@ -73,8 +90,11 @@ export function settleMessages(context: Context, operation: SettleMessages): Out
     spared!.delete(sequence);
   }
   for (const sequence of sequencesIn(operation.spared)) spared!.add(sequence);
+  const { expiredBefore } = channel!;
   trim(context, channel!);
-  for (const sequence of spared!) if (sequence < channel!.expiredBefore) spared!.delete(sequence);
+  if (channel!.expiredBefore > expiredBefore || operation.spared.length > 0) {
+    for (const sequence of spared!) if (sequence < channel!.expiredBefore) spared!.delete(sequence);
+  }
   if (operation.spared.length > 0) noteSpared(context, channel!);
   return { kind: "done" };
 }
@@ -86,31 +106,12 @@ function noteSpared(context: Context, { name, stream }: Channel): void {
   context.emit({ kind: "note", channel: name, key: SPARED_KEY, text: [...stream!.spared].join(" ") });
 }
 
-/** Under which key a channel's store keeps what is gone. */
-const GONE_KEY = "gone";
-
-/**
- * A consumer is new: it must not get what others had done with before, which the store may have yet. What is settled later is
- * told by the consumers' positions.
- */
+/** Checkpoints record which messages were removed, so a new consumer cannot get them after a restart. */
 export function noteGone(context: Context, channel: Channel): void {
-  const { name, last, stream } = channel;
-  const runs: Sequence[] = [];
-  let next = Math.max(1, channel.expiredBefore);
-  const passTo = (sequence: Sequence) => {
-    if (next < sequence) runs.push(next, sequence - 1);
-    next = sequence + 1;
-    return true;
-  };
-  stream!.index!.visit(next, passTo);
-  passTo(last + 1);
-  stream!.gone = runs;
-  context.emit({ kind: "note", channel: name, key: GONE_KEY, text: runs.join(" ") });
+  checkpointRemovals(context, channel);
 }
 
-/** Takes in what notes tell. */
+/** Restores the retained messages from a channel's metadata records. */
 export function restoreNeeds(stream: Stream, notes: ReadonlyMap<string, string>): void {
-  const numbersAt = (key: string) => (notes.get(key) ?? "").split(" ").filter((text) => text !== "").map(Number);
-  for (const sequence of numbersAt(SPARED_KEY)) stream.spared.add(sequence);
-  stream.gone = numbersAt(GONE_KEY);
+  for (const word of (notes.get(SPARED_KEY) ?? "").split(" ")) if (word !== "") stream.spared.add(Number(word));
 }

@@ -46,7 +46,7 @@ Deno.test("interest keeps a message until all consumers that want it have done w
   assert.deepEqual(unneeded(driver.channel(CHANNEL), [2]), [2]);
 });
 
-Deno.test("what was given up stays, and what was settled does not come back for a new consumer after a restart", () => {
+Deno.test("a message that reached max_deliver stays, and acknowledged ones go", () => {
   const driver = keeping("workqueue");
   const { incarnation } = driver.channel(CHANNEL);
   publish(driver, "a.x", "a.x", "a.x", "a.x");
@@ -59,7 +59,4 @@ Deno.test("what was given up stays, and what was settled does not come back for 
   assert.deepEqual(unneeded(driver.channel(CHANNEL)), [1, 3]);
   settle([1, 1, 3, 3], []);
   assert.deepEqual(left(driver), [2, 4]);
-  driver.commit({ kind: "delete consumer", channel: CHANNEL, consumer: "c" });
-  driver.consumer("e", {}, undefined, CHANNEL);
-  assert.deepEqual(driver.channel(CHANNEL).stream!.gone, [3, 3]);
 });

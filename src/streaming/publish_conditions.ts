@@ -1,6 +1,6 @@
 /**
- * Publishes of which some messages may only be stored under conditions: each replica judges them in the order of agreement,
- * before they are stored, and comes to the same.
+ * The first phase of a publish to a stream: see `Machine.judge`. Every node checks the preconditions of each message in log
+ * order, before it is stored, and has the same result.
  */
 import {
   type ApiError,
@@ -17,12 +17,13 @@ import type { Unstored } from "../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { type Copied, copiedAt } from "./copies.ts";
-import { type Arrival, goneAt, lackOfRoom, type Removed, sizeOf, take } from "./gathering.ts";
-import { isOfInterest } from "./needs.ts";
+import { type Arrival, goneAt, isStrict, lackOfRoom, type Removed, sizeOf } from "./gathering.ts";
+import { isOfInterest, retainArrival } from "./needs.ts";
 import type { MessageIds } from "./message_ids.ts";
 import type { Channel, Stream } from "./state.ts";
 
 export interface Judgement {
+  readonly stream: Stream;
   /** What is to be stored. */
   readonly stored: PackedMessages;
   readonly unstored: readonly Unstored[];
@@ -48,27 +49,33 @@ export function judge(context: Context, publish: Publish, last: Sequence): Packe
     parts.find(messages.bytes, messages.bounds[i * MARKS]!, messages.bounds[i * MARKS + 1]!);
     const copied = stream.index === undefined ? undefined : copiedAt(messages, i);
     const conditions = readPublishConditions(messages.bytes, parts.headersStart, parts.headersEnd) ?? {};
-    if (copied !== undefined) {
-      const { ttl } = stream.config.allow_msg_ttl === true ? conditions : {};
-      judging.copy(i, copied, arrivalOf(messages.bytes, ttl === undefined ? {} : { ttl }, judging.time));
-      continue;
-    }
-    judging.take(
-      i,
-      conditions,
-      stream.index === undefined ? undefined : arrivalOf(messages.bytes, conditions, judging.time),
-    );
+    const isCopy = copied !== undefined;
+    const arrival = stream.index === undefined
+      ? undefined
+      : arrivalOf(stream, messages.bytes, isCopy ? conditionsOfCopy(stream, conditions) : conditions, judging.time);
+    if (isCopy) judging.copy(i, copied, arrival!);
+    else judging.take(i, conditions, arrival);
   }
+  stream.staged++;
   const judgement = judging.end(messages);
   context.judgements.set(publish, judgement);
   return judgement.stored;
 }
 
-/** The message that {@link parts} was given last. */
-function arrivalOf(bytes: Uint8Array, { rollup, ttl }: PublishConditions, time: Millis): Arrival {
+/** Returns the headers that take effect on a mirrored or sourced message. It is stored whatever they say. */
+export function conditionsOfCopy(stream: Stream, { rollup, ttl }: PublishConditions): PublishConditions {
+  const { allow_msg_ttl: allowsTtl, allow_rollup_hdrs: allowsRollup } = stream.config;
+  return {
+    ...(ttl !== undefined && allowsTtl === true ? { ttl } : {}),
+    ...(rollup !== undefined && allowsRollup && isStrict(stream) ? { rollup } : {}),
+  };
+}
+
+/** Describes the message that {@link parts} found last. */
+function arrivalOf({ sizing }: Stream, bytes: Uint8Array, { rollup, ttl }: PublishConditions, time: Millis): Arrival {
   return {
     subject: { bytes, start: parts.subjectStart, end: parts.subjectEnd },
-    size: sizeOf(parts),
+    size: sizeOf(parts, sizing),
     rollup,
     goneAt: goneAt(ttl, time),
   };
@@ -77,7 +84,7 @@ function arrivalOf(bytes: Uint8Array, { rollup, ttl }: PublishConditions, time: 
 /** What was judged of a publish that is applied now. */
 export function takeJudgement(context: Context, publish: Publish): Judgement | undefined {
   const judgement = context.judgements.get(publish);
-  context.judgements.delete(publish);
+  if (context.judgements.delete(publish)) judgement!.stream.staged--;
   return judgement;
 }
 
@@ -99,6 +106,7 @@ class Judging {
   readonly #previous: Sequence[] = [];
   /** By key: how far the stream had come with each origin before. */
   readonly #origins = new Map<string, Sequence | undefined>();
+  readonly #removalsBefore: number;
   #last: Sequence;
 
   constructor(channel: Channel, stream: Stream, last: Sequence, time: Millis) {
@@ -107,6 +115,7 @@ class Judging {
     this.#last = last;
     this.time = time;
     this.#newestBefore = stream.ids.newest;
+    this.#removalsBefore = stream.index?.removals?.length ?? 0;
     stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
   }
 
@@ -130,10 +139,10 @@ class Judging {
 
   /** A message of another stream; one without a subject only holds the place of one that is gone there. */
   copy(place: number, { origin, after, sequence }: Copied, arrival: Arrival): void {
-    const { origins, index, config } = this.#stream;
+    const { origins } = this.#stream;
     const known = origins.get(origin);
     const holdsPlace = arrival.subject.start === arrival.subject.end;
-    const lack = holdsPlace ? undefined : lackOfRoom(index!, config, arrival);
+    const lack = holdsPlace ? undefined : this.#lackOfRoom(arrival);
     const why = known !== undefined && sequence <= known
       ? { duplicateOf: this.#last }
       : known !== undefined && after !== known
@@ -155,30 +164,33 @@ class Judging {
   #refusalOf(conditions: PublishConditions, arrival: Arrival | undefined): ApiError | undefined {
     const refusal = refusalToStore(conditions, this.#endFor(arrival, conditions));
     if (refusal !== undefined || arrival === undefined) return refusal;
-    const lack = lackOfRoom(this.#stream.index!, this.#stream.config, arrival);
+    const lack = this.#lackOfRoom(arrival);
     return lack === undefined ? undefined : notStored(lack);
+  }
+
+  #lackOfRoom(arrival: Arrival): string | undefined {
+    const lack = lackOfRoom(this.#stream, arrival);
+    return lack !== undefined && isStrict(this.#stream) && !isOfInterest(this.#channel, arrival.subject)
+      ? undefined
+      : lack;
   }
 
   #gather(arrival: Arrival): void {
     const { index, config } = this.#stream;
     if (config.republish !== undefined) this.#previous.push(index!.subject(arrival.subject)?.last ?? 0);
-    const removed = take(index!, config, this.#last, arrival);
-    if (!isOfInterest(this.#channel, arrival.subject)) {
-      const gone = index!.remove(this.#last);
-      if (gone !== undefined) removed.push({ sequence: this.#last, ...gone });
-    }
+    const removed: Removed[] = [];
+    retainArrival(this.#channel, this.#last, arrival, removed);
     this.#changes.push({ added: this.#last, removed });
   }
 
   #endFor(arrival: Arrival | undefined, { expectedSubject }: PublishConditions): StreamEnd {
     const last = this.#last;
     const { index, config, ids } = this.#stream;
-    const lastLeft = this.#channel.expiredBefore > last ? 0 : last;
     return {
       stream: config.name,
       last,
       lastOfSubject: () => {
-        if (arrival === undefined) return lastLeft;
+        if (arrival === undefined) return this.#lastOfChannel();
         if (expectedSubject !== undefined) return index!.lastOf(expectedSubject);
         return index!.subject(arrival.subject)?.last ?? 0;
       },
@@ -188,9 +200,17 @@ class Judging {
     };
   }
 
+  /** Uses only what is replicated of a channel-backed stream. */
+  #lastOfChannel(): Sequence {
+    let last = this.#last;
+    if (isStrict(this.#stream)) { while (this.#stream.holes.has(last)) last--; }
+    return this.#channel.expiredBefore > last ? 0 : last;
+  }
+
   end(messages: PackedMessages): Judgement {
     const { ids, index, origins } = this.#stream;
     return {
+      stream: this.#stream,
       stored: this.#unstored.length === 0 ? messages : only(messages, this.#kept),
       unstored: this.#unstored,
       ...(this.#origins.size === 0 ? {} : { origins: [...this.#origins.keys()] }),
@@ -205,10 +225,12 @@ class Judging {
         ids.newest = this.#newestBefore;
         for (const { added, removed } of this.#changes.toReversed()) {
           index!.remove(added);
+          index!.ending.delete(added);
           for (const { sequence, name, size } of removed.toReversed()) {
             if (sequence !== added) index!.putBack(sequence, name, size);
           }
         }
+        if (index?.removals !== undefined) index.removals.length = this.#removalsBefore;
       },
     };
   }

@@ -7,17 +7,18 @@ import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { addChannel, channelLimits, newChannel } from "./channel.ts";
+import { readCheckpoints } from "./checkpoints.ts";
 import { addClient, newClient } from "./clients.ts";
 import { consumerKey, redeliveriesKey } from "./consumer_records.ts";
 import { newOutlet, restoreConsumer } from "./consumers.ts";
 import { restoreOrigins } from "./copies.ts";
 import { isCounted, noteRedeliveries } from "./delivery_limits.ts";
 import { restoreHoles } from "./holes.ts";
-import { restoreFloors } from "./purge.ts";
+import { LegacyRemovals } from "./legacy_removals.ts";
 import { restoreNeeds } from "./needs.ts";
 import { newGroup } from "./queue_group.ts";
 import { attachRestored } from "./snapshot.ts";
-import { type Channel, emptyState, type State, type Subscription } from "./state.ts";
+import { type Channel, emptyState, type State, type Stream, type Subscription } from "./state.ts";
 import { restoreStream } from "./streams.ts";
 import { recordOf, subscriptionOf } from "./subscription.ts";
 
@@ -76,16 +77,7 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   channel.lastSubscriptionId = stored.highestSubscriptionId;
   addChannel(work.state, channel);
   const { notes = NO_NOTES } = stored;
-  const stream = notes.get(STREAM_KEY);
-  if (stream !== undefined) {
-    const restored = restoreStream(work.state, channel, stream);
-    restoreHoles(restored, notes);
-    restoreFloors(restored, notes);
-    restoreNeeds(restored, notes);
-    restoreOrigins(restored, notes);
-    // The messages tell what else it holds: they are yet to be read.
-    if (restored.index !== undefined) restored.index.isComplete = false;
-  }
+  if (notes.has(STREAM_KEY)) recoverStream(work.state, channel, notes);
   channel.limits = channelLimits(work.state, channel);
   const groups = new Map<string, Stored[]>();
   for (const each of [...stored.subscriptions].sort((a, b) => a.state.id - b.state.id)) {
@@ -96,6 +88,21 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   }
   for (const [name, records] of groups) recoverGroup(work, channel, name, records, notes);
   recoverRedeliveries(channel, notes);
+}
+
+function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string, string>): void {
+  const note = notes.get(STREAM_KEY)!;
+  // A store without messages does not know the sequence that the stream starts with.
+  const { first_seq: firstSequence = 1 } = (JSON.parse(note) as Pick<Stream, "config">).config;
+  if (channel.last === 0 && firstSequence > 1) channel.expiredBefore = (channel.last = firstSequence - 1) + 1;
+  const stream = restoreStream(state, channel, note);
+  restoreHoles(stream, notes, channel.last);
+  restoreNeeds(stream, notes);
+  restoreOrigins(stream, notes);
+  const checkpoints = readCheckpoints(stream.checkpoints, notes);
+  if (stream.index === undefined) return stream.contents.removeBefore(stream.checkpoints.latest?.first ?? 0);
+  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(notes) };
+  stream.index.isComplete = false;
 }
 
 const NO_NOTES: ReadonlyMap<string, string> = new Map();

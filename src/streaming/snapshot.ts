@@ -335,6 +335,8 @@ export function restoreSnapshot(state: State, snapshot: Uint8Array): StateSnapsh
   for (const client of decoded.clients) addClient(fresh, newClient(client));
   for (const channel of decoded.channels) restoreChannel(fresh, channel);
   state.limits = fresh.limits;
+  state.subjects = fresh.subjects;
+  state.usage = fresh.usage;
   state.digest = decoded.digestScheme === DIGEST_SCHEME ? decoded.digest : UNKNOWN_DIGEST;
   replace(state.clients, fresh.clients);
   replace(state.clientsByConnId, fresh.clientsByConnId);
@@ -356,7 +358,7 @@ function restoreChannel(state: State, from: ChannelSnapshot): void {
   channel.expiredBefore = from.expiredBefore;
   channel.lastSubscriptionId = from.lastSubscriptionId;
   addChannel(state, channel);
-  for (const stream of from.streams) restoreStreamFrom(state, channel, stream);
+  for (const stream of from.streams) restoreStreamFrom(state, channel, stream, from.first);
   channel.limits = channelLimits(state, channel);
   const groups = from.groups.map(({ name, lastSent, formerIds }) => {
     const group = newGroup(name, lastSent);

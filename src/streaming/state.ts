@@ -8,10 +8,14 @@ import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
 import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
 import type { DispatchState } from "./dispatch_state.ts";
-import type { FormerLimits } from "./gathering.ts";
-import type { Holes } from "./holes.ts";
+import { SubjectMap } from "../protocol/subject_map.ts";
+import type { CheckpointLog } from "./checkpoints.ts";
+import type { DeletedSequences } from "./deleted_sequences.ts";
 import type { MessageIds } from "./message_ids.ts";
 import type { Selection } from "./selection.ts";
+import type { StreamContents } from "./stream_contents.ts";
+import type { RecordedRemovals } from "./stream_replay.ts";
+import type { StorageBytes } from "./stream_usage.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 
 export interface Client {
@@ -149,22 +153,29 @@ export interface Consumer {
 export interface Stream {
   config: StreamConfig;
   readonly created: Nanos;
-  /** Ids that publishers gave to messages of late, by which repetitions are known. */
-  readonly ids: MessageIds;
-  /** Single messages that were deleted: their places are empty. */
-  readonly holes: Holes;
-  /** Set where it has many subjects: then this says which messages there are, not the store. */
+  /** The operations version whose rules every node applies to this stream. It never decreases. */
+  version: number;
+  /** The storage type by which message sizes are counted. It is fixed at creation. */
+  readonly sizing: StreamConfig["storage"];
+  readonly contents: StreamContents;
+  /** The same object as `contents` in an indexed stream; `undefined` in a channel-backed one. */
   readonly index: SubjectIndex | undefined;
-  /** Its limits before the present ones, as long as there are messages that came then; the oldest first. */
-  former: readonly FormerLimits[];
-  /** Below which sequence nothing is left of subjects of a pattern, by order. */
-  readonly floors: Map<string, Sequence>;
-  /** Messages that stay though no consumer gets them any more, where others go as soon as nobody needs them. */
+  /** In a channel-backed stream: the messages that were deleted one by one. */
+  readonly holes: DeletedSequences;
+  /** The message ids within the duplicate window. */
+  readonly ids: MessageIds;
+  /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */
   readonly spared: Set<Sequence>;
-  /** In such a stream: runs of those that were gone when the last consumer came, by their first and last. */
-  gone: readonly Sequence[];
-  /** How far it has come with copying from other streams, by their keys. */
+  /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
+  /** Local: publishes that are judged and not yet applied. The index, ids and origins already include them. */
+  staged: number;
+  /** Local: this stream's share of {@link State.usage}. */
+  countedBytes: number;
+  /** Standalone only. */
+  readonly checkpoints: CheckpointLog;
+  /** Standalone only: set from recovery until the index is rebuilt. */
+  recorded: RecordedRemovals | undefined;
 }
 
 export interface Channel {
@@ -217,6 +228,10 @@ export interface State {
   readonly channelsByFold: Map<string, Channel>;
   /** The channels that are streams, by the streams' names. */
   readonly streams: Map<string, Channel>;
+  /** The names of the streams, by the subjects that they capture. */
+  subjects: SubjectMap<string>;
+  /** Local: the bytes of all streams. */
+  usage: StorageBytes;
   /** What `set limits` agreed upon last. */
   limits: ResolvedLimits;
   /** Hash over everything applied so far, see `digest.ts`; 0 when unknown. */
@@ -231,6 +246,8 @@ export function emptyState(limits: ResolvedLimits = DEFAULT_LIMITS): State {
     channels: new Map(),
     channelsByFold: new Map(),
     streams: new Map(),
+    subjects: new SubjectMap(),
+    usage: { file: 0, memory: 0 },
     limits,
     digest: 1,
   };

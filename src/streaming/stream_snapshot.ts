@@ -1,9 +1,11 @@
 /** What makes a channel a stream, as it stands in a snapshot. */
 import { type Message, message, packed, repeated, string, uint64 } from "../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../protocol/sequence_runs.ts";
+import type { Sequence } from "../protocol/units.ts";
 import { IndexSnapshot, restoreIndex } from "./index_snapshot.ts";
 import type { MessageIds } from "./message_ids.ts";
 import type { Channel, State, Stream } from "./state.ts";
+import { countUsage } from "./stream_usage.ts";
 import { restoreStream, streamNote } from "./streams.ts";
 
 const LINE_END = "\r\n";
@@ -59,7 +61,13 @@ export function restoreIds(into: MessageIds, snapshot: Message<typeof IdsSnapsho
   into.newest = { id, sequence };
 }
 
-export function restoreStreamFrom(state: State, channel: Channel, snapshot: Message<typeof StreamSnapshot>): void {
+/** `first`: the first message in the store of the node that wrote the snapshot. */
+export function restoreStreamFrom(
+  state: State,
+  channel: Channel,
+  snapshot: Message<typeof StreamSnapshot>,
+  first: Sequence,
+): void {
   const stream = restoreStream(state, channel, snapshot.note);
   for (const ids of snapshot.ids) restoreIds(stream.ids, ids);
   for (const sequence of sequencesIn(snapshot.holes)) stream.holes.add(sequence);
@@ -67,4 +75,6 @@ export function restoreStreamFrom(state: State, channel: Channel, snapshot: Mess
   const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
   for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);
+  if (stream.index === undefined) stream.contents.removeBefore(first);
+  countUsage(state, stream);
 }

@@ -45,17 +45,8 @@ export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undef
   }
 }
 
-/** Goes on with what the summary tells, less what was removed by order since, and what is before the store's `first` message. */
-export function resume({ index, ids, floors }: Stream, summary: StreamSummary, first: Sequence): void {
+/** Takes over the summary's index and ids. */
+export function resume({ index, ids }: Stream, summary: StreamSummary): void {
   index!.adopt(summary.index);
-  index!.removeBefore(first);
   restoreIds(ids, IdsSnapshot.decode(summary.ids));
-  for (const [pattern, floor] of floors) {
-    for (const subject of index!.subjects(pattern)) {
-      for (const sequence of subject.sequences) {
-        if (sequence >= floor) break;
-        index!.remove(sequence);
-      }
-    }
-  }
 }

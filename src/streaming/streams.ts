@@ -1,107 +1,112 @@
-/** Channels that are streams to JetStream clients, and streams of many subjects, which are no channels to others. */
+/** Creating and updating streams, and their metadata record. */
 import { APART, ApiErrors, channelOf, isChannel, STREAM_KEY, type StreamConfig } from "../protocol/jetstream/mod.ts";
-import type { SetStream } from "../protocol/operations.ts";
+import { JETSTREAM_VERSION, type SetStream, STRICT_STREAMS_VERSION } from "../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../protocol/outcomes.ts";
 import { Text } from "../protocol/errors.ts";
-import { matches, overlap } from "../protocol/subjects.ts";
+import { SubjectMap } from "../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
 import { limitChannel } from "./channel.ts";
+import { ChannelContents } from "./channel_contents.ts";
+import { CheckpointLog } from "./checkpoints.ts";
 import type { Context } from "./context.ts";
-import { type FormerLimits, limit, type StreamLimits, trim } from "./gathering.ts";
-import { Holes } from "./holes.ts";
+import { DeletedSequences } from "./deleted_sequences.ts";
+import { isStrict, limit, trim } from "./gathering.ts";
 import { MessageIds } from "./message_ids.ts";
 import type { Channel, State, Stream } from "./state.ts";
 import { SubjectIndex } from "./subject_index.ts";
 
-const DONE: Outcome = { kind: "done" };
-
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
-  const { state } = context;
+  const { state, settings } = context;
   const channel = state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
-  const config = JSON.parse(operation.config) as StreamConfig;
-  const refusal = refusalToSet(state, channel, config);
+  const previous = channel.stream?.config;
+  const config = operation.config === "" ? previous : JSON.parse(operation.config) as StreamConfig;
+  if (config === undefined) return refused(ApiErrors.streamNotFound.description);
+  const proposed = settings.clustered === false ? STRICT_STREAMS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  const version = Math.max(proposed, channel.stream?.version ?? 0);
+  const refusal = refusalToSet(state, channel, config, version);
   if (refusal !== undefined) return refusal;
-  if (channel.stream === undefined) channel.stream = newStream(config, operation.created);
+  if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
-    if (needsIndex(channel, config)) {
-      channel.stream = withIndex(channel, channel.stream, operation);
-      for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
-    }
-    configure(channel, channel.stream, config);
+    if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
+    for (const subject of previous!.subjects) state.subjects.delete(subject);
+    channel.stream.config = config;
+    channel.stream.version = version;
   }
-  state.streams.set(config.name, channel);
+  register(state, channel);
   limitChannel(context, channel, now);
-  if (channel.stream.index !== undefined) {
-    limit(channel.stream.index, config);
-    trim(context, channel);
-  }
   context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
+  enforceLimits(context, channel, previous ?? config);
   context.emit({ kind: "stream changed", channel: channel.name });
-  return DONE;
+  return { kind: "done" };
 }
 
-/** Whether a channel's stream is to become one of many subjects. */
-export function needsIndex({ name, stream }: Channel, config: StreamConfig): boolean {
-  return stream !== undefined && stream.index === undefined && channelOf(config) !== name;
+function enforceLimits(context: Context, channel: Channel, previous: StreamConfig): void {
+  const stream = channel.stream!;
+  const { config, contents, index } = stream;
+  // Nodes of earlier releases trim a sealed index, and the index is replicated.
+  if (config.sealed && (isStrict(stream) || index === undefined)) return;
+  const hasNewTotals = previous.max_msgs !== config.max_msgs || previous.max_bytes !== config.max_bytes;
+  limit(contents, hasNewTotals && isStrict(stream) ? { ...config, discard: "old" } : config);
+  trim(context, channel);
 }
 
-/** All that the channel has so far is of one subject. */
-function withIndex({ name, last }: Channel, stream: Stream, { first = 0, size = 0 }: SetStream): Stream {
+/** Whether an update turns a channel-backed stream into an indexed one. */
+export function needsIndex({ name, stream }: Channel, config: StreamConfig, version: number): boolean {
+  if (stream === undefined || stream.index !== undefined) return false;
+  // Sealing sets `discard: new`, which has no effect on a stream that takes no messages.
+  const isSealed = config.sealed && version >= STRICT_STREAMS_VERSION;
+  return channelOf(isSealed ? { ...config, discard: "old" } : config) !== name;
+}
+
+/** Nodes of a cluster take the first sequence and an average size from the operation, because their own may differ. */
+function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: SetStream): void {
+  const { name, last } = channel;
+  const stream = channel.stream!;
+  const { contents, holes } = stream;
   const index = new SubjectIndex(seedOf(stream.created));
-  for (let sequence = Math.max(1, first); sequence <= last; sequence++) {
-    if (!stream.holes.has(sequence)) index.add(sequence, name, size);
+  const subject = { bytes: new TextEncoder().encode(name), start: 0, end: 0 };
+  subject.end = subject.bytes.length;
+  const isStandalone = context.settings.clustered === false;
+  for (let each = isStandalone ? contents.first || last + 1 : Math.max(1, first); each <= last; each++) {
+    if (!holes.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
   }
-  return { ...stream, index };
+  channel.stream = { ...stream, index, contents: index };
+  for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
 }
 
-function configure(channel: Channel, stream: Stream, config: StreamConfig): void {
-  const { index, former, config: before } = stream;
-  stream.config = config;
-  if (index === undefined || LIMITS.every((limit) => before[limit] === config[limit])) return;
-  const limits = Object.fromEntries(LIMITS.map((limit) => [limit, before[limit]])) as StreamLimits;
-  stream.former = [...former.filter(({ upTo }) => upTo >= channel.expiredBefore), { upTo: channel.last, limits }];
-}
-
-const LIMITS = [
-  "max_msgs",
-  "max_bytes",
-  "max_msgs_per_subject",
-  "discard",
-  "discard_new_per_subject",
-] as const satisfies readonly (keyof StreamLimits)[];
-
-function refusalToSet(state: State, channel: Channel, config: StreamConfig): Refusal | undefined {
+function refusalToSet(state: State, channel: Channel, config: StreamConfig, version: number): Refusal | undefined {
   const owner = state.streams.get(config.name);
   if (owner !== undefined && owner !== channel) return refused(ApiErrors.streamExists.description);
   const present = channel.stream?.config;
   if (present !== undefined && present.name !== config.name) return refused(ApiErrors.subjectOverlap.description);
-  // Nobody knows which of its messages are left.
-  if (present === undefined && !isChannel(config) && channel.last >= Math.max(channel.expiredBefore, 1)) {
+  // Without their index it is not known which of the channel's messages were removed.
+  if (
+    present === undefined && isIndexed(channel, config, version) && channel.last >= Math.max(channel.expiredBefore, 1)
+  ) {
     return refused(`the channel "${channel.name}" holds messages of an earlier stream: remove it first`);
   }
-  const isShared = [...channel.subscriptions.values()].some(({ consumer }) => consumer === undefined);
-  if (needsIndex(channel, config) && isShared) {
+  if (
+    needsIndex(channel, config, version) && channel.subscriptions.values().some((each) => each.consumer === undefined)
+  ) {
     return refused(`streaming clients are subscribed to the channel "${channel.name}": it can have no more subjects`);
   }
   return refusalToGather(state, config, channel.name);
 }
 
-/**
- * Why a stream cannot have these subjects beside the others, and beside the channels of streaming clients; `own`: the channel
- * that holds its messages.
- */
+/** Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel. */
 export function refusalToGather(state: State, config: StreamConfig, own: string): Refusal | undefined {
   const { name, subjects } = config;
-  for (const { stream } of state.streams.values()) {
-    const others = stream!.config.name === name ? [] : stream!.config.subjects;
-    if (others.some((other) => subjects.some((subject) => overlap(subject, other)))) {
-      return refused(ApiErrors.subjectOverlap.description);
-    }
+  if (
+    subjects.some((subject) => state.subjects.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
+  ) {
+    return refused(ApiErrors.subjectOverlap.description);
   }
+  if (state.channels.size === state.streams.size) return undefined;
+  const captured = SubjectMap.of(subjects, true);
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(APART)) continue;
-    const subject = subjects.find((each) => matches(each, channel));
+    const subject = captured.findCovering(channel)?.pattern;
     if (subject !== undefined) {
       return refused(`"${subject}" takes in the channel "${channel}" of streaming clients: name other subjects`);
     }
@@ -109,41 +114,84 @@ export function refusalToGather(state: State, config: StreamConfig, own: string)
   return undefined;
 }
 
-/** `apart`: it is no channel to streaming clients, though its configuration would allow that. */
-export function newStream(config: StreamConfig, created: Nanos, apart = !isChannel(config)): Stream {
-  const index = apart ? new SubjectIndex(seedOf(created)) : undefined;
+/** Whether a new stream in this channel is an indexed one. */
+function isIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
+  return !isChannel(config) || (version >= STRICT_STREAMS_VERSION && channelOf(config) !== name);
+}
+
+function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
+  const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
+  return newStream(channel, { config, created, version, sizing }, isIndexed(channel, config, version));
+}
+
+function newStream(
+  { name, expiredBefore, last }: Channel,
+  recorded: Pick<Stream, "config" | "created" | "version" | "sizing">,
+  hasIndex: boolean,
+): Stream {
+  const holes = new DeletedSequences();
+  const index = hasIndex ? new SubjectIndex(seedOf(recorded.created)) : undefined;
   return {
-    config,
-    created,
-    ids: new MessageIds(),
-    holes: new Holes(),
+    ...recorded,
+    contents: index ?? new ChannelContents(name, holes, expiredBefore, last),
     index,
-    former: [],
-    floors: new Map(),
+    holes,
+    ids: new MessageIds(),
     spared: new Set(),
-    gone: [],
     origins: new Map(),
+    staged: 0,
+    countedBytes: 0,
+    checkpoints: new CheckpointLog(),
+    recorded: undefined,
   };
 }
 
-/** The nanosecond that brought the stream is known to those alone who may ask for its information. */
+/** The hash seed of the subject table. Only clients that may read the stream's info know its creation time. */
 function seedOf(created: Nanos): number {
   return Number(created % 0xffffffffn);
 }
 
-export function streamNote({ config, created, former, index }: Stream): string {
-  const more = former.length === 0 ? {} : { former };
-  return JSON.stringify({ config, created: String(created), ...(index === undefined ? {} : { apart: true }), ...more });
+function register(state: State, channel: Channel): void {
+  const { name, subjects } = channel.stream!.config;
+  state.streams.set(name, channel);
+  for (const subject of subjects) state.subjects.set(subject, name);
 }
 
-/** Makes a channel the stream that a note, or a snapshot, says. */
-export function restoreStream(state: State, channel: Channel, note: string): Stream {
-  const { config, created, apart, former = [] } = JSON.parse(note) as {
-    config: StreamConfig;
-    created: string;
-    apart?: boolean;
-    former?: readonly FormerLimits[];
+/** The stream's metadata record, in a store or a snapshot. */
+interface StreamRecord {
+  readonly config: StreamConfig;
+  readonly created: string;
+  /** It is an indexed stream. */
+  readonly apart?: boolean;
+  readonly version?: number;
+  readonly sizing?: Stream["sizing"];
+}
+
+export function streamNote({ config, created, index, version, sizing }: Stream): string {
+  const record: StreamRecord = {
+    config,
+    created: String(created),
+    // A sealed channel-backed stream has a configuration that would otherwise imply an index.
+    ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
+    ...(version === JETSTREAM_VERSION ? {} : { version }),
+    ...(sizing === "file" ? {} : { sizing }),
   };
-  state.streams.set(config.name, channel);
-  return channel.stream = { ...newStream(config, BigInt(created), apart), former };
+  return JSON.stringify(record);
+}
+
+/** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
+export function restoreStream(state: State, channel: Channel, note: string): Stream {
+  const { config, created, apart = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = JSON.parse(
+    note,
+  ) as StreamRecord;
+  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, apart);
+  register(state, channel);
+  return channel.stream;
+}
+
+/** A standalone server has recovered the stream. It has no older peers, so the current rules apply from now on. */
+export function upgradeStream(context: Context, { name, stream }: Channel): void {
+  if (context.settings.clustered !== false || isStrict(stream!)) return;
+  stream!.version = STRICT_STREAMS_VERSION;
+  context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream!) });
 }

@@ -1,6 +1,6 @@
 /**
- * Which messages a stream of many subjects has: by sequence, and by subject. All that is decided about them is decided here, so
- * that replicas come to the same; stores hold the bytes, and may hold more.
+ * The contents of an indexed stream, by sequence and by subject. The index is replicated, so every node decides retention
+ * alike.
  */
 import type { ByteRun } from "../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../protocol/pieces.ts";
@@ -9,6 +9,7 @@ import { anyByteFilter, byteFilter } from "../protocol/subject_filter.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { EndingMessages } from "./ending_messages.ts";
 import { MessageRows } from "./message_rows.ts";
+import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
 import { SubjectTable } from "./subject_table.ts";
 
@@ -16,15 +17,18 @@ export interface IndexWatcher {
   added(sequence: Sequence, subject: ByteRun): void;
   /** The message is about to go. */
   removing(sequence: Sequence, subject: Subject): void;
-  /** Messages that were removed are back. */
+  /** The index changed in a way that was not reported message by message. */
   restored(): void;
 }
 
 /** Steps from message to message that are taken before as many rows are looked through that take as long. */
 const STEPS = 16;
 const ROWS = 512;
+/** From this size on, replacing the index is cheaper than removing every message. */
+const CLEARED_FROM = 4_096;
 
-export class SubjectIndex {
+export class SubjectIndex implements StreamContents {
+  readonly #seed: number;
   #rows = new MessageRows();
   /** For {@link Subject}. */
   table: SubjectTable;
@@ -37,8 +41,15 @@ export class SubjectIndex {
   /** Of subjects, headers and data, with what a store adds to each. */
   bytes = 0;
 
+  /**
+   * The messages removed since the last checkpoint, except those that were the first one; `undefined` when there are no
+   * checkpoints.
+   */
+  removals: Sequence[] | undefined;
+
   /** `seed`: any number that those who publish do not know. */
   constructor(seed = 0) {
+    this.#seed = seed;
     this.table = new SubjectTable(seed);
   }
 
@@ -51,9 +62,15 @@ export class SubjectIndex {
     return shared;
   }
 
+  /** Returns the sequences as they are now, unaffected by later changes. */
+  shareSequences(): Pick<StreamContents, "has"> {
+    const rows = this.#rows.share();
+    return { has: (sequence) => rows.find(sequence) };
+  }
+
   /** All that it knows, for {@link restore}. */
   *pieces(): Iterable<Uint8Array> {
-    yield pieceOf(Float64Array.from([this.size, this.bytes, ...this.ending.pairs]));
+    yield pieceOf(Float64Array.from([this.size, this.bytes].concat(this.ending.pairs)));
     yield* this.#rows.pieces();
     yield* this.table.pieces();
   }
@@ -144,6 +161,10 @@ export class SubjectIndex {
     this.#rows.visit(from, (sequence, id, size) => visitor(sequence, new Subject(this, id), size));
   }
 
+  visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
+    this.#rows.visit(from, visitor);
+  }
+
   /** `sequence` follows on all that ever were. */
   add(sequence: Sequence, name: string | ByteRun, size: number): Subject {
     const run = runOf(name);
@@ -179,13 +200,14 @@ export class SubjectIndex {
   }
 
   /** Answers what is gone now; `undefined`: there was no such message. */
-  remove(sequence: Sequence): { readonly name: ByteRun; readonly size: number } | undefined {
+  remove(sequence: Sequence): RemovedMessage | undefined {
     const rows = this.#rows;
     const { table } = this;
     if (!rows.find(sequence)) return undefined;
     const { subject: id, size, next } = rows;
     const name = table.name(id);
     for (const watcher of this.watchers) watcher.removing(sequence, new Subject(this, id));
+    if (sequence !== rows.first) this.removals?.push(sequence);
     const count = table.count(id) - 1;
     if (count === 0) table.delete(id);
     else {
@@ -205,7 +227,13 @@ export class SubjectIndex {
   }
 
   removeBefore(sequence: Sequence): void {
+    if (sequence > this.last && this.size >= CLEARED_FROM) return this.#clear();
     for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
+  }
+
+  #clear(): void {
+    this.adopt(new SubjectIndex(this.#seed));
+    for (const watcher of this.watchers) watcher.restored();
   }
 
   /** Takes a message back in that was removed. */

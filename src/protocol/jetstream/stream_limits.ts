@@ -1,28 +1,35 @@
 /** What a stream's configuration means for the channel that holds its messages. */
 import { type ChannelLimits, deliveryLimits } from "../limits.ts";
+import { JETSTREAM_VERSION, STRICT_STREAMS_VERSION } from "../operations.ts";
 import { isChannel, messageLimit, type StreamConfig } from "./stream_config.ts";
 
 /** Under which key a channel's store keeps that it is a stream. */
 export const STREAM_KEY = "stream";
 
-/** `isApart`: what is left of many subjects its index says, not the store. */
+/** `isApart`: it is an indexed stream, which is no channel to STAN clients. */
 export function streamLimits(limits: ChannelLimits, config: StreamConfig, isApart: boolean): ChannelLimits {
   const { max_bytes: maxBytes, max_age: maxAge, allow_msg_ttl: hasOwnTimes = false } = config;
   return {
     maxSubscriptions: limits.maxSubscriptions,
     maxMessages: isApart ? 0 : messageLimit(config),
     maxBytes: isApart ? 0 : Math.max(0, maxBytes),
-    // Where messages have times of their own, not all of an age go.
-    maxAge: hasOwnTimes ? 0n : BigInt(maxAge),
+    // With per-message TTLs, messages do not expire in sequence order.
+    maxAge: hasOwnTimes || config.sealed ? 0n : BigInt(maxAge),
     maxInactivity: 0n,
     ...deliveryLimits({ maxDeliver: 0, backoff: [], deadLetter: "", ...limits }),
   };
 }
 
-/** What holds for a channel that a store finds with these notes. */
+/** Returns the limits with which a store opens a channel that has these metadata records. */
 export function notedLimits(limits: ChannelLimits, notes: ReadonlyMap<string, string>): ChannelLimits {
   const note = notes.get(STREAM_KEY);
   if (note === undefined) return limits;
-  const { config, apart = !isChannel(config) } = JSON.parse(note) as { config: StreamConfig; apart?: boolean };
-  return streamLimits(limits, config, apart);
+  const { config, apart = !isChannel(config), version = JETSTREAM_VERSION } = JSON.parse(note) as {
+    config: StreamConfig;
+    apart?: boolean;
+    version?: number;
+  };
+  const own = streamLimits(limits, config, apart);
+  // An earlier release left eviction to the store and did not record it, so the store must repeat it once.
+  return version < STRICT_STREAMS_VERSION ? own : { ...own, maxMessages: 0, maxBytes: 0 };
 }

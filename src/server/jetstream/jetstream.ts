@@ -42,9 +42,6 @@ export interface JetStreamParts extends Omit<ServiceParts, "abandoned" | "pinCha
   readonly keep: ((message: Inbound, take: TakeLate) => void) | undefined;
 }
 
-/** A stream's store may hold so many bytes more than it needs. */
-const SURPLUS = 4 * 1024 * 1024;
-
 /** The reason in the advisory for a pending message that has left its stream. */
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
@@ -86,7 +83,7 @@ export class JetStream {
     this.#times = new MessageTimes(common);
     this.#api = new Api({ ...parts, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
-      ...streamOperations(common),
+      ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
       ...messageOperations(common),
       ...consumerOperations(common),
       ...pullOperations(common),
@@ -199,6 +196,7 @@ export class JetStream {
         this.#parts.publisher.streamsChanged();
         this.#copies.changed(effect.channel);
         this.#acks.streamsChanged(effect.channel);
+        this.#retentionChanged(effect.channel);
         return this.#publishes.follow(effect.channel);
       case "consumer changed":
         this.#acks.consumersChanged();
@@ -225,17 +223,11 @@ export class JetStream {
    * leads. Called about once a second.
    */
   maintain(): void {
-    const { machine, recorder, clustered, outbound, journal } = this.#parts;
+    const { clustered, outbound, journal } = this.#parts;
     if (!clustered) this.#checkpointAckStates(false);
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
       this.#api.maintain(leader !== "" && leader !== journal.nodeId);
-    }
-    for (const { name, stream } of machine.state.streams.values()) {
-      const { index } = stream!;
-      const messages = recorder.channels.get(name)?.messages;
-      if (index?.isComplete !== true || messages === undefined) continue;
-      if (messages.bytes > 2 * index.bytes + SURPLUS) messages.squeeze?.((sequence) => index.has(sequence), clustered);
     }
   }
 
@@ -246,6 +238,14 @@ export class JetStream {
   }
 
   /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */
+  /** An update to interest retention makes the messages that every consumer has acknowledged removable. */
+  #retentionChanged(name: string): void {
+    const channel = this.#parts.machine.state.channels.get(name);
+    if (this.#parts.outbound.leading && channel?.stream?.config.retention === "interest") {
+      this.#settled.lookAtAll(channel);
+    }
+  }
+
   #hearFlow({ buffer, subjectStart, subjectEnd, headersStart, payloadStart }: Inbound): void {
     const subject = new TextDecoder().decode(buffer.subarray(subjectStart, subjectEnd));
     const [, , stream = "", name = ""] = subject.split(".");

@@ -1,6 +1,6 @@
 /**
- * What a server alone reads back from its store before it serves streams: which messages those of many subjects have, and which
- * ids publishers gave lately. Nodes of a cluster have both in their state.
+ * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
+ * message ids within each stream's duplicate window.
  */
 import { Pauses } from "../../ports/clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
@@ -9,14 +9,14 @@ import { MessageParts } from "../../protocol/message_headers.ts";
 import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
-import { goneAt, sizeOf } from "../../streaming/mod.ts";
+import { conditionsOfCopy, goneAt, sizeOf } from "../../streaming/mod.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import type { StreamParts } from "./streams.ts";
 
-/** What is read before others have their turn. */
+/** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;
 
-/** `failed` is told of streams that cannot be read; others do not suffer from that. */
+/** `failed` is called for each stream that cannot be read. The other streams are not affected. */
 export async function recallMessages(
   parts: StreamParts,
   failed: (stream: string, error: StoreFailed) => void,
@@ -29,21 +29,27 @@ export async function recallMessages(
       failed(stream!.config.name, error);
     }
   }
+  // A publish must not follow checkpoints that are not durable. On a full disk the next flush writes them.
+  try {
+    await parts.recorder.flushSubscriptions();
+  } catch (error) {
+    if (!(error instanceof StoreFailed)) throw error;
+  }
 }
 
-/** Goes through all messages of a stream of many subjects, and of others through those whose ids count yet. */
+/** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
 async function recall(parts: StreamParts, name: string): Promise<void> {
   const { machine, recorder, clock, outbound } = parts;
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined) return;
   const channel = machine.state.channels.get(name)!;
-  const { mirror, duplicate_window: window, allow_msg_ttl: hasTtl = false } = channel.stream!.config;
+  const stream = channel.stream!;
+  const { mirror, sources, duplicate_window: window, allow_msg_ttl: hasTtl = false } = stream.config;
   const { first, last } = messages;
-  const hasSubjects = channel.stream!.index?.isComplete === false;
-  const summary = hasSubjects ? await findSummary(channel, messages) : undefined;
+  const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
   const replay = machine.replay(name, first, summary);
   const oldest = clock.wall() - BigInt(window);
-  // A mirror has its origin's numbers.
+  // A mirror has the sequences of the stream that it mirrors.
   if (replay !== undefined && mirror !== undefined && last > 0) {
     machine.recallOrigin(name, `${originKey(mirror)} ${last}`);
   }
@@ -52,11 +58,12 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
   const take = (sequence: Sequence, buffer: Uint8Array, start: Offset, end: Offset) => {
     found.find(buffer, start, end);
     const { subjectStart, subjectEnd, headersStart, headersEnd } = found;
-    // One without a subject holds the place of one that the stream's origin has lost.
+    // A message without a subject is a placeholder.
     if (subjectEnd === subjectStart || isErased(buffer, subjectEnd, end)) return true;
-    const { id, rollup, ttl, source } = readPublishConditions(buffer, headersStart, headersEnd) ?? {};
+    const conditions = readPublishConditions(buffer, headersStart, headersEnd) ?? {};
+    const { id, source } = conditions;
     let published: Nanos = 0n;
-    if (id !== undefined || ttl !== undefined) {
+    if (id !== undefined || hasTtl) {
       time.reset(buffer, found.timeStart, end);
       published = time.readInt64();
     }
@@ -65,14 +72,20 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
       machine.recallId(name, { id, sequence, time: at });
     }
     if (replay === undefined) return true;
-    if (source !== undefined) machine.recallOrigin(name, source);
-    const isCopy = source !== undefined || mirror !== undefined;
+    // Up to the checkpoint, the metadata records have the source positions.
+    if (source !== undefined && sources !== undefined && sequence > replay.replayAfter) {
+      machine.recallOrigin(name, source);
+    }
+    const { rollup, ttl } = source !== undefined || mirror !== undefined
+      ? conditionsOfCopy(stream, conditions)
+      : conditions;
+    const subject = { bytes: buffer, start: subjectStart, end: subjectEnd };
     replay.take(sequence, {
-      subject: { bytes: buffer, start: subjectStart, end: subjectEnd },
-      size: sizeOf(found),
-      rollup: isCopy ? undefined : rollup,
-      goneAt: isCopy && !hasTtl ? undefined : goneAt(ttl, at),
-    });
+      subject,
+      size: sizeOf(found, stream.sizing),
+      rollup,
+      goneAt: hasTtl ? goneAt(ttl, at) : undefined,
+    }, at);
     return true;
   };
   const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
@@ -86,7 +99,6 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
   }
   if (replay === undefined) return;
   replay.end();
-  machine.replayed(name);
   outbound.perform(machine.takeEffects());
-  if (isWorthKeeping(channel, messages, from)) keepSummary(channel, messages);
+  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
 }

@@ -19,7 +19,7 @@ Deno.test("a stream that cannot be read does not keep others from being known", 
   };
   const parts = {
     machine,
-    recorder: { channels: new Map(stored.map(({ name }) => [name, { messages }])) },
+    recorder: { channels: new Map(stored.map(({ name }) => [name, { messages }])), flushSubscriptions() {} },
     reader: { read },
     clock: { wall: () => 0n, now: () => 0, soon: (run: () => void) => run() },
     outbound: { leading: true, perform: () => {} },

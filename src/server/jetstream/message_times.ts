@@ -1,6 +1,6 @@
 /**
- * Has messages removed whose time is up, in streams where they may have times of their own. Where the stream says so, the last
- * one of a subject leaves a marker, by which those who watch the subject learn of it.
+ * The leader's periodic work on streams. It expires messages in streams with per-message TTLs, where the last message of a
+ * subject can leave a marker for that subject's watchers. It also raises the streams' versions after a rolling upgrade.
  */
 import { NotAgreed } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
@@ -19,8 +19,9 @@ const LOOK_INTERVAL: Millis = 500;
 /** At most so often. */
 const ROUND_INTERVAL: Millis = 20;
 /** Messages that one round removes of a stream, and markers that it leaves. */
-const AT_ONCE = 100_000;
+const AT_ONCE = 20_000;
 const MARKERS_AT_ONCE = 1_000;
+const RAISED_AT_ONCE = 500;
 const SECOND = 1_000_000_000;
 const MARKER = "Nats-Marker-Reason: MaxAge";
 const encoder = new TextEncoder();
@@ -38,7 +39,8 @@ export class MessageTimes {
     let next = clock.now() + LOOK_INTERVAL;
     // A leader whose clock is wrong would remove what has time left.
     if (outbound.leading && journal.mayServe && journal.clocksAgree !== false) {
-      for (const channel of [...machine.state.streams.values()]) {
+      await this.#raiseVersions();
+      for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
         const wall = clock.wall();
         const isDone = await this.#removeFrom(channel, wall);
         const left = (channel.stream?.index?.ending.next ?? Infinity) - millisFromNanos(wall);
@@ -49,7 +51,22 @@ export class MessageTimes {
     timers.set("jetstream/time", Math.max(next, clock.now() + ROUND_INTERVAL), () => void this.watch());
   }
 
-  /** `false`: it was not agreed upon. */
+  /** Once every member has announced a newer operations version, its rules apply to the existing streams too. */
+  async #raiseVersions(): Promise<void> {
+    const { machine, journal: { operationsVersion: version } } = this.#parts;
+    if (version === undefined) return;
+    const operations = [...machine.state.streams.values()].filter(({ stream }) => stream!.version < version)
+      .slice(0, RAISED_AT_ONCE)
+      .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
+    if (operations.length === 0) return;
+    try {
+      await commit(this.#parts, operations);
+    } catch (error) {
+      if (!(error instanceof NotAgreed)) throw error;
+    }
+  }
+
+  /** Returns `false` when the removal was not committed. */
   async #removeFrom(channel: Channel, wall: Nanos): Promise<boolean> {
     try {
       const due = await this.#dueIn(channel, wall);
@@ -71,7 +88,7 @@ export class MessageTimes {
   async #dueIn({ name, stream }: Channel, wall: Nanos): Promise<readonly Sequence[]> {
     const { index, config } = stream!;
     if (index?.isComplete !== true) return [];
-    const due = index.ending.due(millisFromNanos(wall)).slice(0, AT_ONCE);
+    const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
     const messages = this.#parts.recorder.channels.get(name)?.messages;
     if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
     const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
@@ -123,6 +140,11 @@ export class MessageTimes {
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
     return { markers: { kind: "publish", channel: channel.name, time, messages, conditional: true }, putOff };
   }
+}
+
+function hasExpiringMessages({ stream }: Channel): boolean {
+  const { index, config } = stream!;
+  return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.ending.next < Infinity);
 }
 
 /** Whether it says by itself that its subject has no messages any more: then it goes without leaving a marker. */

@@ -1,6 +1,6 @@
 /** What the JetStream API tells about streams. */
 import type { ClusterPage } from "../../ports/journal.ts";
-import { matches } from "../../protocol/subjects.ts";
+import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { contentsOf } from "./contents.ts";
@@ -36,13 +36,13 @@ export async function streamInfo(
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
-  const counted = details.subjects === undefined ? undefined : countsOf(channel, count, details.subjects);
+  const counted = details.subjects === undefined ? undefined : countsOf(channel, details.subjects);
   const { offset = 0, room = Infinity } = details;
   const longest = (counted ?? []).reduce((most, [name]) => Math.max(most, name.length), 1);
   const limit = Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(room / (longest + COUNT_SIZE))));
   return {
     ...(counted === undefined ? {} : { total: counted.length, offset, limit }),
-    config,
+    config: shownStreamConfig(config),
     created: apiTime(created),
     state: {
       messages: count,
@@ -65,17 +65,15 @@ export async function streamInfo(
 }
 
 /** How many messages each subject has that matches. */
-function countsOf({ stream: { index, config } }: StreamChannel, count: number, pattern: string): [string, number][] {
-  if (index !== undefined) return Array.from(index.subjects(pattern), (subject) => [subject.name, subject.count]);
-  const [subject = ""] = config.subjects;
-  return count > 0 && matches(pattern, subject) ? [[subject, count]] : [];
+function countsOf({ stream }: StreamChannel, pattern: string): [string, number][] {
+  return Array.from(stream.contents.subjects(pattern), ({ name, count }) => [name, count]);
 }
 
 /** Deleted sequences that one answer names. */
 const DELETED_MAX = 100_000;
 
 function deletedOf({ stream: { index, holes }, last }: StreamChannel, first: Sequence): Sequence[] {
-  if (index === undefined) return holes.sorted.filter((sequence) => sequence > first);
+  if (index === undefined) return holes.between(first, Infinity).slice(0, DELETED_MAX);
   const deleted: Sequence[] = [];
   let next = first;
   const passTo = (sequence: Sequence) => {
@@ -83,7 +81,7 @@ function deletedOf({ stream: { index, holes }, last }: StreamChannel, first: Seq
     next = sequence + 1;
     return deleted.length < DELETED_MAX;
   };
-  index.visit(first, passTo);
+  index.visitSequences(first, passTo);
   passTo(last + 1);
   return deleted;
 }

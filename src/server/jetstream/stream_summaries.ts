@@ -1,6 +1,6 @@
 /**
- * What a server alone knows of large streams of many subjects is kept beside their messages when it stops: the next start goes on
- * from there, and reads only what came later. Without it, all messages are read.
+ * A standalone server saves the index of a large stream when it stops. The next start continues from that summary and reads
+ * only later messages; the checkpoints say what was removed since.
  */
 import type { MessageLog } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
@@ -8,27 +8,24 @@ import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import { type Channel, readSummary, type StreamSummary, summaryOf } from "../../streaming/mod.ts";
 
-/** Fewer bytes of messages are read as quickly. */
+/** A smaller stream is read as quickly as its summary. */
 const LEAST_BYTES = 64 * 1024 * 1024;
-
-/** Where consumers remove messages, an older summary would bring these back. */
-function staysTrue({ stream }: Channel): boolean {
-  return stream!.config.retention === "limits";
-}
 
 export function keepSummary(channel: Channel, messages: MessageLog | undefined): void {
   if (messages?.summary === undefined || messages.bytes < LEAST_BYTES) return;
-  if (channel.stream?.index?.isComplete === true) messages.summary.write(summaryOf(channel));
+  const { index, staged } = channel.stream!;
+  if (index?.isComplete === true && staged === 0) messages.summary.write(summaryOf(channel));
 }
 
-/** `undefined`: there is none, or it is of other messages. */
-export async function findSummary(channel: Channel, messages: MessageLog): Promise<StreamSummary | undefined> {
+/** Returns `undefined` when there is no summary, or it describes other messages. */
+export async function findSummary({ stream }: Channel, messages: MessageLog): Promise<StreamSummary | undefined> {
   if (messages.summary === undefined) return undefined;
   const summary = readSummary(messages.summary.read());
-  const isWhole = summary?.last === messages.last;
-  if (!staysTrue(channel)) messages.summary.remove();
-  if (summary === undefined || (!isWhole && !staysTrue(channel))) return undefined;
-  return await timeAt(messages, summary.last) === summary.time ? summary : undefined;
+  if (summary === undefined) return undefined;
+  // Without checkpoints, nothing says what consumers have removed since.
+  const isOutdated = stream!.checkpoints.latest === undefined && stream!.config.retention !== "limits" &&
+    summary.last !== messages.last;
+  return !isOutdated && await timeAt(messages, summary.last) === summary.time ? summary : undefined;
 }
 
 /** When a message was stored; `undefined`: there is none. */
@@ -46,7 +43,7 @@ async function timeAt(messages: MessageLog, sequence: Sequence): Promise<Nanos |
   return time;
 }
 
-/** Whether so much of the messages was read that the next start should not have to, however this run ends. */
-export function isWorthKeeping(channel: Channel, { bytes, first, last }: MessageLog, from: Sequence): boolean {
-  return staysTrue(channel) && bytes * (last - from + 1) / (last - first + 1) >= 8 * LEAST_BYTES;
+/** Whether a start has read so much that the next one should not have to, however this run ends. */
+export function isWorthKeeping({ bytes, first, last }: MessageLog, from: Sequence): boolean {
+  return bytes * (last - from + 1) / (last - first + 1) >= 8 * LEAST_BYTES;
 }

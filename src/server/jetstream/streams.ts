@@ -3,33 +3,43 @@ import type { Journal } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import {
+  APART,
   type ApiError,
   ApiErrors,
   channelOf,
   invalidStream,
-  readStreamConfig,
+  isSameStream,
+  isSubject,
   refusalToChange,
   type StreamConfig,
   streamNotDeleted,
   streamNotPurged,
 } from "../../protocol/jetstream/mod.ts";
-import type { Operation, SetStream } from "../../protocol/operations.ts";
+import {
+  type Operation,
+  OPERATIONS_VERSION,
+  type SetStream,
+  STRICT_STREAMS_VERSION,
+} from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import { subjectFilter } from "../../protocol/subject_filter.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { foldCase, matches, overlap } from "../../protocol/subjects.ts";
+import type { Sequence } from "../../protocol/units.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToGather } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
 import { commit, type CommitParts } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
 import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
-import { contentsOf } from "./contents.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
+import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
 import { formsCycle, mirrorsOf, type StreamCopies } from "./stream_copies.ts";
+import { admitStream } from "./stream_admission.ts";
+import { type CapacityParts, refusalToReserve } from "./stream_capacity.ts";
+import { channelNameFor } from "./stream_channel_name.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 
-export interface StreamParts extends CommitParts, MessageStores {
+export interface StreamParts extends CommitParts, MessageStores, CapacityParts {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
@@ -41,20 +51,30 @@ export interface StreamParts extends CommitParts, MessageStores {
   readonly copies: StreamCopies;
 }
 
+interface RetentionParts {
+  /** Resolves when the messages that interest retention has found removable so far are removed. */
+  removeAcknowledged(): Promise<void>;
+}
+
 /** Streams that one list holds at most, and names. */
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 /** How often a stream's removal is tried while messages are published to it. */
 const REMOVAL_TRIES = 5;
 
-export function streamOperations(parts: StreamParts): ApiOperations {
+export function streamOperations(parts: StreamParts & RetentionParts): ApiOperations {
+  // Requests that change a stream are decided one after the other, each on the state that the one before has committed. Only the
+  // leader proposes them, so this is the order of the log. Names that differ in case compete for one folder.
+  const queue = new KeyedQueue();
+  const inOrder = (handle: (request: ApiRequest) => ApiAnswer | Promise<ApiAnswer>) => (request: ApiRequest) =>
+    queue.run(foldCase(request.names[0] ?? ""), () => handle(request));
   return {
     "STREAM.CREATE": {
       answer: "stream_create_response",
       isRepeatable: true,
-      handle: (request) => create(parts, request),
+      handle: inOrder((request) => create(parts, request)),
     },
-    "STREAM.UPDATE": { answer: "stream_update_response", handle: (request) => update(parts, request) },
+    "STREAM.UPDATE": { answer: "stream_update_response", handle: inOrder((request) => update(parts, request)) },
     "STREAM.INFO": {
       answer: "stream_info_response",
       isRepeatable: true,
@@ -63,7 +83,7 @@ export function streamOperations(parts: StreamParts): ApiOperations {
         const subjects = fields.text("subjects_filter") ?? "";
         const details = {
           deleted: fields.flag("deleted_details"),
-          offset: fields.whole("offset") ?? 0,
+          offset: Math.max(0, fields.whole("offset") ?? 0),
           ...(subjects === "" ? {} : { subjects, room: parts.bus.maxPayload / 2 }),
         };
         return onStream(parts, request, (channel) => infoOf(parts, channel, details));
@@ -71,11 +91,11 @@ export function streamOperations(parts: StreamParts): ApiOperations {
     },
     "STREAM.DELETE": {
       answer: "stream_delete_response",
-      handle: (request) => onStream(parts, request, (channel) => remove(parts, channel)),
+      handle: inOrder((request) => onStream(parts, request, (channel) => remove(parts, channel))),
     },
     "STREAM.PURGE": {
       answer: "stream_purge_response",
-      handle: (request) => onStream(parts, request, (channel) => purge(parts, channel, request)),
+      handle: inOrder((request) => onStream(parts, request, (channel) => purge(parts, channel, request))),
     },
     "STREAM.NAMES": {
       answer: "stream_names_response",
@@ -149,57 +169,81 @@ function streamsFor({ machine: { state } }: StreamParts, request: ApiRequest): S
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);
 }
 
-function configIn({ journal, clusterName }: StreamParts, { names: [name], text }: ApiRequest): StreamConfig | ApiError {
-  const cluster = journal.describe?.();
-  const replicas = cluster?.members.filter(({ voter }) => voter).length ?? 1;
-  const surroundings = { replicas, isClustered: cluster !== undefined, clusterName };
-  const config = readStreamConfig(JSON.parse(text || "null"), surroundings);
-  return isApiError(config) || config.name === name ? config : ApiErrors.streamMismatch;
-}
-
 async function create(parts: StreamParts, request: ApiRequest): Promise<ApiAnswer> {
-  const config = configIn(parts, request);
+  const config = await admitStream(parts, request, "create");
   if (isApiError(config)) return config;
   const { machine: { state }, recorder } = parts;
   const { name } = config;
-  const place = channelOf(config);
   const present = findStream(parts.machine, request);
   if (present !== undefined) {
-    return isSame(present.stream.config, config) ? infoOf(parts, present) : ApiErrors.streamExists;
+    return isSameStream(present.stream.config, config) ? createdInfo(parts, request) : ApiErrors.streamExists;
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
-  const gathering = refusalToGather(state, config, place);
-  if (gathering !== undefined) return errorOf(gathering, invalidStream);
+  const isStrict = versionOf(parts) >= STRICT_STREAMS_VERSION;
+  const place = isStrict ? channelNameFor(state, config) : channelOf(config);
+  const overlapping = refusalToGather(state, config, place);
+  if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
   const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;
   if (obstacle !== undefined) return invalidStream(obstacle);
   const refusal = await set(parts, config, place, channel === undefined);
-  if (refusal !== undefined) return refusal;
+  if (refusal !== undefined) {
+    await removeUnused(parts, place);
+    return refusal;
+  }
   parts.advisories.stream(name, "create");
-  return answerWithInfo(parts, request);
+  return createdInfo(parts, request);
 }
 
-async function update(parts: StreamParts, request: ApiRequest): Promise<ApiAnswer> {
-  const config = configIn(parts, request);
+function createdInfo(parts: StreamParts, request: ApiRequest): ApiAnswer | Promise<ApiAnswer> {
+  return onStream(parts, request, async (channel) => ({ ...await infoOf(parts, channel), did_create: true }));
+}
+
+/** A create that lost a race for its subjects has already made its channel. */
+async function removeUnused(parts: StreamParts, name: string): Promise<void> {
+  const channel = parts.machine.state.channels.get(name);
+  if (channel === undefined || channel.stream !== undefined || !name.startsWith(APART)) return;
+  const { incarnation, last, expiredBefore } = channel;
+  if (last === 0 || last < expiredBefore) {
+    await commit(parts, [{ kind: "delete channel", channel: name, incarnation, last }]);
+  }
+}
+
+function versionOf({ journal }: StreamParts): number {
+  return journal.operationsVersion ?? OPERATIONS_VERSION;
+}
+
+/** Nodes of the first JetStream release enforce new limits on a sealed stream, and index it for `discard: new`. */
+function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): StreamConfig {
+  const { max_msgs, max_bytes, max_msgs_per_subject, discard } = stream.config;
+  return { ...config, max_msgs, max_bytes, max_msgs_per_subject, discard, max_age: 0 };
+}
+
+async function update(parts: StreamParts & RetentionParts, request: ApiRequest): Promise<ApiAnswer> {
+  const config = await admitStream(parts, request, "update");
   if (isApiError(config)) return config;
   const present = findStream(parts.machine, request);
   if (present === undefined) return ApiErrors.streamNotFound;
   if (formsCycle(parts.machine.state, config)) return invalidStream("detected cycle");
-  const refusal = refusalToChange(present.stream.config, config) ?? await set(parts, config, present.name, false);
+  const previousRetention = present.stream.config.retention;
+  const hasOldNodes = Math.max(versionOf(parts), present.stream.version) < STRICT_STREAMS_VERSION;
+  const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
+  const refusal = refusalToChange(present.stream.config, config) ?? await set(parts, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
   parts.advisories.stream(config.name, "modify");
+  if (config.retention !== previousRetention) await parts.removeAcknowledged();
   return answerWithInfo(parts, request);
 }
 
-/** Gets it agreed; answers why not. */
+/** Commits the configuration. Returns why it was refused. */
 async function set(
   parts: StreamParts,
   config: StreamConfig,
   channel: string,
   isNew: boolean,
 ): Promise<ApiError | undefined> {
-  const outdated = refusalByAge(parts.journal);
-  if (outdated !== undefined) return outdated;
+  const unavailable = refusalByAge(parts.journal) ?? refusalToReserve(parts, config);
+  if (unavailable !== undefined) return unavailable;
   const { first_seq: first = 1 } = config;
   const created = parts.clock.wall();
   const setting: Operation = {
@@ -207,6 +251,7 @@ async function set(
     channel,
     config: JSON.stringify(config),
     created,
+    version: versionOf(parts),
     ...contentsFor(parts, channel, config),
   };
   const outcomes = await commit(
@@ -217,20 +262,17 @@ async function set(
   return refusal === undefined ? undefined : errorOf(refusal, invalidStream);
 }
 
-/** What a stream of many subjects is to know of a channel that it was before. */
+/** Describes the messages of a channel-backed stream that becomes an indexed one, so that all nodes build the same index. */
 function contentsFor(parts: StreamParts, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
   const channel = parts.machine.state.channels.get(name);
-  if (channel === undefined || !needsIndex(channel, config)) return {};
-  const { first, count, bytes } = messagesOf(parts, channel as StreamChannel);
-  return { first, size: count === 0 ? 0 : Math.ceil(bytes / count) };
+  if (channel?.stream === undefined) return {};
+  if (!needsIndex(channel, config, Math.max(versionOf(parts), channel.stream.version))) return {};
+  const { first, size, bytes } = channel.stream.contents;
+  return { first: first || channel.last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) };
 }
 
 function answerWithInfo(parts: StreamParts, request: ApiRequest): ApiAnswer | Promise<ApiAnswer> {
   return onStream(parts, request, (channel) => infoOf(parts, channel));
-}
-
-function isSame(a: StreamConfig, b: StreamConfig): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
 }
 
 /** Removes the channel with everything in it, unless STAN clients use it at the moment. */
@@ -248,23 +290,33 @@ async function remove(parts: StreamParts, channel: StreamChannel): Promise<ApiAn
 }
 
 async function purge(parts: StreamParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
-  const { sealed, deny_purge: isDenied, subjects } = channel.stream.config;
+  const { sealed, deny_purge: isDenied } = channel.stream.config;
   if (sealed) return ApiErrors.streamSealed;
   if (isDenied) return streamNotPurged("stream purge not permitted");
   const fields = fieldsOf(request);
-  const until = fields.whole("seq") ?? 0;
-  const keep = fields.whole("keep") ?? 0;
+  const until = fields.sequence("seq") ?? 0;
+  const keep = fields.sequence("keep") ?? 0;
   const filter = fields.text("filter") || ">";
-  if (until > 0 && keep > 0) return ApiErrors.badRequest;
-  const count = () => contentsOf(channel, messagesOf(parts, channel)).count;
-  const before = count();
-  const { name, incarnation, last, stream: { index } } = channel;
-  if (index === undefined && !subjectFilter(filter)(subjects[0]!)) return { success: true, purged: 0 };
-  const first = until > 0 ? until : Math.max(0, last - keep) + 1;
+  if ((until > 0 && keep > 0) || !isSubject(filter)) return ApiErrors.badRequest;
+  const { name, incarnation, stream: { index } } = channel;
+  if (index?.isComplete === false) {
+    return streamNotPurged("the stream's messages could not be read when the server started");
+  }
+  if (index === undefined && !matches(filter, name)) return { success: true, purged: 0 };
+  const { first, count } = index === undefined ? purgedPrefix(channel, until, keep) : { first: 0, count: 0 };
   const operation: Operation = index === undefined
     ? { kind: "expire", channel: name, incarnation, first, ordered: true }
     : { kind: "purge", channel: name, incarnation, filter, before: until, keep };
   const [outcome] = await commit(parts, [operation]);
-  if (isRefusal(outcome!)) return ApiErrors.streamNotFound;
-  return { success: true, purged: outcome!.kind === "purged" ? outcome!.count : before - count() };
+  if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
+  return { success: true, purged: outcome!.kind === "purged" ? outcome!.count : count };
+}
+
+/** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */
+function purgedPrefix({ last, stream: { contents, holes } }: StreamChannel, until: Sequence, keep: number) {
+  const oldest = contents.first || last + 1;
+  const countFrom = (sequence: Sequence) => last - sequence + 1 - holes.countFrom(sequence);
+  let first = Math.max(oldest, until > 0 ? Math.min(until, last + 1) : last + 1 - keep);
+  while (first > oldest && countFrom(first) < keep) first = Math.max(oldest, first - (keep - countFrom(first)));
+  return { first, count: contents.size - countFrom(first) };
 }

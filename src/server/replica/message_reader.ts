@@ -12,6 +12,7 @@ import { type Awaitable, isLater, type Millis, type Sequence } from "../../proto
 import type { State } from "../../streaming/mod.ts";
 import { type Losses, lossText, type LostMessages } from "./losses.ts";
 import { MessageRecall } from "./message_recall.ts";
+import { readWithPlaceholders } from "./placeholders.ts";
 
 /** What neither the disk nor other nodes give is asked for again for so long before it is passed over. */
 const PATIENCE: Millis = 10_000;
@@ -93,7 +94,8 @@ export class MessageReader {
       throw error;
     };
     try {
-      const read = this.#channels.get(channel)?.messages.read(from, to, maxBytes, visit) ?? to + 1;
+      const messages = this.#channels.get(channel)?.messages;
+      const read = messages === undefined ? to + 1 : readWithPlaceholders(messages, from, to, maxBytes, visit);
       return isLater(read) ? read.catch(failed) : read;
     } catch (error) {
       return failed(error);

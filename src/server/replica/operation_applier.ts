@@ -6,14 +6,22 @@ import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { limitsOf } from "../../protocol/limits.ts";
-import { type CreateChannel, isCopy, type Operation, type Original, type Publish } from "../../protocol/operations.ts";
+import {
+  type CreateChannel,
+  type DeleteMessage,
+  isCopy,
+  type Operation,
+  type Original,
+  type Publish,
+} from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
-import { type Channel, type Machine, publishTime } from "../../streaming/mod.ts";
+import { type Channel, type Machine, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
+import { measureStreams } from "./stream_sizes.ts";
 
 export interface ApplierParts {
   readonly machine: Machine;
@@ -95,7 +103,7 @@ export class OperationApplier {
 
   #limit(channel: string): void {
     const known = this.#machine.state.channels.get(channel);
-    if (known !== undefined) this.#recorder.limit(channel, known.limits);
+    if (known !== undefined) this.#recorder.limit(channel, known.limits, known.stream !== undefined);
   }
 
   /** Applies operations from position `i` on. */
@@ -137,6 +145,7 @@ export class OperationApplier {
       const { channel } = operation as Publish | CreateChannel;
       steps.push({ channel, act });
       if (operation.kind !== "publish" || operation.original === undefined) continue;
+      if (this.#machine.refusalOf(operation) !== undefined) continue;
       hasCopies = true;
       this.#recorder.announceCopy(operation.original, { channel, sequence: ends.get(channel)!.last });
     }
@@ -170,7 +179,8 @@ export class OperationApplier {
   #create(operation: CreateChannel): Awaitable<void> {
     const { channel } = operation;
     // Before anything is stored in it: the store does not know what was agreed upon.
-    const limit = () => this.#recorder.limit(channel, limitsOf(channel, this.#machine.state.limits));
+    const { channels, limits } = this.#machine.state;
+    const limit = () => channels.has(channel) ? undefined : this.#recorder.limit(channel, limitsOf(channel, limits));
     if (this.#machine.state.channels.has(channel) || !this.#doubted.delete(channel)) {
       const created = this.#recorder.createChannel(operation);
       return isLater(created) ? created.then(limit) : limit();
@@ -184,13 +194,14 @@ export class OperationApplier {
     const { channel, conditional } = publish;
     const known = this.#machine.state.channels.get(channel);
     const end = ends.get(channel) ?? known ?? { last: 0, lastTimestamp: 0n };
-    const isJudged = conditional === true || known?.stream?.index !== undefined;
+    const stream = known?.stream;
+    const isJudged = conditional === true || stream?.index !== undefined || stream?.config.sealed === true;
     const messages = isJudged ? this.#machine.judge(publish, end.last) : publish.messages;
-    const time = publishTime(end, publish.time);
-    ends.set(channel, { last: end.last + messages.count, lastTimestamp: time });
+    const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
+    ends.set(channel, { last: end.last + messages.count, lastTimestamp });
     return () => {
       if (!isCopy(messages)) this.#noteArrival(channel, end.last);
-      return this.#recorder.append({ channel, messages, first: end.last + 1, time });
+      return this.#recorder.append({ channel, messages, step, first: end.last + 1, time });
     };
   }
 
@@ -252,6 +263,8 @@ export class OperationApplier {
   #applyRest(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     const now = this.#clock.now();
     let waiting: Promise<void>[] | undefined;
+    const deletions: DeleteMessage[] = [];
+    const updated: string[] = [];
     for (const operation of run) {
       const outcome = this.#machine.apply(operation, index, now);
       outcomes.push(outcome);
@@ -267,18 +280,39 @@ export class OperationApplier {
         this.#recorder.evictBefore(operation.channel, operation.first, ordered);
         this.#recorder.removals[ordered ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
       } else if (operation.kind === "set limits") this.limitAll();
-      else if (operation.kind === "set stream") this.#limit(operation.channel);
-      else if (operation.kind === "delete message" && !isRefusal(outcome)) {
-        const erased = this.#recorder.erase(operation.channel, operation.sequence);
-        if (isLater(erased)) (waiting ??= []).push(erased);
-      }
+      else if (operation.kind === "set stream") {
+        this.#limit(operation.channel);
+        updated.push(operation.channel);
+      } else if (operation.kind === "delete message" && !isRefusal(outcome)) deletions.push(operation);
     }
     const first = outcomes.length - run.length;
     this.#outbound.perform(this.#machine.takeEffects());
     this.#revoke(run, outcomes, first, this.#outbound.takeRefused());
     const flushed = this.#flushSubscriptions(run, outcomes, first);
-    if (isLater(flushed)) (waiting ??= []).push(flushed);
+    const finish = () => this.#finishStreams(deletions, updated);
+    const finished = isLater(flushed) ? flushed.then(finish) : finish();
+    if (isLater(finished)) (waiting ??= []).push(finished);
     if (waiting !== undefined) return Promise.all(waiting).then(() => undefined);
+  }
+
+  /** A message is erased only after its deletion is durable: a replay may need it until then. */
+  #finishStreams(deletions: readonly DeleteMessage[], updated: readonly string[]): Awaitable<void> {
+    const { channels } = this.#machine.state;
+    const current = deletions.filter(({ channel, incarnation }) => channels.get(channel)?.incarnation === incarnation);
+    const work = current.map(({ channel, sequence }) => this.#recorder.erase(channel, sequence));
+    if (updated.length > 0) work.push(this.measure(updated));
+    if (work.some(isLater)) return Promise.all(work).then(() => undefined);
+  }
+
+  /** Reads the sizes of the messages that the streams in these channels began with. No publish may be applied meanwhile. */
+  measure(channels: Iterable<string>): Awaitable<void> {
+    const dependencies = {
+      machine: this.#machine,
+      recorder: this.#recorder,
+      outbound: this.#outbound,
+      clock: this.#clock,
+    };
+    return measureStreams(dependencies, channels);
   }
 
   #messagesOf(channel: string): number {

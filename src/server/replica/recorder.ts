@@ -118,12 +118,13 @@ export class Recorder {
     return isLater(from) ? from.then(cut) : cut(from);
   }
 
-  #appendTo(store: ChannelStore, { first, time, messages: { count, bytes, bounds } }: Agreed): void {
+  #appendTo(store: ChannelStore, { first, time, step = 0n, messages: { count, bytes, bounds } }: Agreed): void {
     this.#dirtyMessages.add(store);
     const { messages } = store;
     const { last, count: before } = messages;
     for (let i = 0; i < count; i++) {
       messages.append(first + i, time, bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+      if (step !== 0n) time += step;
     }
     const added = first > last ? count : messages.last - last;
     if (before + added > messages.count) this.#pushedOut(store, before + added - messages.count);
@@ -135,11 +136,11 @@ export class Recorder {
     this.removals[maxMessages > 0 && store.messages.count >= maxMessages ? "max_msgs" : "max_bytes"] += count;
   }
 
-  /** The limits that were agreed upon, whatever this server's own configuration says. */
-  limit(channel: string, limits: ChannelLimits): void {
+  /** Sets the committed limits, whatever this server's configuration says. A stream counts messages and bytes itself. */
+  limit(channel: string, limits: ChannelLimits, isStream = false): void {
     const store = this.#channels.get(channel);
     if (store === undefined) return;
-    store.messages.setLimits(limits);
+    store.messages.setLimits(isStream ? { ...limits, maxMessages: 0, maxBytes: 0 } : limits);
     this.#limits.set(store, limits);
   }
 
@@ -155,6 +156,16 @@ export class Recorder {
   erase(channel: string, sequence: Sequence): Awaitable<void> {
     this.removals.operator++;
     return this.#channels.get(channel)?.messages.erase(sequence);
+  }
+
+  /** A stream has no messages before `first`. `durably`: the store must remember that across a restart. */
+  trim(channel: string, first: Sequence, durably: boolean): void {
+    const store = this.#channels.get(channel);
+    if (store === undefined) return;
+    const { count } = store.messages;
+    store.messages.evictBefore(first, durably);
+    const { maxMessages = 0, maxBytes = 0 } = this.#limits.get(store) ?? {};
+    if (maxMessages > 0 || maxBytes > 0) this.#pushedOut(store, count - store.messages.count);
   }
 
   /** `ordered`: an operator asked for it. */

@@ -26,6 +26,7 @@ import type { Outbound } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
+import { StreamCompactor } from "./stream_compactor.ts";
 import { doInSlices } from "./time_slices.ts";
 
 /** What a replica tells the rest of the server. */
@@ -54,6 +55,7 @@ export class Replica implements ReplicaPort {
   readonly #listener: ReplicaListener;
   readonly #belongTo: (identity: string) => Awaitable<void>;
   readonly #applying: OperationApplier;
+  readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Damage[];
   readonly #troubles: { readonly present: Troubles } | undefined;
@@ -98,6 +100,10 @@ export class Replica implements ReplicaPort {
     this.damages = damages;
     this.#troubles = parts.troubles;
     this.#configuredLimits = parts.limits ?? { maxChannels: 0, channels: [] };
+    this.#compactor = new StreamCompactor({
+      ...{ machine, recorder, outbound, clock },
+      isTrusted: (channel) => this.#restoring === undefined && !this.#doubted.has(channel),
+    });
     this.#applying = new OperationApplier({
       machine,
       recorder,
@@ -105,9 +111,17 @@ export class Replica implements ReplicaPort {
       clock,
       arrivals,
       recent,
-      published,
+      published: (channels) => {
+        this.#compactor.resume();
+        published(channels);
+      },
       doubted: this.#doubted,
     });
+  }
+
+  /** Called about once a second: frees the space of messages that streams have removed. */
+  maintain(): void {
+    this.#compactor.maintain();
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
@@ -140,8 +154,14 @@ export class Replica implements ReplicaPort {
   }
 
   lead(unfinished = false): Awaitable<void> {
-    const ahead = [...this.#recorder.channels.keys()].filter((name) => this.#isAhead(name));
-    return this.#listener.lead(ahead, unfinished);
+    const lead = () => {
+      const ahead = [...this.#recorder.channels.keys()].filter((name) => this.#isAhead(name));
+      return this.#listener.lead(ahead, unfinished);
+    };
+    if (this.#machine.isClustered) return lead();
+    this.#applying.limitAll();
+    const measured = this.#applying.measure(this.#machine.state.channels.keys());
+    return isLater(measured) ? measured.then(lead) : lead();
   }
 
   /** Whether the store holds messages beyond the last one that was agreed upon. */
@@ -158,6 +178,11 @@ export class Replica implements ReplicaPort {
 
   follow(): void {
     this.#listener.follow();
+    if (this.#machine.isClustered) return;
+    // A standalone server is stopping: the next start need not replay anything.
+    this.#compactor.stop();
+    for (const channel of this.#machine.state.streams.values()) this.#machine.checkpoint(channel);
+    this.#outbound.perform(this.#machine.takeEffects());
   }
 
   attend(attentive: boolean): void {
@@ -214,6 +239,8 @@ export class Replica implements ReplicaPort {
     } finally {
       this.#applying.limitAll();
     }
+    const measured = this.#applying.measure(this.#machine.state.channels.keys());
+    if (isLater(measured)) await measured;
     this.#listener.restored();
     this.#outbound.perform(this.#machine.takeEffects());
   }

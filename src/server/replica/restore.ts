@@ -1,13 +1,16 @@
 /** Brings the message store up to what a snapshot names, from messages that other nodes hold. */
-import type { MessageSource } from "../../ports/journal.ts";
+import type { MessageSink, MessageSource } from "../../ports/journal.ts";
+import type { MessageLog } from "../../ports/store.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { ChannelSnapshot } from "../../streaming/mod.ts";
+import { type ChannelSnapshot, removedRanges } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
 import { splitStored } from "./stored_message.ts";
 
 /** Stores may keep what is not flushed in memory. */
 const UNWRITTEN_BYTES = 8 * 1024 * 1024;
+/** Fewer removed messages in a row are fetched as placeholders, which is cheaper than a flush and another request. */
+const SKIPPED_MIN = 4_096;
 
 /** What is known of the channels that the store holds. */
 export interface Judgement {
@@ -74,10 +77,28 @@ async function fill(channel: ChannelSnapshot, source: MessageSource, recorder: R
   if (messages.last >= channel.last) return;
   const from = Math.max(messages.last + 1, beginning(channel), 1);
   if (from > messages.last + 1) await messages.empty(from);
+  const sink = sinkInto(messages);
+  let next = from;
+  for (const [gapStart, resumeAt] of removedRanges(channel, from, SKIPPED_MIN)) {
+    if (messages.skipRemoved === undefined) break;
+    if (next < gapStart) await source.fetch(channel.name, channel.incarnation, next, gapStart - 1, sink);
+    next = Math.max(gapStart, messages.last + 1);
+    if (next < resumeAt && messages.last === next - 1 && await messages.skipRemoved(resumeAt)) {
+      next = sink.resumesAt = resumeAt;
+    }
+  }
+  await source.fetch(channel.name, channel.incarnation, next, channel.last, sink);
+  if (messages.last < channel.last) messages.skipTo(channel.last + 1);
+  await messages.flush();
+}
+
+/** `resumesAt`: the message that follows a gap of removed ones, rather than lost ones. */
+function sinkInto(messages: MessageLog): MessageSink & { resumesAt: Sequence } {
   let unwritten = 0;
-  await source.fetch(channel.name, channel.incarnation, from, channel.last, {
+  return {
+    resumesAt: 0,
     take(sequence, buffer, start, end) {
-      if (sequence > messages.last + 1) messages.skipTo(sequence);
+      if (sequence > messages.last + 1 && sequence !== this.resumesAt) messages.skipTo(sequence);
       const { timestamp, fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
       messages.append(sequence, timestamp, buffer, fieldsStart, fieldsEnd);
       unwritten += end - start;
@@ -88,9 +109,7 @@ async function fill(channel: ChannelSnapshot, source: MessageSource, recorder: R
       unwritten = 0;
       return messages.flush();
     },
-  });
-  if (messages.last < channel.last) messages.skipTo(channel.last + 1);
-  await messages.flush();
+  };
 }
 
 /** The first message that the state of the snapshot still knows. */

@@ -107,7 +107,12 @@ class Channels {
       certain: (name: string) => this.certain.get(name),
       doubted,
     };
-    return restoreMessages(snapshots as ChannelSnapshot[], judgement, source, this as unknown as Recorder);
+    return restoreMessages(
+      snapshots.map((each) => ({ streams: [], ...each })) as ChannelSnapshot[],
+      judgement,
+      source,
+      this as unknown as Recorder,
+    );
   }
 }
 

@@ -9,14 +9,17 @@ import { isErased } from "../../protocol/erased_message.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";
 
-/** Messages that were agreed upon, under consecutive sequences from `first` on, all of one time. */
+/** Messages that were agreed upon, under consecutive sequences from `first` on. */
 export interface Agreed {
   readonly channel: string;
   readonly messages: PackedMessages;
   readonly first: Sequence;
+  /** Message `i` has the timestamp `time + i * step`. */
   readonly time: Nanos;
+  readonly step?: Nanos;
 }
 
 /**
@@ -25,15 +28,17 @@ export interface Agreed {
  * the same, unless it was agreed upon as empty because it could not be read. What was evicted cannot be compared, but for its time. Throws or rejects with StoreFailed.
  */
 export function firstDifference(messages: MessageLog, agreed: Agreed): Awaitable<Sequence | undefined> {
-  const { first, time, messages: { count, bytes, bounds } } = agreed;
+  const { first, time, step = 0n, messages: { count, bytes, bounds } } = agreed;
+  const timeOf = (sequence: Sequence) => step === 0n ? time : time + BigInt(sequence - first) * step;
   const to = Math.min(first + count - 1, messages.last);
   let next = Math.max(first, messages.first);
   const compare = (sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean => {
     const stored = splitStored(buffer, start, end);
-    if (sequence !== next || stored.timestamp !== time) return false;
+    // A placeholder for a compacted message does not have that message's time.
+    if (sequence !== next || (stored.timestamp !== timeOf(next) && !isPlaceholder(buffer, stored))) return false;
     const mark = (next - first) * MARKS;
     // What is deleted further on in the log has nothing left to be compared.
-    const isSame = isErased(buffer, stored.fieldsEnd, end) ||
+    const isSame = isPlaceholder(buffer, stored) || isErased(buffer, stored.fieldsEnd, end) ||
       sameBytes(buffer, stored.fieldsStart, stored.fieldsEnd, bytes, bounds[mark]!, bounds[mark + 1]!);
     if (!isSame) return false;
     next++;
@@ -46,7 +51,7 @@ export function firstDifference(messages: MessageLog, agreed: Agreed): Awaitable
     mended = unreadable;
     const mark = (next - first) * MARKS;
     const [start, end] = [bounds[mark]!, bounds[mark + 1]!];
-    if (messages.mend?.(next, time, bytes, start, end)) return true;
+    if (messages.mend?.(next, timeOf(next), bytes, start, end)) return true;
     if (MsgProto.decode(bytes, start, end).data.length > 0) return false;
     next++;
     return true;
@@ -89,7 +94,8 @@ function readWhole(
   let isStopped = false;
   const read = (next: Sequence): Awaitable<Sequence | undefined> => {
     try {
-      const answer = messages.read(
+      const answer = readWithPlaceholders(
+        messages,
         next,
         to,
         Number.MAX_SAFE_INTEGER,

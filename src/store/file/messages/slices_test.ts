@@ -1,16 +1,7 @@
 /** Slices: when one is full, when it goes, and what lies in which. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
-import {
-  limitsWith,
-  messagesOf,
-  put,
-  putMany,
-  SECOND,
-  sequencesOf,
-  START,
-  textOf,
-} from "../../../../tests/support/store_messages.ts";
+import { limitsWith, put, putMany, SECOND, sequencesOf, START } from "../../../../tests/support/store_messages.ts";
 import { Place } from "../../../../tests/support/store_place.ts";
 import { sliceLimits } from "./slice_limits.ts";
 

@@ -1,0 +1,144 @@
+/** Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact. */
+import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
+import type { Millis, Sequence } from "../protocol/units.ts";
+import { checkpoint, type RecoveredCheckpoints, restateAll } from "./checkpoints.ts";
+import { resumeConsumers } from "./consumers.ts";
+import type { Context } from "./context.ts";
+import { type Arrival, limit, type StreamLimits, take, trim } from "./gathering.ts";
+import type { LegacyRemovals } from "./legacy_removals.ts";
+import { retainArrival } from "./needs.ts";
+import type { Channel, Stream } from "./state.ts";
+import { resume, type StreamSummary } from "./stream_summary.ts";
+import { countUsage } from "./stream_usage.ts";
+import { streamNote, upgradeStream } from "./streams.ts";
+import type { SubjectIndex } from "./subject_index.ts";
+
+/** What a stream's metadata records say about removed messages. */
+export interface RecordedRemovals extends RecoveredCheckpoints {
+  readonly legacy: LegacyRemovals;
+}
+
+export class Replay {
+  /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
+  readonly isLegacy: boolean;
+  /** Retention is replayed for the messages after this one. */
+  readonly replayAfter: Sequence;
+  readonly #context: Context;
+  readonly #channel: Channel;
+  readonly #stream: Stream;
+  readonly #index: SubjectIndex;
+  readonly #recorded: RecordedRemovals;
+  readonly #first: Sequence;
+  /** Whether the checkpoint records do not describe the rebuilt index and must be replaced. */
+  readonly #mustRestate: boolean;
+  #isReplaying = false;
+  /** The number of the stream's former limits that have ended. */
+  #former = 0;
+  #limits: StreamLimits;
+
+  /** `first`: the store's first message. With a summary, only the messages after it are to be given to {@link take}. */
+  constructor(context: Context, channel: Channel, first: Sequence, summary: StreamSummary | undefined) {
+    const stream = this.#stream = channel.stream!;
+    const { isTorn, legacy } = this.#recorded = stream.recorded!;
+    const { latest } = stream.checkpoints;
+    const { last: checkpointed = 0 } = latest ?? {};
+    const { last: summarized = 0 } = summary ?? {};
+    this.#context = context;
+    this.#channel = channel;
+    this.#index = stream.index!;
+    this.#first = Math.max(first, latest?.first ?? 0);
+    this.isLegacy = latest === undefined;
+    this.replayAfter = Math.max(checkpointed, summarized);
+    // Without fsync, a checkpoint can outlive messages whose sequences are about to be used again.
+    this.#mustRestate = this.isLegacy || isTorn || legacy.keys.length > 0 || legacy.formerLimits.length > 0 ||
+      checkpointed > channel.last || summarized > checkpointed;
+    while ((legacy.formerLimits[this.#former]?.upTo ?? Infinity) < this.replayAfter) this.#former++;
+    this.#limits = legacy.formerLimits[this.#former]?.limits ?? stream.config;
+    if (summary !== undefined) this.#resume(summary);
+  }
+
+  #resume(summary: StreamSummary): void {
+    const { removed, legacy } = this.#recorded;
+    const index = this.#index;
+    resume(this.#stream, summary);
+    index.removeBefore(this.#first);
+    const gone: Sequence[] = [];
+    index.visit(0, (sequence, subject) => {
+      if (removed.has(sequence) || legacy.has(sequence, subject.bytes)) gone.push(sequence);
+      return true;
+    });
+    for (const sequence of gone) index.remove(sequence);
+  }
+
+  /** Takes the stored messages in ascending order. `time` is when the message was published. */
+  take(sequence: Sequence, arrival: Arrival, time: Millis): void {
+    const { removed, legacy } = this.#recorded;
+    const index = this.#index;
+    if (sequence > this.replayAfter) this.#advanceTo(sequence);
+    if (sequence < this.#first || removed.has(sequence) || legacy.has(sequence, arrival.subject)) return;
+    if (!this.#isReplaying) index.add(sequence, arrival.subject, arrival.size);
+    else if (!this.isLegacy) return retainArrival(this.#channel, sequence, arrival);
+    else {
+      this.#expire(time);
+      take(index, this.#limits, sequence, arrival);
+    }
+    if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
+  }
+
+  /** Messages whose TTL had ended must not count against the limits and push out live ones. */
+  #expire(time: Millis): void {
+    for (const sequence of this.#index.ending.due(time)) {
+      this.#index.remove(sequence);
+      this.#index.ending.delete(sequence);
+    }
+  }
+
+  /** Puts the limits in force that applied when `sequence` was published. */
+  #advanceTo(sequence: Sequence): void {
+    const { formerLimits } = this.#recorded.legacy;
+    const { config } = this.#stream;
+    if (!this.#isReplaying) {
+      this.#isReplaying = true;
+      this.#index.removals = this.#mustRestate ? undefined : [];
+      // A crash can separate an update's new limits from the checkpoint that follows them.
+      if (!this.isLegacy && !config.sealed) limit(this.#index, this.#limits);
+    }
+    while (this.#former < formerLimits.length && formerLimits[this.#former]!.upTo < sequence) {
+      this.#limits = formerLimits[++this.#former]?.limits ?? config;
+      limit(this.#index, this.#limits);
+    }
+  }
+
+  /** All messages were given: completes the index. The effects must be durable before the next publish. */
+  end(): void {
+    const context = this.#context;
+    const channel = this.#channel;
+    const stream = this.#stream;
+    const index = this.#index;
+    this.#advanceTo(Infinity);
+    index.removeBefore(channel.expiredBefore);
+    index.isComplete = true;
+    stream.recorded = undefined;
+    if (this.#mustRestate) this.#restate();
+    else checkpoint(context, channel);
+    upgradeStream(context, channel);
+    countUsage(context.state, stream);
+    replayed(context, channel);
+  }
+
+  #restate(): void {
+    const { name: channel } = this.#channel;
+    const { keys, formerLimits } = this.#recorded.legacy;
+    restateAll(this.#context, this.#channel);
+    for (const key of keys) this.#context.emit({ kind: "note", channel, key, text: undefined });
+    if (formerLimits.length === 0) return;
+    this.#context.emit({ kind: "note", channel, key: STREAM_KEY, text: streamNote(this.#stream) });
+  }
+}
+
+/** The index is complete: the stream's consumers can be served. */
+function replayed(context: Context, channel: Channel): void {
+  resumeConsumers(context, channel);
+  trim(context, channel);
+  context.askMore(channel);
+}
