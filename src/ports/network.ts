@@ -68,7 +68,7 @@ export interface Connection {
   readonly tls?: TlsInfo | undefined;
   /** Whether its bytes travel in the frames of WebSocket. */
   readonly isWebSocket?: boolean;
-  /** Whether WebSocket compression was negotiated. */
+  /** Whether WebSocket's own compression was negotiated. */
   readonly isDeflated?: boolean;
   /** The bytes received so far, including those of an incomplete WebSocket message that `read` cannot return yet. */
   readonly receivedBytes?: number;
@@ -115,8 +115,8 @@ export interface WebSocketRequest {
 }
 
 export interface WebSocketOptions {
-  /** Compresses messages, with clients that can do so. */
-  readonly compression: boolean;
+  /** Whether compression is accepted if the client offers it. */
+  allowsCompression(request: WebSocketRequest): boolean;
   /** The size limit of a message after decompression, in bytes. */
   maxMessageOf(request: WebSocketRequest): number;
   /** How long the handshake may take, milliseconds. */

@@ -29,7 +29,10 @@ export function networkFailure(action: string, cause: unknown): NetworkFailed {
 export async function withTimeLimit<T>(promise: Promise<T>, timeout: Millis, action: string): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const limit = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new NetworkFailed("ETIMEDOUT", `${action}: no answer in ${timeout} ms`)), timeout);
+    timer = setTimeout(
+      () => reject(new NetworkFailed("ETIMEDOUT", `${action}: no answer in ${Math.max(0, Math.round(timeout))} ms`)),
+      timeout,
+    );
   });
   try {
     return await Promise.race([promise, limit]);

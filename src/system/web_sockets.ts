@@ -101,7 +101,7 @@ function upgrade(
     noServer: true,
     clientTracking: false,
     maxPayload: options.maxMessageOf(request),
-    perMessageDeflate: options.compression && DEFLATE_OPTIONS,
+    perMessageDeflate: options.allowsCompression(request) && DEFLATE_OPTIONS,
   });
   server.on("wsClientError", (error) => refuse(handshake, 400, error.message));
   server.handleUpgrade(upgradeRequest, stream, rest, (socket) => {

@@ -5,7 +5,12 @@ import { systemNetwork } from "./network.ts";
 
 const network = systemNetwork();
 const PATIENT = 60_000;
-const usual = { compression: false, maxMessageOf: () => 1_000_000, timeout: PATIENT, refusalOf: () => undefined };
+const usual = {
+  allowsCompression: () => false,
+  maxMessageOf: () => 1_000_000,
+  timeout: PATIENT,
+  refusalOf: () => undefined,
+};
 
 /** Takes one client; `outcome` is its connection, or why there is none. */
 async function listening(
@@ -42,7 +47,7 @@ const data = Uint8Array.from({ length: 300_000 }, (_, i) => i % 251);
 
 for (const compression of [false, true]) {
   Deno.test(`WebSocket: bytes pass both ways, ${compression ? "compressed" : "as they are"}, and the end is said`, () =>
-    listening({ compression }, async (port, outcome) => {
+    listening({ allowsCompression: () => compression }, async (port, outcome) => {
       const client = new WebSocket(`ws://127.0.0.1:${port}/`);
       client.binaryType = "arraybuffer";
       await opened(client);
@@ -142,7 +147,7 @@ async function dialWebSocket(port: number, options: Partial<typeof asClient> = {
 
 for (const [offered, allowed] of [[false, true], [true, false], [true, true]] as const) {
   Deno.test(`WebSocket client: bytes pass both ways, compression offered ${offered} and allowed ${allowed}`, () =>
-    listening({ compression: allowed }, async (port, outcome) => {
+    listening({ allowsCompression: () => allowed }, async (port, outcome) => {
       const client = await dialWebSocket(port, { compression: offered });
       const server = await outcome as Connection;
       assert.deepEqual([client.isDeflated, server.isDeflated], [offered && allowed, offered && allowed]);

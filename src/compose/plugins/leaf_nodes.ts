@@ -23,18 +23,38 @@ export async function leafNodesOf(nats: NatsOptions, system: System): Promise<Le
 }
 
 function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
-  const { host, port, advertise, noAdvertise, tls, account, minVersion, authTimeout } = nats.leafNodes;
+  const { host, port, advertise, noAdvertise, tls, account, minVersion, authTimeout, compression } = nats.leafNodes;
   const own = ownUsersOf(nats);
   return {
     ...{ host, port: portOf(port), noAdvertise, usesClientCredentials: own === undefined },
     authorization: { ...own ?? authorizationOf(nats, "LEAFNODE"), timeout: authTimeout * SECOND },
+    webSocketAuthorization: own ?? authorizationOf(withWebSocketLogins(nats), "LEAFNODE_WS"),
     ...given({
+      compression,
       advertise: advertise || undefined,
       account: account || undefined,
       minVersion: minVersion || undefined,
       tls: clientTlsOf(tls, false, system),
     }),
   };
+}
+
+/**
+ * Leaf nodes on the WebSocket port log in as other leaf nodes do, with that port's `no_auth_user`. If those need no
+ * credentials, the port's own user or token applies: `/leafnode` must not be a way around it.
+ */
+function withWebSocketLogins(nats: NatsOptions): NatsOptions {
+  const { user, password, token, noAuthUser } = nats.webSocket;
+  const isOpen = nats.user === "" && nats.token === "" && nats.users.length === 0 && nats.nkeys.length === 0;
+  return { ...nats, ...(isOpen ? { user, password, token } : {}), noAuthUser: noAuthUser || nats.noAuthUser };
+}
+
+function proxyOf({ proxy }: NatsOptions["leafNodes"]["remotes"][number]): LeafRemoteOptions["proxy"] {
+  if (proxy === undefined || proxy.url === "") return undefined;
+  const { url, username, password, timeout } = proxy;
+  const { hostname, port } = new URL(url);
+  const address = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 80 };
+  return { ...address, username, password, ...given({ timeout: timeout || undefined }) };
 }
 
 /** Those of the block itself; `undefined`: leaf nodes log in as clients do. */
@@ -58,6 +78,8 @@ async function remoteOf(
     ...given({
       account: account || undefined,
       tls: tls && { ...routeTlsOf(tls, system), handshakeFirst: tls.handshakeFirst === true },
+      ...{ compression: remote.compression, webSocketCompression: remote.webSocketCompression },
+      ...{ proxy: proxyOf(remote), firstInfoTimeout: remote.firstInfoTimeout || undefined },
       login: await loginOf(remote, system),
     }),
   };

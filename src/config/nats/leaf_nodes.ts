@@ -4,6 +4,7 @@ import { ConfigError, type ConfigIo, ConfigMap, type Entry, natsKind, type Node,
 import type { NatsLeafOptions, NatsLeafRemote, NatsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readSeconds } from "./cluster.ts";
+import { readCompression, readDuration, readProxy } from "./leaf_nodes_transport.ts";
 import { readListen } from "./listen.ts";
 import { isPublicKey } from "./nkeys.ts";
 import { readSubjects } from "./permissions.ts";
@@ -53,17 +54,11 @@ function readPart(part: Entry, to: NatsLeafOptions, problems: NatsProblems, io: 
       to.remotes = readRemotes(part, problems, io);
       break;
     case "compression":
-      if (asksForCompression(part)) to.unused.push(part.key);
+      to.compression = readCompression(part, problems);
       break;
     default:
       problems.unknownField(part);
   }
-}
-
-/** Whether the other side is to be asked for it; `accept` leaves that to the other side. */
-function asksForCompression({ value }: Node): boolean {
-  const mode = value instanceof ConfigMap ? value.find("mode")?.value : value;
-  return ![false, "off", "disabled", "not supported", "accept"].includes(mode as string | boolean);
 }
 
 function readVersion(entry: Entry, problems: NatsProblems): string | undefined {
@@ -212,8 +207,18 @@ function readRemotePart(part: Entry, remote: NatsLeafRemote, problems: NatsProbl
       remote.disabled = problems.boolean(part) ?? false;
       break;
     case "compression":
-      if (asksForCompression(part)) remote.unused.push(part.key);
+      remote.compression = readCompression(part, problems);
       break;
+    case "ws_compression":
+      remote.webSocketCompression = problems.boolean(part) ?? false;
+      break;
+    case "proxy":
+      remote.proxy = readProxy(part, problems);
+      break;
+    case "first_info_timeout":
+      remote.firstInfoTimeout = readDuration(part, problems);
+      break;
+    case "ws_no_masking":
     case "jetstream_cluster_migrate":
       remote.unused.push(part.key);
       break;
@@ -235,9 +240,6 @@ function readUrls(entry: Entry, problems: NatsProblems): string[] {
 }
 
 function urlFault(url: string): string | undefined {
-  if (/^wss?:/i.test(url)) {
-    return `leafnode url ${quoted(url)}: leaf connections over WebSocket are not supported by this server`;
-  }
   try {
     if (parseNatsUrl(url).host !== "") return undefined;
   } catch (cause) {

@@ -43,12 +43,12 @@ Deno.test("leafnodes: a port for leaf nodes, by any names of the keys", () => {
       minVersion: "2.9.0",
       reconnect: 3,
     },
-    ...{ user: "u", password: "p", account: "$G", authTimeout: 4 },
+    ...{ user: "u", password: "p", account: "$G", authTimeout: 4, compression: { mode: "off" } },
   });
   const users = read(`accounts { A {} }
     leaf { port: -1, authorization { users: [{ user: u, password: p, account: A }] }, compression: s2_best }`);
   assert.deepEqual(users.nats.leafNodes, {
-    ...{ ...off, host: "0.0.0.0", port: -1, authTimeout: 2, unused: ["compression"] },
+    ...{ ...off, host: "0.0.0.0", port: -1, authTimeout: 2, compression: { mode: "s2_best" } },
     users: [{ user: "u", password: "p", account: "A" }],
   });
 });
@@ -73,6 +73,19 @@ Deno.test("leafnodes: remotes, one or several URLs each", () => {
   ]);
 });
 
+Deno.test("leafnodes: a remote over WebSocket, through a proxy, with compression", () => {
+  const [remote] = read(`leafnodes { remotes: [{ url: "wss://a.test/nats", ws_compress: true, first_info_timeout: "3s"
+    proxy { url: "http://p:3128", username: u, password: p, timeout: 4 }
+    compression { mode: on, rtt_thresholds: ["20ms", "50ms"] } }] }`).nats.leafNodes.remotes;
+  assert.deepEqual([remote!.urls, remote!.webSocketCompression, remote!.firstInfoTimeout], [
+    ["wss://a.test/nats"],
+    true,
+    3_000,
+  ]);
+  assert.deepEqual(remote!.proxy, { url: "http://p:3128", username: "u", password: "p", timeout: 4_000 });
+  assert.deepEqual(remote!.compression, { mode: "s2_auto", rttThreshold: 20 });
+});
+
 Deno.test("leafnodes: off when it is absent, false, or has neither a port nor remotes", () => {
   for (const text of ["", "leafnodes: false", "leafnodes {}"]) {
     const { authTimeout, ...rest } = read(text).nats.leafNodes;
@@ -86,7 +99,10 @@ Deno.test("leafnodes: what is wrong is named, with its place or its remedy", () 
     ["leafnodes { prot: 1 }", /x\.conf:\d+:\d+: unknown field "prot"/],
     ["leafnodes { remotes: [{ hub: true }] }", /needs "url": nats-leaf:\/\/host:port/],
     ["leafnodes { remotes: [{ url: 'nats://:7422' }] }", /error parsing leafnode url \["nats:\/\/:7422"\]/],
-    ["leafnodes { remotes: [{ url: 'ws://a.test' }] }", /over WebSocket are not supported/],
+    ["leafnodes { compression: zstd }", /unsupported compression mode "zstd"/],
+    ["leafnodes { remotes: [{ url: 'ws://a', proxy { url: 'https://p' } }] }", /must be http:\/\/host:port/],
+    ["leafnodes { remotes: [{ url: 'ws://a', proxy { url: 'http://u:p@p' } }] }", /in "username" and "password"/],
+    ["leafnodes { remotes: [{ url: 'ws://a', proxy { url: 'http://p', username: u } }] }", /must both be specified/],
     ["leafnodes { remotes: { url: 'nats://a.test' } }", /Expected remotes field to be an array/],
     ["leafnodes { remotes: [{ url: 'nats://a', creds: x, seed: y }] }", /can not have both creds and nkey defined/],
     [

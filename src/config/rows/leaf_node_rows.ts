@@ -60,8 +60,10 @@ const portRows: readonly OptionRow[] = [
     ...LEAF_NODES,
     field: "nats.leafNodes.unused",
     keys: ["compression"],
-    help: "Without effect: leaf connections are not compressed",
-    defaultText: "off",
+    help:
+      "S2 compression: `off`, `accept` (if the other side asks), `s2_fast` (always; `s2_better` and `s2_best` are " +
+      "the same), or `s2_auto` (above a round-trip time of 10 ms); or a map with `mode` and `rtt_thresholds`",
+    defaultText: "s2_auto",
   },
 ];
 
@@ -101,7 +103,8 @@ const remoteRows: readonly OptionRow[] = [
     ...REMOTES,
     field: "nats.leafNodes.remotes",
     keys: ["urls", "url"],
-    help: "`nats-leaf://[user:password@]host[:port]` of the hub, or an array of its servers: one is connected to",
+    help: "`nats-leaf://[user:password@]host[:port]` of the hub, or an array of its servers, of which one is used. " +
+      "`tls://` encrypts; `ws://` and `wss://` use the hub's WebSocket port, by default 80 and 443",
     defaultText: "needed",
   },
   { ...REMOTES, keys: ["no_randomize", "dont_randomize"], help: "Keep to the order of the URLs", defaultText: "false" },
@@ -138,7 +141,31 @@ const remoteRows: readonly OptionRow[] = [
   },
   { ...REMOTES, keys: ["hub"], help: "This server is the hub, although it dials", defaultText: "false" },
   { ...REMOTES, keys: ["disabled"], help: "Leave this hub alone", defaultText: "false" },
-  { ...REMOTES, keys: ["compression"], help: "Without effect, as above", defaultText: "off" },
+  { ...REMOTES, keys: ["compression"], help: "S2 compression, as above", defaultText: "s2_auto" },
+  {
+    ...REMOTES,
+    keys: ["proxy"],
+    help: "Map with `url` (`http://host:port`), `username`, `password` and `timeout`: tunnel through this HTTP proxy",
+    defaultText: "none",
+  },
+  {
+    ...REMOTES,
+    keys: ["ws_compression", "ws_compress", "websocket_compression", "websocket_compress"],
+    help: "Offer compression on `ws://` and `wss://`, which do not use S2",
+    defaultText: "true, unless `compression` is `off` or `accept`",
+  },
+  {
+    ...REMOTES,
+    keys: ["ws_no_masking", "websocket_no_masking"],
+    help: "Without effect: WebSocket frames are always masked",
+    defaultText: "false",
+  },
+  {
+    ...REMOTES,
+    keys: ["first_info_timeout"],
+    help: "How long the hub may take to send its INFO, in addition to 10 s for TLS",
+    defaultText: "5s",
+  },
   {
     ...REMOTES,
     keys: ["jetstream_cluster_migrate", "js_cluster_migrate"],

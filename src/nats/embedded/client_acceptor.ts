@@ -26,8 +26,11 @@ export interface AcceptingServer extends ClientHost {
   nextConnectionId(): number;
 }
 
-/** What a connection goes through before it is a client's. Rejects with NetworkFailed; the connection is closed then. */
-export type Door = (connection: Connection) => Promise<Connection>;
+/**
+ * A handshake that precedes the NATS protocol. Returns `undefined` if the connection is not a client's and was handed on.
+ * Rejects with NetworkFailed; the connection is closed then.
+ */
+export type Door = (connection: Connection) => Promise<Connection | undefined>;
 
 export class ClientAcceptor {
   readonly #listener: Listener;

@@ -136,6 +136,21 @@ export interface ClusterOptions {
   readonly tls?: RouteTlsOptions;
 }
 
+/** S2 compression of a leaf connection. All modes that compress use the same encoder. */
+export interface LeafCompression {
+  readonly mode: "off" | "accept" | "s2_auto" | "s2_fast" | "s2_better" | "s2_best";
+  /** `s2_auto` compresses above this round-trip time; 10 ms by default. */
+  readonly rttThreshold?: Millis;
+}
+
+/** An HTTP proxy that supports CONNECT. */
+export interface LeafProxyOptions extends Address {
+  readonly username?: string;
+  readonly password?: string;
+  /** How long the proxy may take to open the tunnel; 10 s by default. */
+  readonly timeout?: Millis;
+}
+
 /** The port for leaf nodes: other servers that connect as a client would, and pass on what theirs want and say. */
 export interface LeafPortOptions {
   readonly host: string;
@@ -148,6 +163,10 @@ export interface LeafPortOptions {
   readonly tls?: ClientTlsOptions;
   /** Who may connect, and to which account. */
   readonly authorization: AuthorizationOptions;
+  /** For leaf nodes that arrive on the WebSocket port; `authorization` by default. */
+  readonly webSocketAuthorization?: AuthorizationOptions;
+  /** `s2_auto` by default. */
+  readonly compression?: LeafCompression;
   /** True if the port has no users of its own, so that `authorization` is that of clients. */
   readonly usesClientCredentials?: boolean;
   /** The account of those whose user has none; absent: the global one. */
@@ -158,7 +177,7 @@ export interface LeafPortOptions {
 
 /** A hub that this server is a leaf node of. */
 export interface LeafRemoteOptions {
-  /** `nats-leaf://[user:password@]host:port` of its servers; one of them is connected to. */
+  /** `nats-leaf://[user:password@]host:port`, or `tls://`, `ws://` or `wss://`, of its servers; one of them is connected to. */
   readonly urls: readonly string[];
   /** Keeps to the order of `urls`. */
   readonly inOrder?: boolean;
@@ -174,6 +193,13 @@ export interface LeafRemoteOptions {
   readonly denyExports?: readonly string[];
   /** This server is the hub, although it dials. */
   readonly isHub?: boolean;
+  /** `s2_auto` by default. */
+  readonly compression?: LeafCompression;
+  /** Whether to offer compression on WebSocket; by default, if `compression` asks for it. */
+  readonly webSocketCompression?: boolean;
+  readonly proxy?: LeafProxyOptions;
+  /** How long the hub may take to send INFO, in addition to the time for TLS; 5 s by default. */
+  readonly firstInfoTimeout?: Millis;
 }
 
 /** A key or a credentials file as its owner uses it. */

@@ -48,8 +48,10 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
     const { authority } = this.#dependencies;
     const leaves = this.leaves = new Leaves(options, this, {
       ...{ jetstream, domain, localAddresses },
-      authorizationOf: ({ tls, authorization, account }) =>
-        authority.gateOf({ authorization, ...(tls === undefined ? {} : { tls }) }, "LEAFNODE", account),
+      authorizationOf: ({ tls, account, ...port }, type) => {
+        const authorization = (type === "LEAFNODE_WS" ? port.webSocketAuthorization : undefined) ?? port.authorization;
+        return authority.gateOf({ authorization, ...(tls === undefined ? {} : { tls }) }, type, account);
+      },
     }, listener);
     leaves.start();
   }

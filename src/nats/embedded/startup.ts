@@ -25,7 +25,11 @@ export async function startNatsServer(
   try {
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);
-      server.clients.entrance.openWebSocketPort({ ...port, listener: openFrom(opening, port.listener) });
+      server.clients.entrance.openWebSocketPort({
+        ...port,
+        listener: openFrom(opening, port.listener),
+        leaves: () => server.leaves,
+      });
     }
     const { leafNodes } = options;
     if (leafNodes !== undefined) {

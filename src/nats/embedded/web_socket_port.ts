@@ -4,6 +4,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
 import { demandsCertificates, type EmbeddedNatsOptions, limitsOf } from "./embedded_nats_options.ts";
 import { secure } from "./greeting.ts";
+import { type LeafTable, MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "./leaves/mod.ts";
 import { cookieCredentials, type Credentials, type Gate, originFault } from "./security/mod.ts";
 
 const HANDSHAKE_TIMEOUT: Millis = 5_000;
@@ -12,6 +13,7 @@ const HANDSHAKE_TIMEOUT: Millis = 5_000;
  * that were away.
  */
 const FRAME_ROOM = 16 * 1024 * 1024;
+const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
 
 /** The port could not be opened. */
 export class WebSocketPortFailed extends NetworkFailed {}
@@ -19,6 +21,8 @@ export class WebSocketPortFailed extends NetworkFailed {}
 export interface WebSocketPortParts {
   readonly listener: Listener;
   readonly handshake: WebSocketHandshake;
+  /** Takes the connections that ask for `/leafnode`. */
+  leaves(): Pick<LeafTable, "address" | "acceptWebSocket">;
   authorizationOf(options: EmbeddedNatsOptions): Gate;
 }
 
@@ -74,22 +78,26 @@ export class WebSocketPort {
     };
   }
 
-  async #letIn(connection: Connection): Promise<Connection> {
+  async #letIn(connection: Connection): Promise<Connection | undefined> {
     const { options, network, limits } = this.#server;
     const { tls, compression = false, handshakeTimeout = HANDSHAKE_TIMEOUT, cookies, ...rules } = options.webSocket!;
     const secured = tls === undefined
       ? connection
       : await secure(connection, { network, tls: { timeout: handshakeTimeout, ...tls } });
     let shown: Partial<Credentials> | undefined;
+    let isLeaf = false;
     const inside = await this.#parts.handshake(secured, {
-      compression,
+      allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
-      maxMessageOf: () => limits.maxPayload + FRAME_ROOM,
+      maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_ROOM,
       refusalOf: (request) => {
+        isLeaf = request.path.endsWith(WEB_SOCKET_PATH);
+        if (isLeaf && this.#parts.leaves().address === undefined) return NO_LEAF_PORT;
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
       },
     });
+    if (isLeaf) return void this.#parts.leaves().acceptWebSocket(inside);
     if (shown !== undefined) this.#shown.set(inside, shown);
     return inside;
   }
@@ -110,7 +118,7 @@ function overWebSocket(options: EmbeddedNatsOptions): EmbeddedNatsOptions {
 export async function listenForWebSockets(
   { webSocket }: EmbeddedNatsOptions,
   { network }: Pick<AcceptingServer, "network">,
-): Promise<Omit<WebSocketPortParts, "authorizationOf">> {
+): Promise<Pick<WebSocketPortParts, "listener" | "handshake">> {
   const { host, port, tls } = webSocket!;
   try {
     const handshake = await network.webSockets?.();

@@ -13,7 +13,7 @@ import { Message } from "../message.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { Session } from "../sessions/mod.ts";
-import { NatsSubscription, sidKey, USER_INFO, validLiteral, validSubject } from "../subjects/mod.ts";
+import { JETSTREAM_API, NatsSubscription, sidKey, USER_INFO, validLiteral, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
 import { Client, type ClientHost } from "./client.ts";
 import { noRespondersSize, writeNoResponders } from "./client_output.ts";
@@ -189,7 +189,7 @@ export class ClientSession extends Client {
     if (order === undefined) return server.delivery.fromClient(account.name, interested, message);
     const { destination } = order;
     if (destination === "") return true;
-    if (permissions?.mayPublishTo(destination) === false) {
+    if (permissions?.mayPublishTo(destination, account.domainPrefix) === false) {
       this.complain(`Permissions Violation for Publish to ${quoted(destination)}`);
       return true;
     }
@@ -214,7 +214,8 @@ export class ClientSession extends Client {
       this.#tell(textMessage(message.replyText, utf8(this.server.userInfoOf(this))));
     } else if (
       // An account that imports the API has interest in it, and must see "no responders" during an election.
-      subject.startsWith("$JS.API.") && locals.length + remotes.length === 0 && this.server.lacksJetStream(this.account)
+      subject.startsWith(JETSTREAM_API) && locals.length + remotes.length === 0 &&
+      this.server.lacksJetStream(this.account)
     ) {
       this.#tell(textMessage(message.replyText, NO_JETSTREAM));
     } else if (this.request.noResponders) this.#noResponders(message);
@@ -253,7 +254,7 @@ export class ClientSession extends Client {
     // `_GR_.`: only a subject that begins so is looked at closer.
     const reserved = buffer[subjectStart] === 95 && buffer[subjectStart + 1] === 71 &&
       message.subjectText.startsWith("_GR_.");
-    if (reserved || this.permissions?.mayPublish(message) === false) {
+    if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
       this.#violated("Publish", () => `Subject ${quoted(message.subjectText)}`);
       this.complain(`Permissions Violation for Publish to ${quoted(message.subjectText)}`);
       return false;

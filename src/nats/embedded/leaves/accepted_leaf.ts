@@ -1,21 +1,28 @@
 /** A leaf connection that another server has dialed: it has to say who it is, and is told what it may do. */
 import type { Cancel } from "../../../ports/clock.ts";
-import type { Connection } from "../../../ports/network.ts";
 import { isOlderVersion } from "../../../protocol/nats_version.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
 import { quoted, utf8 } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
+import { Verb } from "../../wire/verbs.ts";
+import type { LeafCompression } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { hasWhitespace } from "../subjects/mod.ts";
+import { agreesOnS2, compressesAt } from "./compression.ts";
 import { Leaf, type LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
-import { type LeafConnect, readLeafConnect, type Welcome } from "./leaf_info.ts";
-import { ownSubjects, Passage } from "./passage.ts";
+import { type LeafConnect, readHubInfo, readLeafConnect, type Welcome } from "./leaf_info.ts";
+import type { LeafLink } from "./leaf_link.ts";
+import { deniedInDomain, ownSubjects, Passage } from "./passage.ts";
+
+/** The first letter of INFO, in lower case. */
+const LETTER_I = 105;
 
 /** What such a connection asks of the port that it came by. */
 export interface LeafDoor {
   readonly authTimeout: Millis;
+  readonly compression: LeafCompression;
   /** The oldest release that may connect; `undefined`: any. */
   readonly minVersion: string | undefined;
   /** `undefined`: refused. */
@@ -36,12 +43,13 @@ export class AcceptedLeaf extends Leaf {
   #introduction: LeafConnect | undefined;
   /** The permissions and limits in effect, as text for comparison. */
   #rights = "";
+  #hasNegotiated = false;
   #isKnown = false;
   #end: Cancel = () => {};
   #tellKnown: () => void = () => {};
 
-  constructor(connection: Connection, server: LeafHost, board: LeafBoard, door: LeafDoor, nonce: string) {
-    super(connection, server, board);
+  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, door: LeafDoor, nonce: string) {
+    super(link, server, board, door.compression);
     this.nonce = nonce;
     this.#door = door;
     this.known = new Promise((resolve) => this.#tellKnown = resolve);
@@ -59,8 +67,34 @@ export class AcceptedLeaf extends Leaf {
     return !this.#isKnown;
   }
 
+  protected override mayPrecedeLogin(letter: number): boolean {
+    return super.mayPrecedeLogin(letter) || (letter === LETTER_I && !this.#hasNegotiated);
+  }
+
+  /** A plain ping would corrupt the stream of a peer that has already switched to S2. */
+  override get pingable(): boolean {
+    return this.#isKnown;
+  }
+
+  /** Handles the INFO that may precede CONNECT. Later ones carry nothing that this side uses. */
+  #negotiate(json: Uint8Array): void {
+    if (this.#isKnown || this.#hasNegotiated) return;
+    this.#hasNegotiated = true;
+    const info = readHubInfo(json);
+    if (info === undefined) return this.breakOff("invalid INFO");
+    if (this.link.isWebSocket || !agreesOnS2(this.compressionOptions, info.compression)) return;
+    this.link.startFraming();
+    this.link.compresses = compressesAt(this.compressionOptions, this.roundTrip);
+    this.write(this.#door.hello(this));
+    // CONNECT comes one round trip later than without compression.
+    this.identified();
+    this.expectIdentity(this.#door.authTimeout);
+  }
+
   protected override introduced(parser: FrameParser): void {
-    const connect = readLeafConnect(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd));
+    const json = parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd);
+    if (parser.verb === Verb.Info) return this.#negotiate(json);
+    const connect = readLeafConnect(json);
     if (connect === undefined) return this.breakOff("invalid CONNECT");
     if (this.#isKnown) return;
     const fault = this.#faultOf(connect);
@@ -141,7 +175,9 @@ export class AcceptedLeaf extends Leaf {
       headers: this.server.headers && connect.headers,
       maxPayload: Infinity,
       userLimits: limits,
-      incoming: new Passage(rules?.publish ?? {}, { deny: own }),
+      incoming: new Passage(rules?.publish ?? {}, {
+        deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
+      }),
       outgoing: new Passage(rules?.subscribe ?? {}, { deny: [...own, ...connect.denied] }),
     });
   }
@@ -155,7 +191,8 @@ export class AcceptedLeaf extends Leaf {
   /** Answers to what it was sent may be allowed where all else is not. */
   protected override mayHear(message: Message): boolean {
     return super.mayHear(message) ||
-      (this.#permissions?.rules.responses !== undefined && this.#permissions.mayPublish(message));
+      (this.#permissions?.rules.responses !== undefined &&
+        this.#permissions.mayPublish(message, this.account?.domainPrefix));
   }
 
   protected override complained(text: string): void {

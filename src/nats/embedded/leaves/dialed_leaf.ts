@@ -1,12 +1,12 @@
 /** A leaf connection that this server has dialed: it says who it is, and hears what it may do. */
-import type { Connection } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { SubjectRules } from "../embedded_nats_options.ts";
+import type { LeafCompression, SubjectRules } from "../embedded_nats_options.ts";
 import { Leaf, type LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type HubInfo, readHubInfo } from "./leaf_info.ts";
+import type { LeafLink } from "./leaf_link.ts";
 import { ownSubjects, Passage } from "./passage.ts";
 
 /** How long the other side may take to say whether it takes this server in. */
@@ -17,6 +17,7 @@ export interface LeafDial {
   /** The account here that is connected with one there. */
   readonly account: Account;
   readonly isHub: boolean;
+  readonly compression: LeafCompression;
   readonly denyImports: SubjectRules;
   readonly denyExports: SubjectRules;
   /** Whether the log need not hear that it was tried once more. */
@@ -36,8 +37,8 @@ export class DialedLeaf extends Leaf {
   readonly #dial: LeafDial;
   readonly #info: HubInfo;
 
-  constructor(connection: Connection, server: LeafHost, board: LeafBoard, dial: LeafDial, info: HubInfo) {
-    super(connection, server, board);
+  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, dial: LeafDial, info: HubInfo) {
+    super(link, server, board, dial.compression);
     this.#dial = dial;
     this.#info = info;
     this.remoteName = info.serverName;

@@ -1,12 +1,12 @@
 /** A connection between a hub and a leaf, from either side: what is wanted there, and how messages pass. */
-import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { latin1Bytes, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
+import { latin1Bytes, PING, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
 import { Failure, type FrameLimits, type FrameParser } from "../../wire/parser.ts";
 import { leafVerbs, Verb } from "../../wire/verbs.ts";
 import type { Account, Relation, ServerLink } from "../delivery/mod.ts";
+import type { LeafCompression } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
@@ -14,7 +14,10 @@ import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { GENEROUS, Session } from "../sessions/mod.ts";
 import { type Interest, USER_INFO, validSubject } from "../subjects/mod.ts";
+import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
+import { LeafKeepalive } from "./leaf_keepalive.ts";
+import type { LeafLink } from "./leaf_link.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { Passage } from "./passage.ts";
 import { ToldInterest } from "./told_interest.ts";
@@ -31,6 +34,8 @@ const CHANGES_PER_TURN = 1_000;
 const MUCH = 65_536;
 /** Longer than the system of a line that is not slow takes for what it is handed at once. */
 const QUICK_WRITE: Millis = 50;
+/** An estimate of the bytes that a message takes beyond its payload. */
+const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
 const NO_PASSAGE = new Passage();
 
@@ -65,6 +70,11 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   /** What the other server calls itself; empty until it has. */
   remoteName = "";
   protected readonly board: LeafBoard;
+  protected readonly link: LeafLink;
+  protected readonly compressionOptions: LeafCompression;
+  readonly #keepalive: LeafKeepalive;
+  /** When the keepalive last found that bytes had arrived. */
+  #heardAt: Millis = 0;
   readonly #message = new PeerMessage();
   readonly #wanted: PeerInterests;
   readonly #told: ToldInterest;
@@ -75,9 +85,19 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   /** Messages, since the line last kept up. */
   #leftOut = 0;
 
-  constructor(connection: Connection, server: LeafHost, board: LeafBoard) {
+  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, compression: LeafCompression) {
     const kind = { verbs: leafVerbs, limits: STRANGER_LIMITS, buffers: GENEROUS, pings: PINGS };
-    super(server.nextConnectionId(), connection, server, kind);
+    super(server.nextConnectionId(), link, server, kind);
+    this.link = link;
+    this.compressionOptions = compression;
+    this.#keepalive = new LeafKeepalive({
+      receivedBytes: () => link.receivedBytes,
+      sendPing: (isUrgent) => isUrgent ? this.#writeAhead(PING) : this.write(PING),
+      heard: () => {
+        this.#heardAt = server.clock.now();
+        this.pings.alive();
+      },
+    }, server.clock);
     this.board = board;
     this.#message.origin = this;
     this.#wanted = new PeerInterests(this, (subject) => this.#outgoing.admitsSome(subject));
@@ -110,6 +130,40 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return [...this.#wanted];
   }
 
+  get compression(): string {
+    if (this.link.isDeflated) return "permessage-deflate";
+    return !this.link.isFramed ? "" : this.link.compresses ? "s2_fast" : "s2_uncompressed";
+  }
+
+  override get roundTrip(): Millis {
+    return this.#keepalive.roundTrip || super.roundTrip;
+  }
+
+  /** A write may take long on a slow line. It counts as stalled only while the peer is silent too. */
+  override get stalledSince(): Millis {
+    const { writingSince, pending } = this.outbox;
+    // Messages are dropped at the limit, but other lines are not: a peer that only sends must not queue them for ever.
+    const isOverdue = pending > 2 * this.server.limits.maxPending;
+    return writingSince === 0 || isOverdue ? writingSince : Math.max(writingSince, this.#heardAt);
+  }
+
+  override ping(): void {
+    this.#keepalive.ping(true);
+  }
+
+  #writeAhead(line: Uint8Array): void {
+    if (this.closed) return;
+    this.outbox.writeAhead(line);
+    this.server.turn.mark(this.outbox);
+  }
+
+  #ponged(): void {
+    this.pings.ponged();
+    this.#keepalive.ponged();
+    this.link.maxWrite = this.#keepalive.spacing;
+    this.link.compresses = compressesAt(this.compressionOptions, this.#keepalive.roundTrip);
+  }
+
   /** Begins to exchange messages. */
   protected join(agreement: Agreement): void {
     const { account, relation, cluster, incoming, outgoing } = agreement;
@@ -126,6 +180,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     account.watchers.add(this.#told);
     this.board.joined(this);
     if (this.closed) return;
+    this.link.maxWrite = this.#keepalive.spacing;
+    this.#keepalive.start();
     void this.#told.tellEverything(account, this.board.markOf(account), () => this.#pause());
   }
 
@@ -154,6 +210,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!this.#hasRoomFor(message, maxPending)) return false;
     writePeerMessage(this.outbox, VERBS, message, queues, headers);
     this.received(message.size);
+    this.#keepalive.queued(message.size + LINE_SIZE);
     if (!this.outbox.dirty) this.server.turn.mark(this.outbox);
     if (this.outbox.pending > MUCH && this.#keepsUp) slowDown(this, message, maxPending);
     return true;
@@ -190,11 +247,11 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
         this.#change(parser);
         break;
       case Verb.Ping:
-        this.write(PONG);
+        this.#writeAhead(PONG);
         this.pings.pinged();
         break;
       case Verb.Pong:
-        this.pings.ponged();
+        this.#ponged();
         break;
       case Verb.Info:
       case Verb.Connect:
@@ -279,6 +336,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       account.count(-1, -1);
       account.watchers.delete(this.#told);
     }
+    this.#keepalive.stop();
     this.#wanted.clear(this.server.clock);
     this.board.closed(this);
   }

@@ -1,6 +1,6 @@
 /**
  * INFO and CONNECT between a hub and its leaves. The hub speaks first; the leaf answers with CONNECT, and hears in a second
- * INFO what it may do. Newer servers compress where INFO names a mode, so it must name none.
+ * INFO what it may do. `compression.ts` describes the INFO that may come in between.
  */
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
@@ -11,6 +11,8 @@ export interface HubInfo {
   readonly serverName: string;
   readonly headers: boolean;
   readonly tlsRequired: boolean;
+  /** Its compression mode; empty if it names none. */
+  readonly compression: string;
   readonly nonce: string;
   /** Bytes; `Infinity` where it says nothing. */
   readonly maxPayload: number;
@@ -69,6 +71,7 @@ export interface LeafPortInfo {
   readonly maxPayload: number;
   readonly tls: boolean;
   readonly verifiesTls: boolean;
+  readonly compression: string | undefined;
 }
 
 /** What a leaf is told once it is known. */
@@ -103,6 +106,7 @@ export function hubInfoLine(
     nonce,
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     ...(own.domain === "" ? {} : { domain: own.domain }),
+    compression: port.compression,
     leafnode_urls: port.leafUrls,
     info_on_connect: true,
     ...(welcome === undefined ? {} : {
@@ -124,6 +128,7 @@ export function readHubInfo(json: Uint8Array): HubInfo | undefined {
     serverName: text(raw["server_name"]) || text(raw["server_id"]),
     headers: raw["headers"] === true,
     tlsRequired: raw["tls_required"] === true,
+    compression: text(raw["compression"]),
     nonce: text(raw["nonce"]),
     maxPayload: maxPayload > 0 ? maxPayload : Infinity,
     leafUrls: texts(raw["leafnode_urls"]),
@@ -133,6 +138,12 @@ export function readHubInfo(json: Uint8Array): HubInfo | undefined {
     publish: rulesIn(raw["export"]),
     subscribe: rulesIn(raw["import"]),
   };
+}
+
+/** The INFO with which the dialing side asks for compression. */
+export function compressionInfoLine({ serverId, serverName, version }: OwnLeafInfo, mode: string): Uint8Array {
+  const info = { server_id: serverId, server_name: serverName, version, compression: mode };
+  return encoder.encode(`INFO ${JSON.stringify(info)}\r\n`);
 }
 
 /** What a leaf says besides its credentials. */

@@ -3,15 +3,17 @@ import { LimitedLog } from "../../../ports/limited_log.ts";
 import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
-import { demandsCertificates, type LeafPortOptions } from "../embedded_nats_options.ts";
+import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
 import { greet } from "../greeting.ts";
 import { newNonce } from "../identity.ts";
-import type { Admission, Gate } from "../security/mod.ts";
+import { type Admission, type Gate, tlsFault } from "../security/mod.ts";
 import { AcceptedLeaf, type LeafDoor } from "./accepted_leaf.ts";
+import { DEFAULT_COMPRESSION } from "./compression.ts";
 import type { LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
+import { LeafLink } from "./leaf_link.ts";
 
 const AUTH_TIMEOUT: Millis = 2_000;
 /** How long to wait before accepting again after a failure. */
@@ -20,6 +22,8 @@ const ACCEPT_PAUSE: Millis = 100;
 const MAX_STRANGERS = 256;
 const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
   'add them to its remote, or set "authorization" in "leafnodes" on this server';
+const CERTIFICATE_NEEDED = "the leaf port requires a certificate, and this leaf node showed none that fits to the " +
+  'WebSocket port: set "verify" in "websocket.tls", or "authorization" in "leafnodes"';
 
 /** The port could not be opened. */
 export class LeafPortFailed extends NetworkFailed {}
@@ -28,7 +32,7 @@ export interface LeafPortParts {
   readonly listener: Listener;
   /** This machine's, for a port that is open on all of them. */
   readonly localAddresses: readonly string[];
-  authorizationOf(options: LeafPortOptions): Gate;
+  authorizationOf(options: LeafPortOptions, type: "LEAFNODE" | "LEAFNODE_WS"): Gate;
   own(): OwnLeafInfo;
 }
 
@@ -51,6 +55,7 @@ export class LeafPort implements LeafDoor {
   readonly #strangers = new Set<Connection>();
   #options: LeafPortOptions;
   #authorization: Gate;
+  #webSocketAuthorization: Gate;
   #isClosed = false;
 
   constructor(options: LeafPortOptions, host: LeafHost, board: LeafBoard, parts: LeafPortParts) {
@@ -58,7 +63,8 @@ export class LeafPort implements LeafDoor {
     this.#host = host;
     this.#board = board;
     this.#parts = parts;
-    this.#authorization = parts.authorizationOf(options);
+    this.#authorization = parts.authorizationOf(options, "LEAFNODE");
+    this.#webSocketAuthorization = parts.authorizationOf(options, "LEAFNODE_WS");
     this.#refusals = new LimitedLog(host.log, host.clock, "refused connections");
     void this.#accept();
   }
@@ -84,7 +90,16 @@ export class LeafPort implements LeafDoor {
 
   reload(options: LeafPortOptions): void {
     this.#options = options;
-    this.#authorization = this.#parts.authorizationOf(options);
+    this.#authorization = this.#parts.authorizationOf(options, "LEAFNODE");
+    this.#webSocketAuthorization = this.#parts.authorizationOf(options, "LEAFNODE_WS");
+  }
+
+  get compression(): LeafCompression {
+    return this.#options.compression ?? DEFAULT_COMPRESSION;
+  }
+
+  acceptWebSocket(connection: Connection): void {
+    void this.#welcome(connection);
   }
 
   /** Takes no new leaves. */
@@ -103,9 +118,19 @@ export class LeafPort implements LeafDoor {
     const { nonce, connection } = leaf;
     const explain = (reason: string) => leaf.refusalReason = reason;
     if (this.#options.usesClientCredentials === true) explain(CLIENT_CREDENTIALS_NEEDED);
+    const gate = connection.isWebSocket === true ? this.#webSocketAuthorization : this.#authorization;
+    const { tls = {} } = this.#options;
+    // Where a certificate is all that the leaf port asks for, the WebSocket port must not be a way around it.
+    if (connection.isWebSocket === true && !gate.configured && demandsCertificates(tls)) {
+      const { pinnedCerts = [] } = tls;
+      if (connection.tls?.peer === undefined || tlsFault(connection.tls, { pinnedCerts }) !== undefined) {
+        explain(CERTIFICATE_NEEDED);
+        return undefined;
+      }
+    }
     // Older leaf nodes send the token in `nats://token@host` only as a user name.
     const token = request.token || (request.password === "" ? request.user : "");
-    return this.#authorization.check({
+    return gate.check({
       ...{ request: { ...request, token }, nonce, explain },
       ...{ certificate: connection.tls?.peer, address: connection.remote.host },
     });
@@ -116,8 +141,12 @@ export class LeafPort implements LeafDoor {
     leaf.write(this.hello(leaf));
   }
 
-  hello(leaf: { readonly id: number; readonly nonce: string }, welcome?: Welcome): Uint8Array {
-    const { host, tls } = this.#options;
+  hello(leaf: Pick<AcceptedLeaf, "id" | "nonce" | "connection">, welcome?: Welcome): Uint8Array {
+    const { host } = this.#options;
+    const { isWebSocket } = leaf.connection;
+    // The WebSocket port has its own TLS and its own compression.
+    const tls = isWebSocket === true ? undefined : this.#options.tls;
+    const compression = isWebSocket === true ? undefined : this.compression.mode;
     return hubInfoLine(
       this.#parts.own(),
       {
@@ -125,6 +154,7 @@ export class LeafPort implements LeafDoor {
         port: this.address.port,
         leafUrls: [...this.urls, ...this.#host.cluster.peerLeafUrls],
         maxPayload: this.#host.limits.maxPayload,
+        compression,
         tls: tls !== undefined,
         verifiesTls: demandsCertificates(tls),
       },
@@ -161,7 +191,7 @@ export class LeafPort implements LeafDoor {
       const nonce = newNonce(this.#host.random);
       const { connection, informed } = await this.#secured(raw, nonce);
       if (this.#isClosed) return void connection.close();
-      const leaf = new AcceptedLeaf(connection, this.#host, this.#board, this, nonce);
+      const leaf = new AcceptedLeaf(new LeafLink(connection), this.#host, this.#board, this, nonce);
       const served = leaf.run(informed);
       await Promise.race([leaf.known, leaf.ended]);
       this.#strangers.delete(raw);
@@ -178,12 +208,12 @@ export class LeafPort implements LeafDoor {
   async #secured(raw: Connection, nonce: string): Promise<{ connection: Connection; informed: boolean }> {
     const { network, clock } = this.#host;
     const { tls } = this.#options;
-    if (tls === undefined) return { connection: raw, informed: false };
+    if (tls === undefined || raw.isWebSocket === true) return { connection: raw, informed: false };
     return await greet(raw, {
       network,
       clock,
       tls,
-      info: () => this.hello({ id: this.#host.nextConnectionId(), nonce }),
+      info: () => this.hello({ id: this.#host.nextConnectionId(), nonce, connection: raw }),
     });
   }
 }

@@ -5,7 +5,7 @@ import { eventually } from "../../../../tests/support/deadline.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { hubOptions, leafPort } from "../../../../tests/support/leaves.ts";
-import { quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
+import { bytesOf, quietConnect, RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { rounds } from "../../../../tests/support/series.ts";
 import type { AuthorizationOptions, EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
@@ -99,6 +99,33 @@ Deno.test("a leaf's user limits what it passes on, in both directions", async ()
     );
     assert.equal(await leaf.ask(""), "LMSG down.a 0\r\n\r\n");
     await close(one, leaf);
+  });
+});
+
+Deno.test("a denied JetStream request is also denied under the server's domain", async () => {
+  const permissions = { publish: { deny: ["$JS.API.STREAM.DELETE.*"] } };
+  const authorization = { users: [{ user: "u", permissions }], noAuthUser: "u" };
+  await withEmbedded({ ...hubOptions({ authorization }), authorization, jetstreamDomain: "hub" }, async (server) => {
+    const [one, { leaf }] = await Promise.all([client(server), joined(server)]);
+    assert.match(
+      await one.ask("SUB $JS.> 1\r\nPUB $JS.hub.API.STREAM.DELETE.S 0\r\n\r\n"),
+      /^-ERR 'Permissions Violation/,
+    );
+    await leaf.ask("LMSG $JS.hub.API.STREAM.DELETE.S 0\r\n\r\nLMSG $JS.hub.API.INFO 0\r\n\r\n");
+    assert.equal(await one.ask(""), "MSG $JS.hub.API.INFO 1 0\r\n\r\n");
+    await close(one, leaf);
+  });
+});
+
+Deno.test("a reply subject carries the shown subject only if that differs from the destination", async () => {
+  await withEmbedded(hubOptions(), async (server) => {
+    const { leaf } = await joined(server);
+    await leaf.ask("LS+ in\r\n");
+    const bus = server.openBus("test");
+    bus.publishAs!(bytesOf("in"), bytesOf("in"), bytesOf("$JS.FC.x"), bytesOf(""), 0, 0, 0);
+    bus.publishAs!(bytesOf("in"), bytesOf("a"), bytesOf("$JS.ACK.x"), bytesOf(""), 0, 0, 0);
+    assert.equal(await leaf.ask(""), "LMSG in $JS.FC.x 0\r\n\r\nLMSG in $JS.ACK.x@a 0\r\n\r\n");
+    await close(leaf);
   });
 });
 

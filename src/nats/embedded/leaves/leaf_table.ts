@@ -1,5 +1,5 @@
 /** What the rest of the server knows of its leaf connections: enough for totals and monitoring. */
-import type { Address } from "../../../ports/network.ts";
+import type { Address, Connection } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafNodeOptions } from "../embedded_nats_options.ts";
 import type { Interest } from "../subjects/mod.ts";
@@ -16,6 +16,8 @@ export interface LeafView {
   readonly port: number;
   /** 0 before the first answer to a ping. */
   readonly roundTrip: Millis;
+  /** The S2 mode or the WebSocket extension that this side writes with; empty if there is none. */
+  readonly compression: string;
   readonly inMessages: number;
   readonly outMessages: number;
   readonly inBytes: number;
@@ -33,6 +35,8 @@ export interface LeafTable {
   readonly address: Address | undefined;
   /** The same as `host:port` for the rest of the cluster to pass on. */
   readonly urls: readonly string[];
+  /** Takes over a connection that has asked the WebSocket port for `/leafnode`. Closes it without a leaf port. */
+  acceptWebSocket(connection: Connection): void;
   /** Other servers of the cluster have come or gone. */
   clusterChanged(): void;
   /** Has the log name the port. */
@@ -54,6 +58,7 @@ export const noLeaves: LeafTable = {
   past: { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 },
   address: undefined,
   urls: [],
+  acceptWebSocket: (connection) => void connection.close(),
   clusterChanged() {},
   announce() {},
   reload() {},

@@ -3,6 +3,11 @@ import { hostPort } from "../../../protocol/addresses.ts";
 
 /** Where leaves connect unless told otherwise. */
 const USUAL_PORT = 7422;
+const WEB_PORTS: ReadonlyMap<string, number> = new Map([["ws:", 80], ["wss:", 443]]);
+/** A WebSocket request whose path ends in this comes from a leaf node. */
+export const WEB_SOCKET_PATH = "/leafnode";
+/** nats-server puts all its pending output into one WebSocket message, which is 64 MiB at most by default. */
+export const MAX_WEB_SOCKET_MESSAGE = 80 * 1024 * 1024;
 
 export interface LeafUrl {
   readonly host: string;
@@ -11,6 +16,8 @@ export interface LeafUrl {
   readonly password: string | undefined;
   /** Whether the URL asks for encryption. */
   readonly tls: boolean;
+  /** The path to request, for a `ws://` or `wss://` URL. */
+  readonly webSocketPath?: string;
 }
 
 /** A hub as it stands in a configuration: `nats-leaf://[user:password@]host[:port]`. Throws RangeError when it is none. */
@@ -20,11 +27,13 @@ export function parseLeafUrl(text: string): LeafUrl {
     throw new RangeError(`${JSON.stringify(text)} is no URL of a hub: write nats-leaf://host:port`);
   }
   const user = url.username === "" ? undefined : decodeURIComponent(url.username);
+  const isWebSocket = url.protocol === "ws:" || url.protocol === "wss:";
   return {
     ...addressIn(url),
+    ...(isWebSocket ? { webSocketPath: url.pathname.replace(/\/+$/, "") + WEB_SOCKET_PATH } : {}),
     user,
     password: url.password === "" ? undefined : decodeURIComponent(url.password),
-    tls: url.protocol === "tls:",
+    tls: url.protocol === "tls:" || url.protocol === "wss:",
   };
 }
 
@@ -49,5 +58,8 @@ function urlOf(text: string): URL | undefined {
 }
 
 function addressIn(url: URL): { host: string; port: number } {
-  return { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port) || USUAL_PORT };
+  return {
+    host: url.hostname.replace(/^\[|\]$/g, ""),
+    port: Number(url.port) || (WEB_PORTS.get(url.protocol) ?? USUAL_PORT),
+  };
 }

@@ -1,16 +1,16 @@
 /** All leaf connections of this server: those of its own leaves, and those to the hubs that it is a leaf of. */
 import type { Cancel } from "../../../ports/clock.ts";
-import type { Address, Listener } from "../../../ports/network.ts";
+import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Account } from "../delivery/mod.ts";
-import type { LeafNodeOptions, LeafPortOptions, LeafRemoteOptions } from "../embedded_nats_options.ts";
+import type { LeafNodeOptions, LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { watchWrites } from "../peers/mod.ts";
-import { ACCOUNT_EXPIRED, type Gate } from "../security/mod.ts";
+import { ACCOUNT_EXPIRED } from "../security/mod.ts";
 import { AcceptedLeaf } from "./accepted_leaf.ts";
 import type { Leaf, LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import type { OwnLeafInfo } from "./leaf_info.ts";
-import { LeafPort } from "./leaf_port.ts";
+import { LeafPort, type LeafPortParts } from "./leaf_port.ts";
 import type { LeafTable } from "./leaf_table.ts";
 import { parseLeafUrl } from "./leaf_urls.ts";
 import { RemoteHub } from "./remote_hub.ts";
@@ -22,7 +22,7 @@ export interface LeavesParts {
   readonly jetstream: boolean;
   readonly domain: string;
   readonly localAddresses: readonly string[];
-  authorizationOf(options: LeafPortOptions): Gate;
+  readonly authorizationOf: LeafPortParts["authorizationOf"];
 }
 
 /** Throws RangeError for a remote that is no URL. */
@@ -71,6 +71,11 @@ export class Leaves implements LeafTable, LeafBoard {
     for (const leaf of [...this.#leaves]) if (leaf instanceof AcceptedLeaf) this.#port!.tell(leaf);
     if (name !== this.#clusterName) { for (const hub of this.#hubs) hub.renew(); }
     this.#clusterName = name;
+  }
+
+  acceptWebSocket(connection: Connection): void {
+    if (this.#port === undefined || this.#isClosed) void connection.close();
+    else this.#port.acceptWebSocket(connection);
   }
 
   list(): readonly Leaf[] {

@@ -7,3 +7,4 @@ export type { LeafHost } from "./leaf_host.ts";
 export { LeafPortFailed, listenForLeaves } from "./leaf_port.ts";
 export { type LeafTable, type LeafView, noLeaves } from "./leaf_table.ts";
 export { checkLeafNodes, Leaves } from "./leaves.ts";
+export { MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "./leaf_urls.ts";

@@ -4,7 +4,7 @@ import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
-import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { covers, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
 
 /** Subjects whose answer is remembered. */
 const MAX_REMEMBERED = 256;
@@ -23,6 +23,17 @@ const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((ea
  */
 export function ownSubjects({ name }: Pick<ClusterView, "name">): readonly string[] {
   return name === undefined ? OWN_JETSTREAM : [...OWN_JETSTREAM, ...OWN_NODES];
+}
+
+/**
+ * Returns the denied JetStream requests in the form that a leaf node sends them in, with this server's domain. Denying all
+ * of `$JS.API.>` is the usual way to separate two domains, so that entry does not extend to the domain.
+ */
+export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: string): readonly string[] {
+  const requests = (rules?.deny ?? []).filter((entry) =>
+    entry.startsWith(JETSTREAM_API) && entry !== `${JETSTREAM_API}>`
+  );
+  return domainPrefix === "" ? [] : requests.map((entry) => domainPrefix + entry.slice(JETSTREAM_API.length));
 }
 
 export class Passage {

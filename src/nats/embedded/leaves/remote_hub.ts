@@ -1,21 +1,16 @@
 /** One hub that this server is a leaf of: dialed until it is reached, and again when it is lost, ever more rarely. */
 import type { Cancel } from "../../../ports/clock.ts";
-import { dialInsistently } from "../../../ports/insistent_dial.ts";
-import { type Connection, NetworkFailed } from "../../../ports/network.ts";
+import { NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafRemoteOptions } from "../embedded_nats_options.ts";
-import { FirstLines, withAhead } from "../peers/mod.ts";
-import { tlsFault } from "../security/mod.ts";
+import { DEFAULT_COMPRESSION } from "./compression.ts";
 import { DialedLeaf } from "./dialed_leaf.ts";
+import { type GreetedHub, HubHandshake } from "./hub_handshake.ts";
 import type { LeafBoard } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
-import { type HubInfo, leafConnectLine, type OwnLeafInfo, readHubInfo } from "./leaf_info.ts";
+import { type HubInfo, leafConnectLine, type OwnLeafInfo } from "./leaf_info.ts";
 import { type LeafUrl, nameOf, parseLeafAddress, parseLeafUrl } from "./leaf_urls.ts";
 
-/** Slow lines take their time for a few packets, too. */
-const DIAL_TIMEOUT: Millis = 5_000;
-const INFO_TIMEOUT: Millis = 5_000;
-const TLS_TIMEOUT: Millis = 10_000;
 const RECONNECT_DELAY: Millis = 1_000;
 /** By how much the wait grows with failures in a row: a hub that is back is to be found soon, however long it was away. */
 const MAX_GROWTH = 8;
@@ -46,8 +41,7 @@ export class RemoteHub {
   #mustWait = false;
   #mustHurry = false;
   #timer: Cancel = () => {};
-  /** The connection on which the hub has not said who it is. */
-  #arriving: Connection | undefined;
+  #handshake: HubHandshake | undefined;
   #session: DialedLeaf | undefined;
   #isStopped = false;
 
@@ -76,7 +70,7 @@ export class RemoteHub {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer();
-    void this.#arriving?.close();
+    this.#handshake?.abort("the server is stopping");
     this.#session?.close("Server Shutdown", true);
     await this.#session?.ended;
   }
@@ -90,6 +84,7 @@ export class RemoteHub {
         await this.#connect(url);
       } catch (error) {
         if (!(error instanceof NetworkFailed)) throw error;
+        if (this.#isStopped) return;
         this.#report(
           `Error trying to connect as leafnode to remote server ${JSON.stringify(nameOf(url))}`,
           error.message,
@@ -128,62 +123,18 @@ export class RemoteHub {
 
   /** Resolves when the connection has ended. */
   async #connect(url: LeafUrl): Promise<void> {
-    const { clock } = this.#host;
-    const { tls } = this.options;
-    const raw = await dialInsistently(this.#host, url, {
-      timeout: DIAL_TIMEOUT,
-      ...(tls?.certificate === undefined ? {} : { upgradable: true }),
-    });
-    if (this.#isStopped) return void raw.close();
-    this.#arriving = raw;
-    const cancel = clock.wakeAt(clock.now() + INFO_TIMEOUT + TLS_TIMEOUT, () => void raw.close());
-    let greeted: { connection: Connection; info: HubInfo };
-    try {
-      greeted = await this.#greeted(raw, url);
-    } catch (error) {
-      raw.close();
-      throw error;
-    } finally {
-      this.#arriving = undefined;
-      cancel();
-    }
-    await this.#serve(greeted, url);
+    // A discovered IP address is verified against the name of a configured URL.
+    const { host: serverName } = [url, ...this.#urls].find(({ host }) => !/^[\d.]+$|:/.test(host)) ?? url;
+    this.#handshake = new HubHandshake(this.#host, { url, serverName, options: this.options, own: this.#parts.own() });
+    await this.#serve(await this.#handshake.run().finally(() => this.#handshake = undefined), url);
   }
 
-  /** Reads the hub's INFO, and encrypts the connection where one of the two wants that. */
-  async #greeted(raw: Connection, url: LeafUrl): Promise<{ connection: Connection; info: HubInfo }> {
-    const isFirst = this.options.tls?.handshakeFirst === true;
-    const first = isFirst ? await this.#secured(raw, url) : raw;
-    const lines = new FirstLines(first);
-    const info = readHubInfo(await lines.next("INFO"));
-    if (info === undefined) throw new NetworkFailed("", "invalid INFO");
-    if (!info.forLeaves) throw new NetworkFailed("", "attempted to connect to wrong port: it is not for leaf nodes");
-    const mustSecure = !isFirst && (info.tlsRequired || url.tls || this.options.tls !== undefined);
-    return { connection: mustSecure ? await this.#secured(first, url) : withAhead(first, lines.rest), info };
-  }
-
-  async #secured(raw: Connection, url: LeafUrl): Promise<Connection> {
-    const { tls } = this.options;
-    // An address that the hub has told of stands for the same name.
-    const named = [url, ...this.#urls].find(({ host }) => !/^[\d.]+$|:/.test(host)) ?? url;
-    const connection = await this.#host.network.secureClient(raw, {
-      serverName: named.host,
-      timeout: TLS_TIMEOUT,
-      ...tls,
-      verify: tls?.insecure !== true,
-    });
-    const fault = tls === undefined ? undefined : tlsFault(connection.tls, tls);
-    if (fault === undefined) return connection;
-    connection.close();
-    throw new NetworkFailed("", `TLS handshake error: ${fault}`);
-  }
-
-  async #serve({ connection, info }: { connection: Connection; info: HubInfo }, url: LeafUrl): Promise<void> {
-    if (this.#isStopped) return void connection.close();
+  async #serve({ link, info }: GreetedHub, url: LeafUrl): Promise<void> {
+    if (this.#isStopped) return void link.close();
     const { account, isHub = false, denyImports = [], denyExports = [], login } = this.options;
-    const session = new DialedLeaf(connection, this.#host, this.#board, {
+    const session = new DialedLeaf(link, this.#host, this.#board, {
       account: this.#host.accountOf(account),
-      ...{ isHub, isQuiet: this.#isQuiet },
+      ...{ isHub, isQuiet: this.#isQuiet, compression: this.options.compression ?? DEFAULT_COMPRESSION },
       denyImports: { deny: denyImports },
       denyExports: { deny: denyExports },
       informed: (news) => this.#hears(news),
@@ -206,6 +157,8 @@ export class RemoteHub {
   }
 
   #hears({ leafUrls }: HubInfo): void {
+    // The hub announces its leaf ports, which a site that needs WebSocket cannot reach.
+    if (this.#urls.some(({ webSocketPath }) => webSocketPath !== undefined)) return;
     const configured = new Set(this.#urls.map(nameOf));
     this.#heardOf = leafUrls.slice(0, MAX_HEARD_OF).flatMap((text) => {
       const url = parseLeafAddress(text);

@@ -74,6 +74,13 @@ export class Outbox {
     this.length = copyBytes(bytes, 0, bytes.length, this.buffer, this.length);
   }
 
+  /** Adds a whole line ahead of the full buffers. Each buffer ends with a whole frame, so no frame is split. */
+  writeAhead(line: Uint8Array): void {
+    if (this.#full.length === 0) return this.write(line);
+    this.#full.unshift({ slab: line, length: line.length });
+    this.queued += line.length;
+  }
+
   /** Begins to send what is there, unless a write is under way: then it follows by itself. */
   flush(): void {
     if (!this.#writing && !this.#closed && this.pending > 0) void this.#send();

@@ -34,5 +34,6 @@ function view(leaf: LeafView, withSubjects: boolean) {
     ...(withSubjects && interests.length > 0
       ? { subscriptions_list: interests.map(({ subject }) => readable(subject)) }
       : {}),
+    ...(leaf.compression === "" ? {} : { compression: leaf.compression }),
   };
 }

@@ -12,7 +12,7 @@ export function watchWrites(host: SessionHost, sessions: () => Iterable<Session>
   const look = () => {
     const now = clock.now();
     for (const session of [...sessions()]) {
-      const since = session.outbox.writingSince;
+      const since = session.stalledSince;
       if (since === 0 || now - since < limits.writeDeadline) continue;
       log.warn(`${session} - Slow Consumer Detected: WriteDeadline of ${limits.writeDeadline / 1_000}s exceeded`);
       session.close("Slow Consumer (Write Deadline)");

@@ -1,7 +1,7 @@
 /** What one user may publish and subscribe to. */
 import { matches } from "../../../protocol/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { covers, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { covers, JETSTREAM_API, type NatsSubscription, splitEntry, wireEntries } from "../subjects/mod.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -57,25 +57,30 @@ export class Permissions {
   }
 
   /** Whether the message's subject may be published to. Counts replies, where only those are allowed. */
-  mayPublish(message: Message): boolean {
+  mayPublish(message: Message, domainPrefix = ""): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
       return this.#lastAnswer;
     }
     const subject = message.subjectText;
-    if (this.mayPublishTo(subject)) {
+    if (this.mayPublishTo(subject, domainPrefix)) {
       this.#rememberLast(message, subjectEnd - subjectStart, true);
       return true;
     }
     return this.#replies !== undefined && this.#mayReply(subject);
   }
 
-  /** Whether a subject may be published to, replies aside. */
-  mayPublishTo(subject: string): boolean {
+  /**
+   * Whether a subject may be published to, replies aside. `domainPrefix` is the server's `$JS.<domain>.API.`: a subject
+   * that begins with it is also checked in its `$JS.API.` form, because both reach the same handler.
+   */
+  mayPublishTo(subject: string, domainPrefix = ""): boolean {
     const known = this.#published.get(subject);
     if (known !== undefined) return known;
-    const allowed = (this.#publishAllow?.some((entry) => matches(entry, subject)) ?? true) &&
-      !this.#publishDeny.some((entry) => matches(entry, subject));
+    const hasAlias = domainPrefix !== "" && subject.startsWith(domainPrefix);
+    const alias = hasAlias ? JETSTREAM_API + subject.slice(domainPrefix.length) : undefined;
+    const applies = (entry: string) => matches(entry, subject) || (alias !== undefined && matches(entry, alias));
+    const allowed = (this.#publishAllow?.some(applies) ?? true) && !this.#publishDeny.some(applies);
     if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
     this.#published.set(subject, allowed);
     return allowed;

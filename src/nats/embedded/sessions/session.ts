@@ -19,7 +19,7 @@ const YIELD_TIME: Millis = 2;
  * How long input is still taken in, and dropped, after a refusal: hanging up on unread bytes would take the refusal back.
  */
 const LINGER_TIME: Millis = 100;
-/** `c`: a stranger has to begin with CONNECT. */
+/** The first letter of CONNECT, in lower case. */
 const LETTER_C = 99;
 
 const nothing = new Uint8Array(0);
@@ -108,6 +108,16 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   /** As log lines name it. */
   abstract toString(): string;
 
+  /** Whether an unauthenticated peer may send a line that begins with this letter, given in lower case. */
+  protected mayPrecedeLogin(letter: number): boolean {
+    return letter === LETTER_C;
+  }
+
+  /** The time from which the write deadline counts; 0 while no write is in flight. */
+  get stalledSince(): Millis {
+    return this.outbox.writingSince;
+  }
+
   /** Whether a ping may be sent now. */
   get pingable(): boolean {
     return true;
@@ -155,6 +165,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       await this.#read();
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
+      if (error.code === "EPROTO") return this.breakOff(error.message);
       this.close(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
     }
   }
@@ -315,7 +326,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
 
   /** Takes what is in the buffer from `from` on; answers up to where it is used. `isCutOff`: the next read goes on with it. */
   #push({ bytes, filled }: ReadBuffer, from: number, isCutOff = false): number {
-    if (from < filled && this.isStranger && (bytes[from]! | 32) !== LETTER_C) {
+    if (from < filled && this.isStranger && !this.mayPrecedeLogin(bytes[from]! | 32)) {
       this.refuse();
       return filled;
     }

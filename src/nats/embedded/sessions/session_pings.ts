@@ -69,6 +69,11 @@ export class SessionPings {
     if (this.roundTrip === 0) this.roundTrip = this.#heardAt - this.#startedAt;
   }
 
+  /** The peer has shown in another way that it is alive, so the pings so far do not count as unanswered. */
+  alive(): void {
+    this.#unanswered = 0;
+  }
+
   ponged(): void {
     this.#unanswered = 0;
     if (this.#pingedAt > 0) this.roundTrip = this.#clock.now() - this.#pingedAt;

@@ -4,6 +4,9 @@ import { utf8 } from "../../wire/frames.ts";
 /** By which clients ask their server who they are and what they may do. */
 export const USER_INFO = "$SYS.REQ.USER.INFO";
 
+/** The prefix of JetStream requests that name no domain. */
+export const JETSTREAM_API = "$JS.API.";
+
 /** The parts of an entry `subject` or `subject queue`. */
 export function splitEntry(entry: string): { readonly subject: string; readonly queue: string | undefined } {
   const [subject, queue] = entry.split(/[ \t\r\n]+/).filter((part) => part !== "");

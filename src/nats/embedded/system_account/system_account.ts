@@ -27,6 +27,8 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   /** The next unique id. */
   uniqueId(): string;
   readonly measures: MeasuredAnswers;
+  /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
+  readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -53,6 +55,9 @@ export class SystemAccount {
       for (const [name, path] of PAGES) {
         this.answer(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
       }
+    }
+    if (server.options.jetstream === true) {
+      this.serve("$JS.API.META.LEADER.STEPDOWN", (text) => server.metaStepDown?.(text) ?? []);
     }
     for (const [name, command] of SERVER_COMMANDS) {
       this.answer(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
