@@ -26,7 +26,9 @@ for (const [version, path] of servers) {
       Deno.test(`nats-server ${version} is the ${role}: ${nameOf(transport)}`, async () => {
         await using proxy = new HttpProxy(PROXY_LOGIN);
         const port = freePort();
-        const configs = [hubConfig(transport, port), leafConfig(transport, port, proxy)];
+        // nats-server supports a proxy for WebSocket only: it can lose an INFO that arrives with the proxy's reply.
+        const isProxied = role === "hub" || transport.scheme.startsWith("ws");
+        const configs = [hubConfig(transport, port), leafConfig(transport, port, isProxied ? proxy : undefined)];
         if (role !== "hub") configs.reverse();
         const [theirs, ours] = await Promise.all([
           startNatsServer({ path, config: configs[0]! }),
@@ -36,8 +38,7 @@ for (const [version, path] of servers) {
         try {
           await leafed(ours);
           const payload = await exchange(ours.openBus("here"), there);
-          // nats-server uses the proxy for WebSocket only.
-          if (role === "hub" || transport.scheme.startsWith("ws")) {
+          if (isProxied) {
             assert.equal(proxy.bytes < payload / 4, transport.isCompressed, `${proxy.bytes} bytes carried ${payload}`);
           }
           assert.equal(ours.leaves.list()[0]!.compression !== "", transport.isCompressed);

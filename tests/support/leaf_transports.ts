@@ -55,12 +55,12 @@ export function hubConfig({ scheme, modes, deflate = false }: Transport, port: n
     : leaves;
 }
 
-export function leafConfig({ scheme, modes, deflate = false }: Transport, port: number, proxy: HttpProxy): string {
+export function leafConfig({ scheme, modes, deflate = false }: Transport, port: number, proxy?: HttpProxy): string {
   const [username, password] = PROXY_LOGIN.split(":");
   return `leafnodes { reconnect: 1, remotes: [{
     url: "${scheme}://shop:p@localhost:${port}${scheme.startsWith("ws") ? "/nats" : ""}"
     compression: ${modes[1]}, ws_compression: ${deflate}, first_info_timeout: "30s"
-    proxy { url: "${proxy.url}", username: ${username}, password: ${password} }
+    ${proxy === undefined ? "" : `proxy { url: "${proxy.url}", username: ${username}, password: ${password} }`}
     ${scheme === "wss" || scheme === "tls" ? `tls { ca_file: "${certificatePath("authority.pem")}", timeout: 30 }` : ""}
   }] }\n`;
 }
