@@ -1,0 +1,63 @@
+/** Routes a committed operation to the function that applies it. */
+import type { Operation } from "../protocol/operations.ts";
+import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
+import type { Millis } from "../protocol/units.ts";
+import { createChannel, deleteChannel, expire, publish, setLimits } from "./channel.ts";
+import { correctTime } from "./channel_time.ts";
+import { connect, disconnect } from "./clients.ts";
+import { restartConsumer } from "./consumer_restart.ts";
+import { deleteConsumer, setConsumer } from "./consumers.ts";
+import type { Context } from "./context.ts";
+import { settleOriginal } from "./dead_letters.ts";
+import { deleteMessage } from "./holes.ts";
+import { settleMessages } from "./needs.ts";
+import { purge } from "./purge.ts";
+import { afterStreamChange } from "./stream_changes.ts";
+import { setStream } from "./streams.ts";
+import { subscribe, unsubscribe } from "./subscription_lifecycle.ts";
+
+/** Never throws: what cannot be done is a refusal, and the same one on every node. */
+export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {
+  switch (operation.kind) {
+    case "publish": {
+      const outcome = publish(context, operation, now);
+      if (operation.original === undefined || isRefusal(outcome)) return outcome;
+      settleOriginal(context, operation.original);
+      const from = context.state.channels.get(operation.original.channel);
+      if (from?.stream !== undefined) afterStreamChange(context, from, "expire");
+      return outcome;
+    }
+    case "create channel":
+      return createChannel(context, operation, index, now);
+    case "delete channel":
+      return deleteChannel(context, operation, now);
+    case "connect":
+      return connect(context, operation, now);
+    case "disconnect":
+      return disconnect(context, operation, now);
+    case "subscribe":
+      return subscribe(context, operation, now);
+    case "unsubscribe":
+      return unsubscribe(context, operation, now);
+    case "expire":
+      return expire(context, operation);
+    case "set limits":
+      return setLimits(context, operation, now);
+    case "set stream":
+      return setStream(context, operation, now);
+    case "set consumer":
+      return setConsumer(context, operation, now);
+    case "restart consumer":
+      return restartConsumer(context, operation, now);
+    case "delete consumer":
+      return deleteConsumer(context, operation);
+    case "delete message":
+      return deleteMessage(context, operation);
+    case "settle messages":
+      return settleMessages(context, operation);
+    case "purge":
+      return purge(context, operation);
+    case "correct time":
+      return correctTime(context, operation);
+  }
+}

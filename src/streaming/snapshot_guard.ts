@@ -1,0 +1,66 @@
+/**
+ * Keeps a snapshot that is written in steps consistent while the state changes. The guard owns the machine's context, and hands
+ * it out only to a caller that names what it is about to change. That part is written to the snapshot first.
+ */
+import type { Operation } from "../protocol/operations.ts";
+import type { Context } from "./context.ts";
+import type { SnapshotWriter } from "./snapshot.ts";
+import type { Channel, Consumer, Subscription } from "./state.ts";
+
+export class SnapshotGuard {
+  /** The snapshot that is being written. */
+  writer: SnapshotWriter | undefined;
+  readonly #context: Context;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** For work that changes nothing that a snapshot contains. */
+  get unreplicated(): Context {
+    return this.#context;
+  }
+
+  channel(channel: Channel): Context {
+    this.writer?.before(channel);
+    return this.#context;
+  }
+
+  subscription({ channel }: Subscription): Context {
+    return this.channel(channel);
+  }
+
+  consumer({ outlet }: Consumer): Context {
+    return this.channel(outlet.channel);
+  }
+
+  /** Channels that do not exist are skipped. */
+  channelsOf(changes: readonly { readonly channel: string }[]): Context {
+    if (this.writer !== undefined) { for (const { channel } of changes) this.#named(channel); }
+    return this.#context;
+  }
+
+  /** An operation changes the channels that it names, or those of its client. */
+  operation(operation: Operation): Context {
+    if (this.writer === undefined) return this.#context;
+    if (operation.kind === "publish" && operation.original !== undefined) this.#named(operation.original.channel);
+    if ("channel" in operation) this.#named(operation.channel);
+    else if ("clientId" in operation) {
+      for (const each of this.#context.state.clients.get(operation.clientId)?.subscriptions ?? []) {
+        this.subscription(each);
+      }
+    }
+    return this.#context;
+  }
+
+  /** Completes the snapshot at once. */
+  everything(): Context {
+    while (this.writer?.step() === true);
+    return this.#context;
+  }
+
+  #named(name: string): void {
+    const channel = this.#context.state.channels.get(name);
+    if (channel !== undefined) this.channel(channel);
+  }
+}
