@@ -110,7 +110,7 @@ Deno.test("export-go wants the options of the server whose store it is", async (
   const alone = await type(files, ["export-go", "-store", "file", "-dir", "/data/a/store"]);
   assert.match(alone.printed, /is the store of node a of a cluster: give all options that the node is started with/);
   const memory = await type(files, ["export-go", "-cid", "x"]);
-  assert.match(memory.printed, /only a store in files or a database outlives its server/);
+  assert.match(memory.printed, /only FILE and SQL stores can be exported/);
   const options = ["-store", "file", "-dir", "/data/a/store", "-clustered", "-cluster_log_path", "/data/a/log"];
   const still = await type(files, ["export-go", ...options]);
   assert.equal(still.printed, "nothing has to be written: /data/a/log/test-cluster is a Go server's still\n");

@@ -22,7 +22,7 @@ export function completionOf(commands: () => Promise<readonly Command[]>): Comma
   return {
     name: "completion",
     usage: "(bash | zsh | fish)",
-    summary: "Print what has a shell complete the names of commands and options",
+    summary: "Print a shell completion script",
     details: [
       "",
       "  bash  Add to ~/.bashrc:  source <(nats-streaming-server completion bash)",
@@ -34,7 +34,7 @@ export function completionOf(commands: () => Promise<readonly Command[]>): Comma
     async run([shell = ""], io) {
       const script = SHELLS.get(shell);
       if (script === undefined) {
-        throw new CommandFailed(`${JSON.stringify(shell)} is no shell that is known here`, true);
+        throw new CommandFailed(`${JSON.stringify(shell)} is not a supported shell`, true);
       }
       io.print(script(await commands()));
       return 0;

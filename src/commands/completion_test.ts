@@ -3,10 +3,10 @@ import { findProgram } from "../../tests/support/programs.ts";
 import type { Command, CommandIo } from "./command.ts";
 import { completionOf } from "./completion.ts";
 
-const ORDER: object = { yes: "flag", "up-to": "value" };
+const COMMAND: object = { yes: "flag", "up-to": "value" };
 
 const COMMANDS = [
-  { name: "channel", summary: "Look after a server's channels", verbs: new Map([["ls", {}], ["purge", ORDER]]) },
+  { name: "channel", summary: "Look after a server's channels", verbs: new Map([["ls", {}], ["purge", COMMAND]]) },
   { name: "read", summary: "Read", options: { all: "flag", count: "value" } },
 ] as unknown as Command[];
 
@@ -88,5 +88,5 @@ Deno.test({
 });
 
 Deno.test("a shell that is not known is refused", async () => {
-  await assert.rejects(scriptFor("tcsh"), /"tcsh" is no shell that is known here/);
+  await assert.rejects(scriptFor("tcsh"), /"tcsh" is not a supported shell/);
 });

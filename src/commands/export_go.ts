@@ -14,20 +14,20 @@ import { readServer } from "./read_server.ts";
 export const exportGo: Command = {
   name: "export-go",
   usage: "<the server's own options>",
-  summary: "Write a stopped server's state for the Go server, which then starts with the same command line",
+  summary: "Convert a stopped server's data so that the Go server starts on it with the same command line",
   details: [
-    "Stop all nodes of the cluster, run this on each of them with the options that the node is started with, then start the",
-    "Go servers. What this server had is set aside, and the place is printed. A server alone needs nothing: that is checked.",
+    "Stop all nodes, run this on each with the node's usual options, then start the Go servers. The previous Raft log is",
+    "moved aside and its path is printed. A standalone server needs no conversion; its store is only checked.",
   ],
   async run(args, io) {
     const parsed = parseCommandLine(args, { read: io.read, env: io.environment });
-    if (parsed.kind === "signal") throw new CommandFailed("-sl is no option that a server is started with");
+    if (parsed.kind === "signal") throw new CommandFailed("-sl is not a start-up option");
     if (parsed.kind === "exit") throw new CommandFailed((parsed.stderr || parsed.stdout).trim());
     const { options } = parsed;
     const store = options.streaming.store.toUpperCase();
     if (store !== "FILE" && store !== "SQL") {
       throw new CommandFailed(
-        "only a store in files or a database outlives its server: give -store and its place, as the server has them",
+        "only FILE and SQL stores can be exported: give the server's -store and its location",
         true,
       );
     }

@@ -5,19 +5,20 @@ import type { Files } from "../ports/files.ts";
 import type { InheritedChannel } from "../ports/predecessor.ts";
 import { inspectServer, listChannels } from "../store/mod.ts";
 import { type Command, CommandFailed, type CommandIo } from "./command.ts";
+import { shown } from "./operator/table.ts";
 import { OverlayFiles } from "./overlay_files.ts";
 import { type ReadServer, readServer } from "./read_server.ts";
 
 export const inspect: Command = {
   name: "inspect",
   usage: "[--json] [--log <cluster log path>] <store directory>",
-  summary: "Say what a stopped server's directories hold, and whether this server starts on them; changes nothing",
+  summary: "Show what a stopped server's directories contain and whether this server can start on them; read-only",
   details: [
-    "Reads directories of this server and of the Go server, alone or of a cluster. The exit code is 0 when a server can be",
-    "started on them, else 1.",
-    "  --log <path>  What the node was given as -cluster_log_path. Not needed where it was given none and this is run in",
-    "                the folder that the node was started in",
-    "  --json        Everything, for programs",
+    "Reads the directories of this server and of the Go server, standalone or clustered. The exit code is 0 if a server",
+    "can start on them, and 1 otherwise.",
+    "  --log <path>  The node's -cluster_log_path. Omit it if the node had none and this command runs in",
+    "                the node's working directory",
+    "  --json        Print the full report as JSON",
     `An encrypted store needs the variable ${ENCRYPTION_KEY_VARIABLE}.`,
   ],
   options: { json: "flag", log: "value" },
@@ -48,7 +49,7 @@ function parse(args: readonly string[]): InspectArguments {
     throw new CommandFailed("which directory? Give the one that the server has as -dir", true);
   }
   const odd = [directory, ...more].find((each) => each.startsWith("-")) ?? more[0];
-  if (odd !== undefined) throw new CommandFailed(`${JSON.stringify(odd)} is no option of this command`, true);
+  if (odd !== undefined) throw new CommandFailed(`${JSON.stringify(odd)} is not an option of this command`, true);
   if (at >= 0 && log === undefined) throw new CommandFailed("--log needs a path", true);
   return { directory: directory.replace(/(.)\/+$/, "$1"), log, json };
 }
@@ -192,7 +193,7 @@ function textOf(report: Report): string {
     ...(report.nats_server_store === undefined ? [] : [`warning: ${report.nats_server_store}`]),
     `start: ${report.starts ? "yes" : "no"}, ${report.start}`,
   ];
-  return `${lines.join("\n")}\n`;
+  return `${lines.map(shown).join("\n")}\n`;
 }
 
 function subscriptionText(each: ReturnType<typeof channelReport>["subscriptions"][number]): string {

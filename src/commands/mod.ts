@@ -5,7 +5,7 @@
  */
 import { FileFailed } from "../ports/files.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "./command.ts";
-import { firstWord, ORDER_OPTIONS } from "./typed_options.ts";
+import { ADMIN_OPTIONS, firstWord } from "./typed_options.ts";
 
 export type { CommandIo } from "./command.ts";
 
@@ -37,7 +37,7 @@ export const commandNames: readonly string[] = [...commands.keys()];
 
 /** Runs the command that the first word names; `undefined`: it names none, and all of them are a server's options. */
 export function runCommand(args: readonly string[], io: CommandIo): Promise<number> | undefined {
-  const at = firstWord(args, ORDER_OPTIONS);
+  const at = firstWord(args, ADMIN_OPTIONS);
   const load = commands.get(args[at] ?? "");
   if (load === undefined || args.slice(0, at).some((each) => REQUESTS.includes(each))) return undefined;
   return load().then((command) => run(command, args.toSpliced(at, 1), io));

@@ -5,7 +5,7 @@ import { rowOfFlag } from "../config/mod.ts";
 export type OptionKinds = Readonly<Record<string, "flag" | "value">>;
 
 /** Of every order for servers that run. */
-export const ORDER_OPTIONS: OptionKinds = { json: "flag", yes: "flag", wait: "value", without: "value" };
+export const ADMIN_OPTIONS: OptionKinds = { json: "flag", yes: "flag", wait: "value", without: "value" };
 
 export interface TypedOption {
   readonly name: string;

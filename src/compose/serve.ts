@@ -153,7 +153,7 @@ class Serving implements RunningServer {
     if (cluster.clustered || ftGroup !== "" || partitioning) return;
     const node = await this.#store.nodeOf?.(this.#options, this.#host.system);
     if (node === undefined) return;
-    const { leaveCluster } = await import("./leaving.ts");
+    const { leaveCluster } = await import("./cluster_to_standalone.ts");
     await leaveCluster(this.#options, this.#host.system, node, this.#registry, serve);
   }
 

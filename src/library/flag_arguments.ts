@@ -49,7 +49,7 @@ function wantedInstead({ kind }: OptionRow, value: unknown): string | undefined 
     case "age":
       return isText && DURATION.test(value) ? undefined : 'a number with a unit, e.g. "30s"';
     case "strings":
-      return Array.isArray(value) && value.every((each) => typeof each === "string") ? undefined : "a list of texts";
+      return Array.isArray(value) && value.every((each) => typeof each === "string") ? undefined : "a list of strings";
     default:
       return isText ? undefined : "a text";
   }

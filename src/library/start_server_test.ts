@@ -98,7 +98,7 @@ Deno.test("what cannot be is refused with its value and what to give instead, an
     [{ hb_interval: 30 }, /^option "hb_interval" is 30: give a number with a unit, e\.g\. "30s"$/],
     [{ max_bytes: "much" }, /^option "max_bytes" is "much": give a number of bytes/],
     [{ clustered: "yes" }, /^option "clustered" is "yes": give true or false$/],
-    [{ cluster_peers: "a,b" }, /^option "cluster_peers" is "a,b": give a list of texts$/],
+    [{ cluster_peers: "a,b" }, /^option "cluster_peers" is "a,b": give a list of strings$/],
     [{ dir: null }, /^option "dir" is null: give a text$/],
     [{ version: true }, /^option "version" is for the command line/],
     [{ store: "tape" }, /^unsupported store type: TAPE; there are MEMORY, FILE, SQL$/],

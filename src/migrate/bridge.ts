@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
-import { answerOf, answersOf } from "./api_answers.ts";
+import { answerOf, answersOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type JsMsg, type StreamConfig } from "./library.ts";
 import type { StreamPlan } from "./plan.ts";
@@ -65,7 +65,7 @@ export class Bridge {
   }
 
   /** Carries messages over, for good, or with `untilEmpty` until none is left. Tells what is in the way. */
-  async carry(publish: Publish, clock: Clock, untilEmpty: boolean, troubled: (text: string) => void): Promise<void> {
+  async carry(publish: Publish, clock: Clock, untilEmpty: boolean, warn: (text: string) => void): Promise<void> {
     let told = "";
     for (;;) {
       try {
@@ -73,7 +73,7 @@ export class Bridge {
         await this.#carryOn(publish, untilEmpty);
       } catch (error) {
         if (!(error instanceof CopyFailed) || error.code === "impossible") throw error;
-        if (error.message !== told) troubled(told = error.message);
+        if (error.message !== told) warn(told = error.message);
         await sleep(clock, PAUSE);
       }
     }
@@ -88,19 +88,19 @@ export class Bridge {
         ? consumer.fetch({ max_messages: AT_ONCE, expires: FETCH_TIMEOUT })
         : consumer.consume({ max_messages: AT_ONCE, abort_on_missing_resource: true })
     );
-    const underWay = new Set<Promise<void>>();
+    const inFlight = new Set<Promise<void>>();
     let failure: unknown;
     try {
       for await (const message of answersOf(messages)) {
         const carried = this.#carryOne(message, publish).catch((error: unknown) => {
           failure ??= error;
           messages.stop();
-        }).finally(() => underWay.delete(carried));
-        underWay.add(carried);
+        }).finally(() => inFlight.delete(carried));
+        inFlight.add(carried);
       }
     } finally {
       messages.stop();
-      await Promise.all(underWay);
+      await Promise.all(inFlight);
     }
     if (failure !== undefined) throw failure;
   }

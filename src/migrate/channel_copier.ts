@@ -15,7 +15,7 @@ import { Publishing } from "./publishing.ts";
 import type { Source } from "./source.ts";
 import type { Destination, Target } from "./target.ts";
 
-export interface CopierParts {
+export interface CopierDependencies {
   readonly source: Source;
   readonly target: Target;
   readonly clock: Clock;
@@ -23,34 +23,34 @@ export interface CopierParts {
   /** Is told how many messages are copied besides those before. */
   readonly copied: (count: number) => void;
   /** Is told what keeps a channel from being copied for longer than a moment. */
-  readonly troubled: (text: string) => void;
+  readonly warn: (text: string) => void;
 }
 
 const FIRST_PAUSE: Millis = 100;
 const LONGEST_PAUSE: Millis = 5_000;
 /** How long nothing may go on before the operator is told. */
-const PATIENCE: Millis = 3_000;
+const TIMEOUT: Millis = 3_000;
 /** How often it is tried to restore a stream before its messages are published. */
 const RESTORATIONS = 3;
 /** The same while it does not even begin: what an interrupted copy has begun keeps the name for 5 seconds. */
 const BEGINNINGS = 10;
 
-interface UnderWay {
+interface InFlight {
   readonly destination: Destination;
   readonly publishing: Publishing;
 }
 
 export class ChannelCopier {
   readonly plan: StreamPlan;
-  readonly #parts: CopierParts;
-  #under: UnderWay | undefined;
+  readonly #parts: CopierDependencies;
+  #under: InFlight | undefined;
   /** How far its history is. */
   #restored: Sequence = 0;
   #restorations = 0;
   /** What is in the way, once the operator knows. */
   #told = "";
 
-  constructor(plan: StreamPlan, parts: CopierParts) {
+  constructor(plan: StreamPlan, parts: CopierDependencies) {
     this.plan = plan;
     this.#parts = parts;
   }
@@ -70,10 +70,10 @@ export class ChannelCopier {
    * a while, which is told once as long as it is so.
    */
   async copy(channel: ChannelView): Promise<void> {
-    const { clock, target, troubled } = this.#parts;
+    const { clock, target, warn } = this.#parts;
     let reached: Sequence | undefined;
     let pause = FIRST_PAUSE;
-    let giveUpAt = clock.now() + PATIENCE;
+    let giveUpAt = clock.now() + TIMEOUT;
     for (;;) {
       try {
         this.#under ??= await this.#begin(channel);
@@ -90,9 +90,9 @@ export class ChannelCopier {
         if (last !== undefined && last !== reached) {
           reached = last;
           pause = FIRST_PAUSE;
-          giveUpAt = now + PATIENCE;
+          giveUpAt = now + TIMEOUT;
         } else if (now >= giveUpAt) {
-          if (this.#told === "") troubled(this.#told = error.message);
+          if (this.#told === "") warn(this.#told = error.message);
           throw error;
         }
         await sleep(clock, pause);
@@ -106,7 +106,7 @@ export class ChannelCopier {
     this.#under = undefined;
   }
 
-  async #begin(known: ChannelView): Promise<UnderWay> {
+  async #begin(known: ChannelView): Promise<InFlight> {
     const { source, target, clock, copied } = this.#parts;
     // Another copy may have gone further than this one knows of.
     const channel = await source.look(known);
@@ -123,7 +123,7 @@ export class ChannelCopier {
   /** With its times. Where that is not possible the messages are published, like those that come later. */
   async #restore(channel: ChannelView): Promise<void> {
     const { plan } = this;
-    const { copied, troubled } = this.#parts;
+    const { copied, warn } = this.#parts;
     // Streams in memory come back empty.
     if (plan.storage === "memory") return;
     this.#restorations++;
@@ -141,7 +141,7 @@ export class ChannelCopier {
       if (!(error instanceof CopyFailed)) throw error;
       if (error.code === "again" && this.#restorations < (count === 0 ? BEGINNINGS : RESTORATIONS)) throw error;
       this.#restorations = BEGINNINGS;
-      troubled(`its messages get new times, as the stream cannot be restored: ${error.message}`);
+      warn(`its messages get new times, as the stream cannot be restored: ${error.message}`);
     }
   }
 
@@ -152,7 +152,7 @@ export class ChannelCopier {
       throw new CopyFailed(
         "impossible",
         `stream ${stream} has message ${last}, the channel ends with ${channel.last_seq}: ` +
-          "somebody else publishes to the stream, or the channel lost messages; remove the stream to copy anew",
+          "somebody else publishes to the stream, or the channel lost messages; remove the stream to copy it again",
       );
     }
     const theirs = last === 0 ? undefined : await target.message(stream, last);
@@ -164,11 +164,11 @@ export class ChannelCopier {
     throw new CopyFailed(
       "impossible",
       `message ${last} of stream ${stream} is not the channel's: somebody else publishes to the stream; ` +
-        "stop that, and remove the stream to copy anew",
+        "stop that, and remove the stream to copy it again",
     );
   }
 
-  async #copyOn(channel: ChannelView, { destination, publishing }: UnderWay): Promise<void> {
+  async #copyOn(channel: ChannelView, { destination, publishing }: InFlight): Promise<void> {
     const { source, target } = this.#parts;
     let gaps = 0;
     const put = async (subject: string, data?: Uint8Array) => {
@@ -202,6 +202,6 @@ export class ChannelCopier {
     const wait = pace.waitAt(now);
     pace.count(now + wait);
     if (wait > 0) return sleep(clock, wait).then(() => publishing.room());
-    return publishing.hasRoom ? undefined : publishing.room();
+    return publishing.hasCapacity ? undefined : publishing.room();
   }
 }

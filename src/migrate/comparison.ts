@@ -26,19 +26,23 @@ export interface Comparison {
   readonly difference: string | undefined;
 }
 
-export interface ComparisonParts {
+export interface ComparisonDependencies {
   readonly source: Source;
   readonly target: Target;
   readonly clock: Clock;
   /** Until then a copy that is under way may bring what is missing. */
-  readonly patientUntil: Millis;
+  readonly deadline: Millis;
 }
 
 /** How often it is looked whether the copy has come as far. */
 const ROUND: Millis = 100;
 
 /** `channel`: as it was when the comparison began; more may have been published since. Rejects with CopyFailed. */
-export async function compare(plan: StreamPlan, channel: ChannelView, parts: ComparisonParts): Promise<Comparison> {
+export async function compare(
+  plan: StreamPlan,
+  channel: ChannelView,
+  parts: ComparisonDependencies,
+): Promise<Comparison> {
   const { source, target } = parts;
   const state = await stateAt(plan, channel.last_seq, parts);
   const about = { channel: plan.channel, stream: plan.stream, first: 0, last: 0, messages: 0, hash: "" };
@@ -77,11 +81,11 @@ export async function compare(plan: StreamPlan, channel: ChannelView, parts: Com
 async function stateAt(
   { stream }: StreamPlan,
   last: Sequence,
-  { target, clock, patientUntil }: ComparisonParts,
+  { target, clock, deadline }: ComparisonDependencies,
 ): Promise<StreamInfo["state"] | undefined> {
   for (;;) {
     const state = (await target.info(stream))?.state;
-    if (state === undefined || state.last_seq >= last || clock.now() >= patientUntil) return state;
+    if (state === undefined || state.last_seq >= last || clock.now() >= deadline) return state;
     await sleep(clock, ROUND);
   }
 }
@@ -92,7 +96,7 @@ async function lossBefore(
   last: Sequence,
   channel: ChannelView,
   { maxAge }: StreamPlan,
-  { source, clock }: ComparisonParts,
+  { source, clock }: ComparisonDependencies,
 ): Promise<string | undefined> {
   if (channel.msgs === 0 || channel.first_seq >= first || channel.first_seq > last) return undefined;
   const { messages } = await source.read(channel, channel.first_seq);

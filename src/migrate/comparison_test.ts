@@ -8,7 +8,7 @@ import type { StreamPlan } from "./plan.ts";
 import type { Source } from "./source.ts";
 import type { Target } from "./target.ts";
 
-const PATIENCE = 1_000;
+const TIMEOUT = 1_000;
 
 interface Scene {
   /** First and last message. */
@@ -42,8 +42,8 @@ async function differenceIn({ channel: [first, last], stream, maxAge = 0, age = 
     },
   } as unknown as Target;
   const plan = { channel: "foo", stream: "foo", maxAge } as StreamPlan;
-  const found = compare(plan, view, { source, target, clock, patientUntil: PATIENCE });
-  await clock.advance(2 * PATIENCE);
+  const found = compare(plan, view, { source, target, clock, deadline: TIMEOUT });
+  await clock.advance(2 * TIMEOUT);
   return (await found).difference;
 }
 
@@ -57,7 +57,7 @@ Deno.test("messages that the stream does not have are a difference, wherever the
 });
 
 Deno.test("a copy that is under way is waited for", async () => {
-  const stream = (now: number) => [1, now < PATIENCE / 2 ? 7 : 10] as const;
+  const stream = (now: number) => [1, now < TIMEOUT / 2 ? 7 : 10] as const;
   assert.equal(await differenceIn({ channel: [1, 10], stream }), undefined);
 });
 

@@ -29,7 +29,7 @@ export class CopyWindow {
     return this.#sizes.length === 0;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.isEmpty || (this.#sizes.length < MOST_MESSAGES && this.#bytes < MOST_BYTES);
   }
 

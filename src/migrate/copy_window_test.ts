@@ -10,7 +10,7 @@ Deno.test("a confirmation stands for all messages before it, and the window stay
     const window = new CopyWindow(last);
     let next = last + 1;
     for (const [size, confirmed] of steps) {
-      if (window.hasRoom) {
+      if (window.hasCapacity) {
         assert.equal(window.next, next++);
         window.sent(size);
       }
@@ -33,9 +33,9 @@ Deno.test("what takes the place of missing messages is no message", () => {
 Deno.test("one message goes, however large; a second waits for it", () => {
   const window = new CopyWindow(0);
   window.sent(8_000_000);
-  assert.equal(window.hasRoom, false);
+  assert.equal(window.hasCapacity, false);
   window.confirm(1);
-  assert.equal(window.hasRoom, true);
+  assert.equal(window.hasCapacity, true);
 });
 
 Deno.test("a pace is kept, and short pauses are made up for", () => {

@@ -2,12 +2,12 @@
 import { sleep } from "../ports/clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { ChannelCopier, type CopierParts } from "./channel_copier.ts";
+import { ChannelCopier, type CopierDependencies } from "./channel_copier.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import type { StreamPlan } from "./plan.ts";
 import { Progress } from "./progress.ts";
 
-export interface CopyingParts extends Omit<CopierParts, "copied" | "troubled"> {
+export interface CopyingDependencies extends Omit<CopierDependencies, "copied" | "warn"> {
   /** What to copy of the channels that there are. */
   readonly planned: (channels: readonly ChannelView[]) => readonly StreamPlan[];
   /** Whether to go on with what is published, until the process ends. */
@@ -36,7 +36,7 @@ const REPORT: Millis = 5_000;
 const RETRY: Millis = 2_000;
 
 export class Copying {
-  readonly #parts: CopyingParts;
+  readonly #parts: CopyingDependencies;
   readonly #copiers = new Map<string, ChannelCopier>();
   readonly #progress: Progress;
   /** Channels that cannot be copied. */
@@ -47,7 +47,7 @@ export class Copying {
   /** A bug. */
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(parts: CopyingParts) {
+  constructor(parts: CopyingDependencies) {
     this.#parts = parts;
     this.#progress = new Progress(parts.clock.now());
   }
@@ -138,7 +138,7 @@ export class Copying {
     return new ChannelCopier(plan, {
       ...this.#parts,
       copied: (count) => void (this.#progress.copied += count),
-      troubled: (text) => this.#parts.tell(`channel ${name}: ${text}`),
+      warn: (text) => this.#parts.tell(`channel ${name}: ${text}`),
     });
   }
 

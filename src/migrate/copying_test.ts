@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { CopyFailed } from "./copy_failed.ts";
-import { Copying, type CopyingParts } from "./copying.ts";
+import { Copying, type CopyingDependencies } from "./copying.ts";
 import { Pace } from "./pace.ts";
 
 Deno.test("streaming servers that say at once that nobody leads are asked again after a pause", async () => {
@@ -17,7 +17,7 @@ Deno.test("streaming servers that say at once that nobody leads are asked again 
   };
   const parts = { source, clock, pace: new Pace(0), follows: true, tell() {} };
   const planned = () => [{ channel: "foo", stream: "foo" }];
-  const copying = new Copying({ ...parts, planned } as unknown as CopyingParts).run();
+  const copying = new Copying({ ...parts, planned } as unknown as CopyingDependencies).run();
   const ended = assert.rejects(copying, /^CopyFailed: nobody answers/);
   await clock.advance(2_000);
   await ended;

@@ -10,7 +10,7 @@ import type { StreamPlan } from "./plan.ts";
 import type { Source } from "./source.ts";
 import type { Restoration, Target } from "./target.ts";
 
-export interface HistoryParts {
+export interface HistoryDependencies {
   readonly source: Source;
   readonly target: Target;
   readonly clock: Clock;
@@ -29,7 +29,11 @@ const SIGN_OF_LIFE: Millis = 1_000;
 const LONGEST_FILE: Millis = 60_000;
 
 /** Rejects with CopyFailed; then this has made no stream. */
-export async function restoreHistory(plan: StreamPlan, channel: ChannelView, parts: HistoryParts): Promise<void> {
+export async function restoreHistory(
+  plan: StreamPlan,
+  channel: ChannelView,
+  parts: HistoryDependencies,
+): Promise<void> {
   const { source, target, clock } = parts;
   const restoration = await target.beginRestoration(plan, source.clusterId);
   const sending = new Sending(restoration, clock, Math.min(PIECE_BYTES, target.maxPayload));
@@ -64,7 +68,7 @@ export async function restoreHistory(plan: StreamPlan, channel: ChannelView, par
 
 async function* messagesOf(
   channel: ChannelView,
-  { source, clock, pace, reached }: HistoryParts,
+  { source, clock, pace, reached }: HistoryDependencies,
 ): AsyncGenerator<ChannelMessage> {
   let reading = source.read(channel, channel.first_seq);
   for (;;) {

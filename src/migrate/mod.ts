@@ -9,7 +9,7 @@ export { ChannelCopier } from "./channel_copier.ts";
 export { compare, type Comparison } from "./comparison.ts";
 export { CopyFailed } from "./copy_failed.ts";
 export { Copying } from "./copying.ts";
-export { HandingOver } from "./handing_over.ts";
+export { Handover } from "./handover.ts";
 export { Pace } from "./pace.ts";
 export { type ConsumerPlan, obstacleTo, type Plan, Planner, type StreamPlan } from "./plan.ts";
 export { planText, readPlan } from "./plan_file.ts";

@@ -114,7 +114,7 @@ function placeOf({ client_id, durable_name, queue_name }: SubscriptionView): str
 /** Why a channel's name cannot be a subject of a stream; `undefined`: it can. */
 export function obstacleTo(channel: string): string | undefined {
   if (/\s/.test(channel)) return "its name has blanks";
-  if (/^\$(JS|SYS)(\.|$)/.test(channel)) return "its name is NATS's own";
+  if (/^\$(JS|SYS)(\.|$)/.test(channel)) return "its name is reserved by NATS";
   return undefined;
 }
 
@@ -127,11 +127,11 @@ function lossesOf(channels: readonly ChannelView[], subscriptions: readonly Subs
   const passing = subscriptions.filter(({ is_durable }) => !is_durable).length;
   return [
     ...impossible,
-    ...idle === 0 ? [] : [`No stream removes itself when nobody uses it: ${idle} channels do.`],
+    ...idle === 0 ? [] : [`Streams are not deleted when inactive: ${idle} channels are.`],
     ...passing === 0
       ? []
-      : [`Subscriptions that are not durable (${passing} now) are for the applications to make anew.`],
-    "How often a message was delivered is counted anew.",
+      : [`Subscriptions that are not durable (${passing} now) must be recreated by their applications.`],
+    "Delivery counts start again at 1.",
     "There are no client ids: several processes may use one consumer, and nobody is told that one of them is gone.",
     "Applications acknowledge each message themselves: the client libraries do not do it after a callback any more.",
   ];

@@ -14,7 +14,7 @@ import { CopyFailed } from "./copy_failed.ts";
 import type { ConsumerPlan, Plan, StreamPlan } from "./plan.ts";
 
 const HEAD = [
-  "What becomes of the channels in JetStream. Take out what is to stay behind, change names and limits (0: none), and",
+  "Maps channels to JetStream streams. Delete what should not be migrated, edit names and limits (0: none), and",
   "give the file to the other commands with --plan.",
 ];
 
@@ -103,7 +103,7 @@ function checkNames(streams: readonly StreamPlan[], path: string): void {
   const known = new Set<string>();
   for (const { channel, stream } of streams) {
     for (const name of [`channel ${quoted(channel)}`, `stream ${quoted(stream)}`]) {
-      if (known.has(name)) throw new ConfigError(`${path}: ${name} stands there twice`);
+      if (known.has(name)) throw new ConfigError(`${path}: ${name} appears twice`);
       known.add(name);
     }
   }

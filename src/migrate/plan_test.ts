@@ -56,7 +56,7 @@ Deno.test("a wrong file is refused with place and reason", () => {
     [good.replace('max_age: "0s"', "max_age: long"), /max_age should be a duration/],
     [good.replace("max_msgs", "max_messages"), /max_msgs is missing/],
     [good.replace("replicas: 1", "replicas: 1\ncolour: red"), /"colour" is not known here/],
-    [good.replace(/\{[^]*\}/, "$&\n$&"), /channel "a" stands there twice/],
+    [good.replace(/\{[^]*\}/, "$&\n$&"), /channel "a" appears twice/],
     ["streams: 7", /streams should be a list/],
     ["streams: [", /plan cannot be read/],
   ];

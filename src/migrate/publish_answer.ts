@@ -21,21 +21,21 @@ const WRONG_LAST = 10071;
 
 /** `status`: of an answer without a body, 503 when nobody listens. */
 export function verdictOn(body: Uint8Array, status: number): Verdict {
-  if (status === 503) return { kind: "again", reason: "the NATS server with the stream is away, or needs a restart" };
+  if (status === 503) return { kind: "again", reason: "the stream's NATS server is unavailable, or needs a restart" };
   let answer: { seq?: unknown; error?: { err_code?: number; description?: string } };
   try {
     answer = JSON.parse(new TextDecoder().decode(body));
   } catch {
-    return { kind: "again", reason: "the answer cannot be read" };
+    return { kind: "again", reason: "the reply cannot be parsed" };
   }
   const { seq, error } = answer;
   if (error?.err_code === WRONG_LAST) {
-    return { kind: "again", reason: "one before it is not stored; perhaps the disk is full" };
+    return { kind: "again", reason: "an earlier message was not stored; the disk may be full" };
   }
   if (error !== undefined) {
     const kind = IMPOSSIBLE.has(error.err_code ?? 0) ? "impossible" : "again";
     return { kind, reason: error.description ?? "refused without a reason" };
   }
-  if (typeof seq !== "number") return { kind: "again", reason: "the answer cannot be read" };
+  if (typeof seq !== "number") return { kind: "again", reason: "the reply cannot be parsed" };
   return { kind: "stored", sequence: seq };
 }

@@ -51,13 +51,13 @@ export class Publishing {
   }
 
   /** Whether the next message need not wait. */
-  get hasRoom(): boolean {
-    return this.#failure === undefined && this.#window.hasRoom;
+  get hasCapacity(): boolean {
+    return this.#failure === undefined && this.#window.hasCapacity;
   }
 
   /** Resolves when there is room; rejects with CopyFailed. */
   room(): Promise<void> {
-    return this.#until(() => this.#window.hasRoom);
+    return this.#until(() => this.#window.hasCapacity);
   }
 
   /** Resolves when everything is stored; rejects with CopyFailed. */
@@ -126,7 +126,7 @@ export class Publishing {
       this.#cancel = undefined;
       if (this.#window.isEmpty) return;
       if (this.#clock.now() < this.#heard + SILENCE) return this.#watch();
-      this.#fail("again", "the stream does not confirm what it is sent; perhaps its disk is full");
+      this.#fail("again", "the stream does not acknowledge messages; its disk may be full");
     });
   }
 }

@@ -1,6 +1,6 @@
 /** The NATS servers with JetStream: streams for copies, asked for over its interface. */
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answerOf, answersOf, failureOf, refusalOf } from "./api_answers.ts";
+import { answerOf, answersOf, failureOf, refusalOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import {
   type ApiError,

@@ -15,7 +15,7 @@ import { shownJson } from "../protocol/message_json.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { HttpRequest, HttpResponse } from "../system/mod.ts";
 import { PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
-import { UserOrders } from "./user_orders.ts";
+import { UserCommands } from "./user_commands.ts";
 
 const COOKIE = "nss_session";
 const BODY_MAX = 16 * 1024;
@@ -29,7 +29,7 @@ const OFFERED: ReadonlySet<Order> = new Set<Order>([
 ]);
 const LOOKS: ReadonlySet<Order> = new Set<Order>(["channel.info", "channel.messages"]);
 
-interface LoginParts {
+interface LoginDependencies {
   readonly options: Options;
   readonly system: System;
   /** Whether the page comes over TLS. */
@@ -39,13 +39,13 @@ interface LoginParts {
 }
 
 export class PageLogin {
-  readonly #parts: LoginParts;
+  readonly #parts: LoginDependencies;
   readonly #sessions: PageSessions;
   #checks = 0;
   /** Until when it need not be tried again whether NATS refuses wrong passwords: otherwise it would let anybody in. */
   #guardedUntil: Millis = 0;
 
-  constructor(parts: LoginParts) {
+  constructor(parts: LoginDependencies) {
     this.#parts = parts;
     this.#sessions = new PageSessions(parts.system.clock, parts.system.random);
   }
@@ -66,28 +66,28 @@ export class PageLogin {
     const refusal = refusalOf(request);
     if (refusal !== undefined) return refusal;
     const asked = objectIn(await request.text?.(BODY_MAX));
-    if (asked === undefined) return failure(400, "the request is no JSON object, or too long");
+    if (asked === undefined) return failure(400, "the request is not a JSON object, or is too large");
     if (request.path === "/streaming/logout") {
       this.#sessions.end(id);
       return json(200, {}, this.#cookie("", 0));
     }
     if (request.path === "/streaming/login") return await this.#login(asked);
-    return await this.#order(id, asked);
+    return await this.#command(id, asked);
   }
 
   async #login({ user, password }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
     if (typeof user !== "string" || typeof password !== "string") return failure(400, "user or password is missing");
-    if (this.#checks >= CHECKS_MAX) return failure(429, "too many sign in at this moment: try again");
+    if (this.#checks >= CHECKS_MAX) return failure(429, "too many concurrent sign-ins: try again");
     this.#checks++;
     try {
       if (!await this.#isGuarded(user)) return failure(403, "NATS asks nobody for a password: it has no users");
-      const orders = await this.#connect({ user, password });
-      if (orders === undefined) {
+      const commands = await this.#connect({ user, password });
+      if (commands === undefined) {
         await sleep(this.#parts.system.clock, AFTER_WRONG);
         return failure(401, "user or password is wrong");
       }
       this.#parts.system.log.notice(`Status page: user ${JSON.stringify(user)} has signed in`);
-      return json(200, { user }, this.#cookie(this.#sessions.begin({ user, orders }), SESSION_SECONDS));
+      return json(200, { user }, this.#cookie(this.#sessions.begin({ user, commands }), SESSION_SECONDS));
     } catch (error) {
       if (!(error instanceof StartFailed)) throw error;
       return failure(503, error.message);
@@ -105,32 +105,34 @@ export class PageLogin {
     return wrong === undefined;
   }
 
-  async #connect(login: UserLogin): Promise<UserOrders | undefined> {
+  async #connect(login: UserLogin): Promise<UserCommands | undefined> {
     const { options: asked, system, port } = this.#parts;
     const isPicked = asked.streaming.natsServer === "" && asked.nats.port < 0;
     const options = isPicked ? { ...asked, nats: { ...asked.nats, port: await port() } } : asked;
-    let orders: UserOrders | undefined;
+    let commands: UserCommands | undefined;
     const quiet = () => {};
     const log = {
       ...system.log,
       notice: quiet,
       warn: quiet,
       debug: quiet,
-      error: (line: string) => orders?.complained(line),
+      error: (line: string) => commands?.complained(line),
     };
     const bus = await connectAsUser(options, login, { ...system, log });
-    return orders = bus && new UserOrders(bus, options.streaming.clusterId, system);
+    return commands = bus && new UserCommands(bus, options.streaming.clusterId, system);
   }
 
-  async #order(id: string, { order, request }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
+  async #command(id: string, { order: command, request }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
     const session = this.#sessions.find(id);
     if (session === undefined) return failure(401, "sign in first");
-    const name = ORDERS.find((each) => each === order);
+    const name = ORDERS.find((each) => each === command);
     const isOffered = name !== undefined && OFFERED.has(name) && typeof request === "object" && request !== null;
-    if (!isOffered) return failure(400, "there is no such order");
-    const answer = await session.orders.ask(name, request);
+    if (!isOffered) return failure(400, "unknown admin command");
+    const answer = await session.commands.ask(name, request);
     if (answer === "denied") return failure(403, `user ${JSON.stringify(session.user)} may not do that`);
-    if (answer === undefined) return failure(503, "no server answers: the cluster has no leader, or takes no orders");
+    if (answer === undefined) {
+      return failure(503, "no server replied: the cluster has no leader, or admin commands are disabled");
+    }
     const { what, bytes } = answer;
     if (what.error !== undefined) return failure(409, what.error);
     if (!LOOKS.has(name)) {
@@ -152,16 +154,16 @@ export class PageLogin {
 
 /** What another site has a browser send is refused, and so is what comes from no page at all. */
 function refusalOf({ method, header, address = "" }: HttpRequest): HttpResponse | undefined {
-  if (method !== "POST") return failure(405, "only POST is possible here");
+  if (method !== "POST") return failure(405, "only POST is allowed");
   const origin = header?.("Origin") ?? "";
   const site = header?.("Sec-Fetch-Site") ?? null;
   // Browsers say so themselves, but not over plain HTTP to another machine. Behind a proxy the host may be another one.
   const isSame = site === null
     ? URL.canParse(origin) && URL.canParse(address) && new URL(origin).host === new URL(address).host
     : site === "same-origin";
-  if (!isSame) return failure(403, "this does not come from the status page");
+  if (!isSame) return failure(403, "the request does not come from the status page");
   const isJson = header?.("Content-Type")?.startsWith("application/json") === true;
-  return isJson ? undefined : failure(415, "only JSON is understood here");
+  return isJson ? undefined : failure(415, "only JSON is accepted");
 }
 
 function cookieOf({ header }: HttpRequest): string {

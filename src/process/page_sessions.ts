@@ -3,11 +3,11 @@ import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { hexOf } from "../protocol/bytes.ts";
 import type { Millis } from "../protocol/units.ts";
-import type { UserOrders } from "./user_orders.ts";
+import type { UserCommands } from "./user_commands.ts";
 
 export interface PageSession {
   readonly user: string;
-  readonly orders: UserOrders;
+  readonly commands: UserCommands;
 }
 
 interface Kept extends PageSession {
@@ -58,7 +58,7 @@ export class PageSessions {
   end(id: string): void {
     const session = this.#sessions.get(id);
     this.#sessions.delete(id);
-    void session?.orders.close();
+    void session?.commands.close();
   }
 
   close(): void {
@@ -68,8 +68,8 @@ export class PageSessions {
 
   #endOld(): void {
     const now = this.#clock.now();
-    for (const [id, { end, usedAt, orders }] of this.#sessions) {
-      if (now >= end || now - usedAt >= IDLE_MAX || !orders.isOpen) this.end(id);
+    for (const [id, { end, usedAt, commands }] of this.#sessions) {
+      if (now >= end || now - usedAt >= IDLE_MAX || !commands.isOpen) this.end(id);
     }
   }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { PageSessions } from "./page_sessions.ts";
-import type { UserOrders } from "./user_orders.ts";
+import type { UserCommands } from "./user_commands.ts";
 
 const MINUTE = 60_000;
 
@@ -12,7 +12,7 @@ function sessions() {
   const kept = new PageSessions(clock, new SeededRandom(1));
   const begin = (user: string) => {
     const orders = { isOpen: true, close: () => Promise.resolve(void closed.push(user)) };
-    return kept.begin({ user, orders: orders as unknown as UserOrders });
+    return kept.begin({ user, commands: orders as unknown as UserCommands });
   };
   return { clock, closed, kept, begin };
 }

@@ -53,8 +53,8 @@ scenario("beside the reference, which takes no orders, a backup says so and a li
   for (const channel of ["foo", "bar", "baz"]) await client.publish(channel, channel);
   const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
   assert.deepEqual(listed.json.map(({ name }: { name: string }) => name), ["bar"]);
-  assert.match(listed.errors, /with unknown channels takes no orders: it is a Go server/);
-  assert.match(listed.errors, /with the channels baz takes no orders: it is a Go server/);
+  assert.match(listed.errors, /with unknown channels does not accept admin commands: it is a Go server/);
+  assert.match(listed.errors, /with the channels baz does not accept admin commands: it is a Go server/);
   const file = `${world.folder}/backup`;
   const refused = await order(["backup", file, "-nats_server", url]);
   const [, ids] = /--without ([\w,]+)\n$/.exec(refused.errors)!;

@@ -313,7 +313,7 @@ mysql("a parameter that the database does not know is refused", async (world, ar
   const misspelt = withSource(args, (source) => `${source}?ssl=true`);
   assert.match(
     await refusal(world, misspelt),
-    /^sql_source: the database does not take the parameter ssl=true: Error /,
+    /^sql_source: the database rejects the parameter ssl=true: Error /,
   );
   await world.server(withSource(args, (source) => `${source}?lock_wait_timeout=5`));
 });

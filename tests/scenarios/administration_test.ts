@@ -154,7 +154,7 @@ scenario("every command is answered though the leader is killed when it is given
   for (const id of [first.id, third]) await cluster.nodes.get(id)!.process.kill();
   const nobody = await order(["channel", "rm", "orders", "--yes", "--wait", "2s", "-nats_server", cluster.url]);
   assert.equal(nobody.code, 2);
-  assert.match(nobody.errors, /nobody answers for cluster "test-cluster": it has no leader at present/);
+  assert.match(nobody.errors, /nobody answers for cluster "test-cluster": it has no leader/);
 });
 
 scenario("subscriptions go on from another message, or end, and clients are closed", async (world) => {
@@ -240,7 +240,7 @@ scenario("commands reach a server with TLS by its own file, whoever vouches for 
     const port = new URL(url).port;
     assert.equal((await order(["channel", "ls", "-c", file, "-p", port])).output, "there are no channels\n");
     const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
-    assert.match(other.errors, /^channel: x509: .*: name its authority with -tls_client_cacert/);
+    assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
     assert.equal(other.code, 2);
   }
   const { url } = await world.server(["-c", tls("server")]);
@@ -265,13 +265,13 @@ scenario("what cannot be done is refused with the reason, and changes nothing", 
   const refusals: [string[], RegExp, number][] = [
     [["channel", "info", "nowhere"], /there is no channel "nowhere"/, 1],
     [["channel", "purge", "<b\u001b[31m", "--up-to", "2", "--yes"], /has no message 2: the newest one is 1/, 1],
-    [["channel", "purge", "<b\u001b[31m", "--up-to", "-1", "--yes"], /"-1" is no sequence/, 1],
+    [["channel", "purge", "<b\u001b[31m", "--up-to", "-1", "--yes"], /"-1" is not a sequence/, 1],
     [["channel", "purge", "<b\u001b[31m", "--yes"], /which messages\?/, 1],
-    [["channel", "purge", "<b\u001b[31m", "--all"], /no terminal to ask at: add --yes/, 1],
-    [["channel", "rm"], /something is missing\nUsage: nats-streaming-server channel rm <channel>/, 1],
+    [["channel", "purge", "<b\u001b[31m", "--all"], /without a terminal: add --yes/, 1],
+    [["channel", "rm"], /an argument is missing\nUsage: nats-streaming-server channel rm <channel>/, 1],
     [["sub", "reset", "<b\u001b[31m", "7", "--all", "--yes"], /has no subscription "7"/, 1],
     [["sub", "reset", "<b\u001b[31m", "s", "--sequence", "3", "--yes"], /has no message 3 yet: the next one is 2/, 1],
-    [["sub", "rm", "<b\u001b[31m", "s"], /no terminal to ask at: add --yes/, 1],
+    [["sub", "rm", "<b\u001b[31m", "s"], /without a terminal: add --yes/, 1],
     [["client", "evict", "<i>", "--yes"], /there is no client "<i>"/, 1],
     [["channel", "rm", "<b\u001b[31m", "--yes"], /1 client is subscribed to it; close them, or add --force\n/, 1],
     [["channel", "ls", "-c", "none.conf"], /^channel: open none\.conf: no such file or directory\n$/, 1],
@@ -280,7 +280,7 @@ scenario("what cannot be done is refused with the reason, and changes nothing", 
       /^channel: -sl does not say which servers are meant\n$/,
       1,
     ],
-    [["channel", "ls", "--verbose"], /--verbose is no option/, 1],
+    [["channel", "ls", "--verbose"], /--verbose is not an option/, 1],
     [["channel", "ls", "-cid", "other", "--wait", "1s"], /nobody answers for cluster "other"/, 2],
   ];
   for (const [args, reason, expected] of refusals) {
@@ -292,7 +292,7 @@ scenario("what cannot be done is refused with the reason, and changes nothing", 
   const denied = await order(["channel", "rm", "<b\u001b[31m", "--yes", ...clerk]);
   assert.match(
     denied.errors,
-    /this NATS user may not do that, .* to publish to _STAN\.admin\.test-cluster\.channel\.rm/,
+    /this NATS user needs the permission to publish to _STAN\.admin\.test-cluster\.channel\.rm/,
   );
   const { output } = await order(["channel", "ls", ...clerk]);
   assert.match(output, /\n<b\\u\{1b\}\[31m +1 /);

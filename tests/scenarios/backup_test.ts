@@ -139,15 +139,15 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
     [["restore", file], /there already: a, b; give others with --as/],
     [["restore", file, "--as", "c"], /several channels would become c/],
     [["restore", file, "--as", ""], /--as needs a name/],
-    [["restore", file, "--as", "c..*"], /c\.\.a is no channel's name/],
+    [["restore", file, "--as", "c..*"], /c\.\.a is not a valid channel name/],
     [["restore", file, "--as", "c.*", "--channels", "z"], /there is no channel z/],
     [["restore", file, "--as", "c.*"], /too many channels; nothing was changed/],
     [["restore", written("torn", whole.subarray(0, whole.length - 5)), "--as", "c.*"], /it ends at byte/],
     [["restore", written("flipped", flipped), "--as", "c.*"], /damaged between byte \d+ and \d+/],
     [["restore", written("future", future), "--as", "c.*"], /made by a later release/],
     [["restore", written("longer", new Uint8Array([...whole, 0])), "--as", "c.*"], /the file does not/],
-    [["restore", written("other", new TextEncoder().encode("x".repeat(100)))], /no backup made by this program/],
-    [["restore", written("small", new TextEncoder().encode("x"))], /no backup made by this program/],
+    [["restore", written("other", new TextEncoder().encode("x".repeat(100)))], /not a backup made by this program/],
+    [["restore", written("small", new TextEncoder().encode("x"))], /not a backup made by this program/],
     [["restore", written("empty", new Uint8Array(0))], /it ends at byte 0/],
   ];
   for (const [args, reason] of refusals) {

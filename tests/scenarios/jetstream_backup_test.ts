@@ -49,7 +49,7 @@ scenario(
     assert.deepEqual([before.subjects, before.sequences], [{ "many.a": 2, "many.b": 1 }, [2, 4, 3]]);
     const other = await world.server(args);
     const renamed = await order(["restore", file, "--as", "copy.*", "-nats_server", other.url]);
-    assert.match(renamed.errors, /stream "?many"? can come back under its own name only/);
+    assert.match(renamed.errors, /stream "?many"? cannot be restored under another name/);
     await ordersTo(other.url)("restore", file);
     assert.deepEqual(await look(other.url), before);
     await other.server.kill();

@@ -252,7 +252,10 @@ scenario("a server without orders is named, not waited for", async (world) => {
   for (const channel of ["foo", "bar"]) await client.publish(channel, channel);
   const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
   assert.equal(listed.json.length, 1);
-  assert.match(listed.errors, /^incomplete: server \w{22} with unknown channels takes no orders: it is a Go server/);
+  assert.match(
+    listed.errors,
+    /^incomplete: server \w{22} with unknown channels does not accept admin commands: it is a Go server/,
+  );
   const refused = await order(["backup", `${world.folder}/backup`, "-nats_server", url]);
-  assert.deepEqual([refused.code, /takes no orders/.test(refused.errors)], [2, true]);
+  assert.deepEqual([refused.code, /does not accept admin commands/.test(refused.errors)], [2, true]);
 });

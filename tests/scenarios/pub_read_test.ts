@@ -65,11 +65,11 @@ scenario("a reading that is interrupted gives its durable back at once", async (
 });
 
 const WRONG: readonly (readonly [command: string, complaint: string])[] = [
-  ["read few --all --count 0", '"0" is no number of messages'],
-  ["read few --since -5m --count 1", '"-5m" is no duration, e.g. 90s or 24h'],
+  ["read few --all --count 0", '"0" is not a positive number of messages'],
+  ["read few --since -5m --count 1", '"-5m" is not a duration, e.g. 90s or 24h'],
   ["read few --durable --all", "--durable needs a value; if --all is one, write --durable=--all"],
   ["pub few --files", "which files? Name them"],
-  ["channel purge few --yes --older-than -24h", '"-24h" is no duration, e.g. 90s or 24h'],
+  ["channel purge few --yes --older-than -24h", '"-24h" is not a duration, e.g. 90s or 24h'],
 ];
 
 scenario("a slip of the pen changes nothing, and is told with its remedy", async () => {
@@ -100,7 +100,7 @@ scenario("who may not is told at once which permission is missing", async (world
   const as = (user: string, pass: string, ...typed: string[]) =>
     order([...typed, "-nats_server", url, "-user", user, "-pass", pass]);
   assert.equal((await as("shop", "p", "pub", "orders", "x")).code, 0);
-  const missing = "this NATS user may not do that, it needs the permission to";
+  const missing = "this NATS user needs the permission to";
   const other = await as("shop", "p", "pub", "other", "x");
   assert.deepEqual([other.code, other.errors.split("\n")[1]], [
     1,

@@ -7,7 +7,7 @@ import { CommandFailed } from "../command.ts";
 import { BackupWriter } from "./backup_file.ts";
 import { checkChoice, choiceOf } from "./channel_choice.ts";
 import { emptyMessages } from "./copied_messages.ts";
-import { singleCommand, type TypedOrder } from "./operator_command.ts";
+import { type Invocation, singleCommand } from "./operator_command.ts";
 import { Progress } from "./progress.ts";
 import { shown } from "./table.ts";
 
@@ -25,33 +25,33 @@ const LOST_AT_ONCE = 100_000;
 export const backup = singleCommand({
   name: "backup",
   usage: "<file> [--channels <names>] [--fast]",
-  summary: "Copy channels of running servers, with their subscriptions, to a new file, or with - to standard output",
+  summary: "Back up a running server's channels, streams and subscriptions to a new file, or to standard output with -",
   details: [
-    "  --channels a,b.*  Only these: names or patterns, with commas between them",
-    "  --fast            Do not spare the servers: publishers may have to wait",
-    "Where a server has lost messages, or cannot read them, the backup has all others, and the exit code is 3.",
+    "  --channels a,b.*  Only these channels: comma-separated names or patterns",
+    "  --fast            Do not throttle; this can delay publishers",
+    "If some messages are lost or unreadable, the backup contains all others and the exit code is 3.",
   ],
   options: { channels: "value", fast: "flag" },
   words: [1, 1],
-  async run(order) {
-    const path = order.words[0]!;
-    const channels = choiceOf(order.option("channels"));
-    const answers = await order.desk.askAll<{ items: (CopiedChannel | CopiedSubscription)[] }>(
+  async run(call) {
+    const path = call.words[0]!;
+    const channels = choiceOf(call.option("channels"));
+    const answers = await call.admin.askAll<{ items: (CopiedChannel | CopiedSubscription)[] }>(
       "backup.state",
       { channels },
       channels,
     );
     const items = answers.flatMap((answer) => answer.items);
     checkChoice(channels, items.flatMap((item) => item.kind === "channel" ? [item.name] : []));
-    const target = order.target(path);
+    const target = call.target(path);
     let lost: number;
     try {
-      const copying = new Copying(order, new BackupWriter((bytes) => target.write(bytes)), items);
-      const copied = await Promise.race([copying.run(items), order.interruption()]);
+      const copying = new Copying(call, new BackupWriter((bytes) => target.write(bytes)), items);
+      const copied = await Promise.race([copying.run(items), call.interruption()]);
       target.finish();
       lost = copying.lost;
-      if (path === "-") order.report(`${copying.told}\n`);
-      else order.tell(copied, copying.told);
+      if (path === "-") call.report(`${copying.told}\n`);
+      else call.tell(copied, copying.told);
     } catch (error) {
       target.abandon();
       throw error;
@@ -72,7 +72,7 @@ interface Piece {
 }
 
 class Copying {
-  readonly #order: TypedOrder;
+  readonly #call: Invocation;
   readonly #writer: BackupWriter;
   readonly #progress: Progress;
   #channels = 0;
@@ -80,16 +80,16 @@ class Copying {
   lost = 0;
   #pause: Millis = 0;
 
-  constructor(order: TypedOrder, writer: BackupWriter, items: readonly (CopiedChannel | CopiedSubscription)[]) {
-    this.#order = order;
+  constructor(call: Invocation, writer: BackupWriter, items: readonly (CopiedChannel | CopiedSubscription)[]) {
+    this.#call = call;
     this.#writer = writer;
     const counts = items.map((item) => item.kind === "channel" ? item.last_seq - item.first_seq + 1 : 0);
-    this.#progress = new Progress(order, counts.reduce((sum, count) => sum + count, 0));
+    this.#progress = new Progress(call, counts.reduce((sum, count) => sum + count, 0));
   }
 
   /** Answers what there was to copy. */
   async run(items: readonly (CopiedChannel | CopiedSubscription)[]): Promise<object> {
-    const { clock, desk: { clusterId } } = this.#order;
+    const { clock, admin: { clusterId } } = this.#call;
     const time = new Date(Number(clock.wall() / 1_000_000n)).toISOString();
     this.#writer.add({ kind: "head", value: { cluster_id: clusterId, time } });
     for (let i = 0; i < items.length;) {
@@ -111,15 +111,15 @@ class Copying {
   }
 
   async #copyMessages({ name, incarnation, first_seq, last_seq }: CopiedChannel): Promise<void> {
-    const { clock } = this.#order;
+    const { clock } = this.#call;
     for (let from: Sequence = first_seq; from <= last_seq;) {
       const asked = clock.now();
-      const answer = await this.#order.desk.ask<Piece>("backup.read", {
+      const answer = await this.#call.admin.ask<Piece>("backup.read", {
         ...{ channel: name, incarnation, last_seq, from, to: last_seq },
       });
       const took = clock.now() - asked;
       if (answer.gone === true) {
-        this.#order.report(`channel ${shown(name)} was removed meanwhile: it is not in the backup\n`);
+        this.#call.report(`channel ${shown(name)} was removed meanwhile: it is not in the backup\n`);
         return this.#writer.add({ kind: "removed", value: {} });
       }
       const { first, next, begins, busy, bytes } = answer;
@@ -127,7 +127,7 @@ class Copying {
       if (next > first) this.#writer.add({ kind: "messages", value: { first, bytes } });
       this.#progress.add(next - first);
       from = next;
-      if (this.#order.option("fast") === undefined) {
+      if (this.#call.option("fast") === undefined) {
         const share = Math.min(1, bytes.length / FULL_PIECE);
         await this.#spare(Math.max(busy, took * share));
       }
@@ -141,7 +141,7 @@ class Copying {
     if (this.#pause < PAUSE_MIN) return;
     const pause = this.#pause;
     this.#pause = 0;
-    await sleep(this.#order.clock, pause);
+    await sleep(this.#call.clock, pause);
   }
 
   /** Lost messages, which were not removed on purpose, leave their numbers. */
@@ -149,7 +149,7 @@ class Copying {
     if (from >= to) return;
     this.lost += to - from;
     const which = from + 1 === to ? `message ${from} is` : `messages ${from} to ${to - 1} are`;
-    this.#order.report(`channel ${shown(channel)}: ${which} lost: the server's log says why\n`);
+    this.#call.report(`channel ${shown(channel)}: ${which} lost: the server's log says why\n`);
     for (let first = from, count; first < to; first += count) {
       count = Math.min(LOST_AT_ONCE, to - first);
       this.#writer.add({ kind: "messages", value: { first, bytes: emptyMessages(count) } });

@@ -103,7 +103,7 @@ export function* readBackup(read: (into: Uint8Array) => number): Generator<Backu
     const bytes = new Uint8Array(length);
     const filled = fill(bytes);
     check(bytes.subarray(0, filled));
-    if (filled < length) throw new CommandFailed(`the backup is not whole: it ends at byte ${at}`);
+    if (filled < length) throw new CommandFailed(`the backup is truncated: it ends at byte ${at}`);
     return bytes;
   };
   take(TITLE_LENGTH, checkTitle);
@@ -128,10 +128,10 @@ export function* readBackup(read: (into: Uint8Array) => number): Generator<Backu
 function checkTitle(bytes: Uint8Array): void {
   const title = new TextDecoder().decode(bytes);
   if (!title.startsWith(TITLE.slice(0, title.length))) {
-    throw new CommandFailed("this is no backup made by this program");
+    throw new CommandFailed("this file is not a backup made by this program");
   }
   if (bytes.length === TITLE_LENGTH && title !== `${TITLE}${VERSION}\n`) {
-    throw new CommandFailed("this backup was made by a later release, which can restore it, too");
+    throw new CommandFailed("this backup was made by a later release; restore it with that release");
   }
 }
 

@@ -6,7 +6,7 @@ import { messagesIn } from "../../protocol/copied_messages.ts";
 import { readLetter } from "../../protocol/letter_headers.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import type { TypedOrder } from "./operator_command.ts";
+import type { Invocation } from "./operator_command.ts";
 import { shown, table } from "./table.ts";
 
 /** Characters of a message in a table. */
@@ -14,7 +14,7 @@ const PREVIEW = 60;
 
 /** So many messages from a sequence on, or as many as there are. Rejects with CommandFailed. */
 export async function readMessages(
-  { desk }: TypedOrder,
+  { admin }: Invocation,
   { name: channel, incarnation, last_seq }: ChannelView,
   first: Sequence,
   count: number,
@@ -22,7 +22,7 @@ export async function readMessages(
   const found: MsgWithHeaders[] = [];
   for (let from = Math.max(first, 1); from <= last_seq && found.length < count;) {
     const request = { channel, incarnation, last_seq, from, to: Math.min(last_seq, from + count - found.length - 1) };
-    const { gone, next, bytes } = await desk.ask<{ next: Sequence }>("channel.messages", request);
+    const { gone, next, bytes } = await admin.ask<{ next: Sequence }>("channel.messages", request);
     if (gone === true) throw new CommandFailed(`channel ${shown(channel)} was removed meanwhile`);
     for (const message of messagesIn(bytes ?? new Uint8Array(0))) found.push(MsgWithHeaders.decode(message));
     from = Math.max(next, from + 1);

@@ -8,8 +8,8 @@ const ls: Verb = {
   usage: "",
   summary: "List all clients",
   words: [0, 0],
-  async run(order) {
-    const answers = await order.askPresent<{ clients: ClientView[] }>("client.ls", {});
+  async run(call) {
+    const answers = await call.askPresent<{ clients: ClientView[] }>("client.ls", {});
     const clients = new Map<string, ClientView>();
     // With partitioning every server knows all clients, and of their subscriptions its own.
     for (const client of answers.flatMap((answer) => answer.clients)) {
@@ -18,23 +18,23 @@ const ls: Verb = {
     }
     const rows = [...clients.values()].sort((a, b) => a.id < b.id ? -1 : 1);
     const text = table(["CLIENT", "SUBSCRIPTIONS"], rows.map(({ id, subs_count }) => [id, subs_count]));
-    order.tell(rows, rows.length === 0 ? "there are no clients" : text);
+    call.tell(rows, rows.length === 0 ? "there are no clients" : text);
   },
 };
 
 const evict: Verb = {
   name: "evict",
   usage: "<client>",
-  summary: "Close a client's connection, which it notices with its next ping; its durables stay",
+  summary: "Close a client's connection, which it detects at its next ping; keeps its durables",
   words: [1, 1],
-  async run(order) {
-    const { client: { id, hb_inbox } } = await order.desk.ask<{ client: ClientView }>("client.info", {
-      client: order.words[0],
+  async run(call) {
+    const { client: { id, hb_inbox } } = await call.admin.ask<{ client: ClientView }>("client.info", {
+      client: call.words[0],
     });
-    order.confirm(`Close client ${shown(id)}?`);
-    await order.askPresent("client.evict", { client: id, hb_inbox });
-    order.tell({ evicted: id }, `client ${shown(id)} is closed`);
+    call.confirm(`Close client ${shown(id)}?`);
+    await call.askPresent("client.evict", { client: id, hb_inbox });
+    call.tell({ evicted: id }, `client ${shown(id)} is closed`);
   },
 };
 
-export const client = operatorCommand("client", "Look after the clients of running servers", [ls, evict]);
+export const client = operatorCommand("client", "Manage the STAN clients of a running server", [ls, evict]);

@@ -4,18 +4,18 @@ import { Nuid } from "../../protocol/nuid.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
 import type { OptionKinds } from "../typed_options.ts";
-import { type OrderLine, parseOrderLine } from "./order_line.ts";
+import { type Arguments, parseArguments } from "./arguments.ts";
 import { shown } from "./table.ts";
 
 const HELP = ["-h", "-help", "--help"];
 const COMMON: OptionKinds = { client: "value", json: "flag" };
 
 const CLIENT_OPTIONS = [
-  "  --client <id>     Connect as this client; otherwise under a name of its own",
-  "  --json            Print for programs",
+  "  --client <id>     Client ID (default: generated)",
+  "  --json            Print JSON",
   "",
-  "The servers' own options say which servers are meant, and as whom: -nats_server, -cid, -user, -pass, -c …",
-  "The exit code is 0 when it is done, 1 when it was refused or something is missing, 2 when nobody answered.",
+  "Server options select the server and the credentials: -nats_server, -cid, -user, -pass, -c …",
+  "Exit code: 0 on success, 1 if a request was refused or messages are missing, 2 if no server replied.",
 ];
 
 interface ClientCommand extends Omit<Command, "run" | "verbs" | "options"> {
@@ -24,7 +24,7 @@ interface ClientCommand extends Omit<Command, "run" | "verbs" | "options"> {
   /** How many words may follow. */
   readonly words: readonly [least: number, most: number];
   /** Answers the exit code. Rejects with CommandFailed. */
-  run(line: OrderLine, io: CommandIo): Promise<number>;
+  run(line: Arguments, io: CommandIo): Promise<number>;
 }
 
 export function clientCommand({ options, words: [least, most], run, ...command }: ClientCommand): Command {
@@ -39,12 +39,14 @@ export function clientCommand({ options, words: [least, most], run, ...command }
         return 0;
       }
       try {
-        const line = parseOrderLine(args, { ...COMMON, ...options }, io);
+        const line = parseArguments(args, { ...COMMON, ...options }, io);
         if (line.words.length < least) throw new CommandFailed("the channel is missing", true);
-        if (line.words.length > most) throw new CommandFailed(`${shown(line.words[most]!)} is too much`, true);
+        if (line.words.length > most) {
+          throw new CommandFailed(`${shown(line.words[most]!)} is an unexpected argument`, true);
+        }
         const [channel] = line.words;
         if (!isChannelName(channel!)) {
-          throw new CommandFailed(`${JSON.stringify(channel)} is no name of a channel`, true);
+          throw new CommandFailed(`${JSON.stringify(channel)} is not a valid channel name`, true);
         }
         return await run(line, io);
       } catch (error) {

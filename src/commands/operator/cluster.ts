@@ -1,6 +1,6 @@
 /** `cluster`: its nodes, and which of them leads. */
 import { CommandFailed } from "../command.ts";
-import { operatorCommand, type TypedOrder, type Verb } from "./operator_command.ts";
+import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
 
 /** What the leader says; more than is named here is for programs. */
@@ -24,10 +24,10 @@ const FORCE = { force: "flag" } as const;
 const info: Verb = {
   name: "info",
   usage: "",
-  summary: "Tell which nodes there are, who leads, how far the others are behind it, and what is wrong",
+  summary: "Show the nodes, the leader, each follower's lag, and alarms",
   words: [0, 0],
-  async run(order) {
-    const cluster = await look(order);
+  async run(call) {
+    const cluster = await look(call);
     const { leader, term, commit, members, alarms } = cluster;
     const rows = members.map(({ id, voter, match = commit, state = "", disk = "ok", silent }) => {
       const role = id === leader ? "leader" : voter ? "follower" : "learner";
@@ -35,62 +35,62 @@ const info: Verb = {
     });
     const nodes = table(["NODE", "ROLE", "BEHIND", "STATE", "DISK"], rows);
     const wrong = alarms.map((alarm) => `\nALARM: ${shown(alarm)}`).join("");
-    order.tell(cluster, `${lines({ cluster: order.desk.clusterId, term, entries: commit })}\n\n${nodes}${wrong}`);
+    call.tell(cluster, `${lines({ cluster: call.admin.clusterId, term, entries: commit })}\n\n${nodes}${wrong}`);
   },
 };
 
 const add: Verb = {
   name: "add",
   usage: "<node> [--force]",
-  summary: "Take a node in again that was removed and has been started; --force: one that nobody has heard of yet",
+  summary: "Add a running node that was removed earlier; --force: add a node that has not been seen yet",
   options: FORCE,
   words: [1, 1],
-  async run(order) {
-    const [node] = order.words;
-    await order.desk.ask("cluster.add", { node, force: order.option("force") !== undefined });
-    order.tell({ added: node }, `node ${shown(node!)} belongs to the cluster`);
+  async run(call) {
+    const [node] = call.words;
+    await call.admin.ask("cluster.add", { node, force: call.option("force") !== undefined });
+    call.tell({ added: node }, `node ${shown(node!)} belongs to the cluster`);
   },
 };
 
 const remove: Verb = {
   name: "remove",
   usage: "<node> [--force]",
-  summary: "Take a node out for good; --force: although too few of the others are alive",
+  summary: "Remove a node permanently; --force: even if the live nodes would not form a quorum",
   options: FORCE,
   words: [1, 1],
-  async run(order) {
-    const node = order.words[0]!;
-    const { members } = await look(order);
+  async run(call) {
+    const node = call.words[0]!;
+    const { members } = await look(call);
     if (!members.some(({ id }) => id === node)) throw new CommandFailed(`the cluster has no node ${shown(node)}`);
-    order.confirm(`Remove node ${shown(node)} from the cluster?`);
-    await order.desk.ask("cluster.remove", { node, force: order.option("force") !== undefined });
-    order.tell({ removed: node }, `node ${shown(node)} does not belong to the cluster any more`);
+    call.confirm(`Remove node ${shown(node)} from the cluster?`);
+    await call.admin.ask("cluster.remove", { node, force: call.option("force") !== undefined });
+    call.tell({ removed: node }, `node ${shown(node)} does not belong to the cluster any more`);
   },
 };
 
 const transfer: Verb = {
   name: "transfer",
   usage: "[<node>]",
-  summary: "Have another node lead, the one that is named or the one that is furthest",
+  summary: "Transfer leadership to the named node, or to the most up-to-date follower",
   words: [0, 1],
-  async run(order) {
-    const [to] = order.words;
-    const { leader: from } = await look(order);
-    if (from === to) return order.tell({ leader: from }, `node ${shown(from)} leads already`);
+  async run(call) {
+    const [to] = call.words;
+    const { leader: from } = await look(call);
+    if (from === to) return call.tell({ leader: from }, `node ${shown(from)} leads already`);
     const request = { from, to };
-    const { cluster: { leader } } = await order.desk.askSuccessor<{ cluster: ClusterView }>(
+    const { cluster: { leader } } = await call.admin.askSuccessor<{ cluster: ClusterView }>(
       "cluster.transfer",
       request,
     );
     if (to !== undefined && leader !== to) {
       throw new CommandFailed(`node ${shown(leader)} leads now: ${shown(to)} did not take over`);
     }
-    order.tell({ leader }, `node ${shown(leader)} leads`);
+    call.tell({ leader }, `node ${shown(leader)} leads`);
   },
 };
 
-export const cluster = operatorCommand("cluster", "Look after the nodes of a cluster", [info, add, remove, transfer]);
+export const cluster = operatorCommand("cluster", "Manage the nodes of a cluster", [info, add, remove, transfer]);
 
-async function look(order: TypedOrder): Promise<ClusterView> {
-  return (await order.desk.ask<{ cluster: ClusterView }>("cluster.info", {})).cluster;
+async function look(call: Invocation): Promise<ClusterView> {
+  return (await call.admin.ask<{ cluster: ClusterView }>("cluster.info", {})).cluster;
 }

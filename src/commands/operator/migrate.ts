@@ -8,8 +8,8 @@ import { CommandFailed } from "../command.ts";
 import {
   chosenOf,
   type JetStreamModule,
+  listAll,
   load,
-  lookAround,
   plannedOf,
   plannerOf,
   sourceOf,
@@ -20,7 +20,7 @@ import {
   withTarget,
 } from "./migrate_places.ts";
 import { bridge, endBridge } from "./migrate_bridge.ts";
-import { operatorCommand, type TypedOrder, type Verb } from "./operator_command.ts";
+import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { type Look, look, nameOf, seen } from "./sub.ts";
 import { shown, table } from "./table.ts";
 
@@ -30,46 +30,47 @@ const ANY: readonly [number, number] = [0, Infinity];
 const plan: Verb = {
   name: "plan",
   usage: `${CHANNELS} [--replicas <number>]`,
-  summary: "Print what channels become in JetStream, as a file that can be edited; nothing is changed",
+  summary: "Print an editable plan that maps channels to streams; changes nothing",
   options: { replicas: "value" },
   words: ANY,
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const { channels, subscriptions } = await lookAround(order);
-    const found = plannerOf(jetstream, order).plan(channels, { subscriptions, wanted: wantedOf(order, channels) });
-    order.tell(found, jetstream.planText(found).trimEnd());
+    const { channels, subscriptions } = await listAll(call);
+    const found = plannerOf(jetstream, call).plan(channels, { subscriptions, wanted: wantedOf(call, channels) });
+    call.tell(found, jetstream.planText(found).trimEnd());
   },
 };
 
 const copy: Verb = {
   name: "copy",
   usage: `${CHANNELS} ${TO_USAGE} [--plan <file>] [--rate <number>] [--once]`,
-  summary:
-    "Copy messages into streams, those that are there and then, until it is ended, those that come; it goes on where it " +
-    "was, whatever happened. --rate: at most so many messages a second; --once: only those that are there",
+  summary: "Copy existing messages to streams, then follow new ones; resumes after any interruption.\n      " +
+    "--rate: maximum messages per second; --once: exit after the existing messages",
   options: { ...TO, plan: "value", replicas: "value", rate: "value", once: "flag" },
   words: ANY,
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const rate = wholeOf(order, "rate", 0);
-    const source = sourceOf(jetstream, order.desk);
-    await withTarget(order, jetstream, async (target) => {
-      for (const { channel, reason } of leftBehind(order, jetstream, await source.channels())) {
-        order.report(`channel ${shown(channel)} is not copied: ${reason}\n`);
+    const rate = wholeOf(call, "rate", 0);
+    const source = sourceOf(jetstream, call.admin);
+    await withTarget(call, jetstream, async (target) => {
+      const skipped = leftBehind(call, jetstream, await source.channels());
+      for (const { channel, reason } of skipped) {
+        call.report(`channel ${shown(channel)} is not copied: ${reason}\n`);
       }
       const copying = new jetstream.Copying({
         source,
         target,
-        clock: order.clock,
+        clock: call.clock,
         pace: new jetstream.Pace(rate),
-        planned: chosenOf(jetstream, order),
-        follows: order.option("once") === undefined,
-        tell: (text) => order.report(`${shown(text)}\n`),
+        planned: chosenOf(jetstream, call),
+        follows: call.option("once") === undefined,
+        tell: (text) => call.report(`${shown(text)}\n`),
       });
       try {
         const copied = await copying.run();
-        order.tell(copied, `copied ${copied.messages} messages`);
-        if (copied.failed.length > 0) throw new CommandFailed(`not copied: ${copied.failed.map(shown).join(", ")}`);
+        call.tell(copied, `copied ${copied.messages} messages`);
+        const failed = [...copied.failed, ...skipped.map(({ channel }) => channel)];
+        if (failed.length > 0) throw new CommandFailed(`not copied: ${failed.map(shown).join(", ")}`);
       } finally {
         copying.close();
       }
@@ -79,11 +80,11 @@ const copy: Verb = {
 
 /** Channels with messages that an order about all of them does not reach. Whoever has a plan has left out what it does not name. */
 function leftBehind(
-  order: TypedOrder,
+  call: Invocation,
   { obstacleTo }: JetStreamModule,
   channels: readonly ChannelView[],
 ): readonly { readonly channel: string; readonly reason: string }[] {
-  if (order.words.length > 0 || order.option("plan") !== undefined) return [];
+  if (call.words.length > 0 || call.option("plan") !== undefined) return [];
   return channels.flatMap(({ name, msgs }) => {
     const reason = obstacleTo(name);
     return reason === undefined || msgs === 0 ? [] : [{ channel: name, reason: `it cannot be a stream, as ${reason}` }];
@@ -91,31 +92,31 @@ function leftBehind(
 }
 
 /** How long a copy that is under way may take for what had been published when the comparison began. */
-const PATIENCE: Millis = 3_000;
+const TIMEOUT: Millis = 3_000;
 
 const verify: Verb = {
   name: "verify",
   usage: `${CHANNELS} ${TO_USAGE} [--plan <file>]`,
-  summary: "Compare channels with their streams, message by message; the exit code is 0 when all is the same",
+  summary: "Compare channels with their streams, message by message; the exit code is 0 if they match",
   options: { ...TO, plan: "value", replicas: "value" },
   words: ANY,
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const source = sourceOf(jetstream, order.desk);
-    await withTarget(order, jetstream, async (target) => {
+    const source = sourceOf(jetstream, call.admin);
+    await withTarget(call, jetstream, async (target) => {
       const channels = new Map((await source.channels()).map((channel) => [channel.name, channel]));
       const found = [];
-      const parts = { source, target, clock: order.clock, patientUntil: order.clock.now() + PATIENCE };
-      for (const stream of chosenOf(jetstream, order)([...channels.values()])) {
+      const parts = { source, target, clock: call.clock, deadline: call.clock.now() + TIMEOUT };
+      for (const stream of chosenOf(jetstream, call)([...channels.values()])) {
         const channel = channels.get(stream.channel);
         if (channel === undefined) throw new CommandFailed(`there is no channel ${shown(stream.channel)}`);
         found.push(await jetstream.compare(stream, channel, parts));
       }
-      for (const { channel, reason } of leftBehind(order, jetstream, [...channels.values()])) {
+      for (const { channel, reason } of leftBehind(call, jetstream, [...channels.values()])) {
         const nothing = { stream: "", first: 0, last: 0, messages: 0, hash: "" };
         found.push({ channel, ...nothing, waiting: channels.get(channel)!.msgs, difference: reason });
       }
-      const durables = await comparePlaces(order, target, found.map(({ channel }) => channel));
+      const durables = await comparePlaces(call, target, found.map(({ channel }) => channel));
       const titles = ["CHANNEL", "STREAM", "FIRST", "LAST", "MESSAGES", "WAITING", "HASH", "RESULT"];
       const rows = found.map((one) => [
         ...[one.channel, one.stream, one.first, one.last, one.messages, one.waiting, one.hash],
@@ -127,7 +128,7 @@ const verify: Verb = {
       ]);
       const placeTitles = ["CHANNEL", "DURABLE", "CONSUMER", "LEFT AT", "IS AT", "UNACKNOWLEDGED", "RESULT"];
       const text = [table(titles, rows), ...places.length === 0 ? [] : ["", table(placeTitles, places)]].join("\n");
-      order.tell({ channels: found, durables }, text);
+      call.tell({ channels: found, durables }, text);
       const different = [...found, ...durables].filter(({ difference }) => difference !== undefined).length;
       if (different > 0) throw new CommandFailed(`${different} channels and durables are not as they should be`);
     });
@@ -146,8 +147,8 @@ interface ComparedPlace {
 }
 
 /** Where durables that have moved stood here, and where their consumers are. */
-async function comparePlaces(order: TypedOrder, target: Target, channels: readonly string[]): Promise<ComparedPlace[]> {
-  const { subscriptions } = await lookAround(order);
+async function comparePlaces(call: Invocation, target: Target, channels: readonly string[]): Promise<ComparedPlace[]> {
+  const { subscriptions } = await listAll(call);
   const moved = subscriptions.filter(({ channel, moved_to }) => moved_to !== "" && channels.includes(channel));
   return await Promise.all(moved.map(async ({ channel, moved_to, durable_name, queue_name, last_sent }) => {
     const [stream = "", consumer = ""] = moved_to.split(".");
@@ -167,16 +168,16 @@ const move: Verb = {
   name: "move",
   usage: `<channel> <number or name> ${TO_USAGE} [--plan <file>] [--force | --back]`,
   summary:
-    "Make a durable or a durable queue group a consumer that goes on where it is; its clients are refused from then on. " +
-    "--force: although some are connected, who do not hear of it; --back: have them served here again, where the consumer is",
+    "Turn a durable or durable queue group into a consumer at the same position; its STAN clients are then refused.\n      " +
+    "--force: even with connected clients, which are not notified; --back: undo, at the consumer's position",
   options: { ...TO, plan: "value", replicas: "value", force: "flag", back: "flag" },
   words: [2, 2],
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const found = await look(order);
-    await withTarget(order, jetstream, async (target) => {
-      const moving = { order, jetstream, target, ...found };
-      if (order.option("back") === undefined) await moveThere(moving);
+    const found = await look(call);
+    await withTarget(call, jetstream, async (target) => {
+      const moving = { call, jetstream, target, ...found };
+      if (call.option("back") === undefined) await moveThere(moving);
       else await moveBack(moving);
     });
   },
@@ -185,37 +186,36 @@ const move: Verb = {
 const open: Verb = {
   name: "open",
   usage: `<channel> ${TO_USAGE} [--plan <file>] [--force]`,
-  summary:
-    "Have publishers use the stream, after the last ones have left the channel; nothing is copied from then on. " +
-    "--force: although somebody is subscribed to the channel, who gets nothing of what is published to the stream",
+  summary: "Open the stream to publishers once the channel has none; copying ends.\n      " +
+    "--force: even if the channel has subscribers, which will not receive the stream's new messages",
   options: { ...TO, plan: "value", replicas: "value", force: "flag" },
   words: [1, 1],
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const [name] = order.words as [string];
-    const { channels, subscriptions } = await lookAround(order);
-    const [stream] = chosenOf(jetstream, order)(channels);
+    const [name] = call.words as [string];
+    const { channels, subscriptions } = await listAll(call);
+    const [stream] = chosenOf(jetstream, call)(channels);
     const left = subscriptions.filter(({ channel, moved_to }) => channel === name && moved_to === "");
-    if (left.length > 0 && order.option("force") === undefined) {
+    if (left.length > 0 && call.option("force") === undefined) {
       const names = left.map((each) => nameOf([each])).join(", ");
       throw new CommandFailed(
         `${names} of channel ${shown(name)} would get nothing more: move them first, or add --force`,
       );
     }
-    await withTarget(order, jetstream, async (target) => {
+    await withTarget(call, jetstream, async (target) => {
       const openness = await target.openness(stream!);
-      if (openness === "closed") await openStream(order, jetstream, target, stream!);
+      if (openness === "closed") await openStream(call, jetstream, target, stream!);
       // Somebody may have published since this was interrupted.
       if (openness === "opening") await target.endCopy(stream!);
-      await checkAllCopied(order, target, stream!);
-      order.tell({ open: stream!.stream }, `stream ${stream!.stream} takes what is published to ${shown(name)}`);
+      await checkAllCopied(call, target, stream!);
+      call.tell({ open: stream!.stream }, `stream ${stream!.stream} takes what is published to ${shown(name)}`);
     });
   },
 };
 
 /** Publishers of the channel may have come back at the last moment. */
-async function checkAllCopied(order: TypedOrder, target: Target, { channel: name, stream }: StreamPlan): Promise<void> {
-  const { channel } = await order.desk.ask<Pick<Look, "channel">>("channel.info", { channel: name });
+async function checkAllCopied(call: Invocation, target: Target, { channel: name, stream }: StreamPlan): Promise<void> {
+  const { channel } = await call.admin.ask<Pick<Look, "channel">>("channel.info", { channel: name });
   const last = (await target.info(stream))?.state.last_seq ?? 0;
   if (last >= channel.last_seq) return;
   const left = last + 1 === channel.last_seq ? `message ${last + 1}` : `messages ${last + 1} to ${channel.last_seq}`;
@@ -226,27 +226,27 @@ async function checkAllCopied(order: TypedOrder, target: Target, { channel: name
 const QUIET: Millis = 2_000;
 
 async function openStream(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   target: Target,
   stream: StreamPlan,
 ): Promise<void> {
-  const copier = copierFor(order, jetstream, target, stream);
+  const copier = copierFor(call, jetstream, target, stream);
   const copyAll = async () => {
-    const { channel } = await order.desk.ask<Pick<Look, "channel">>("channel.info", { channel: stream.channel });
+    const { channel } = await call.admin.ask<Pick<Look, "channel">>("channel.info", { channel: stream.channel });
     await copier.copy(channel);
     return channel.last_seq;
   };
   // Who publishes to JetStream already has to try again until the stream is open.
-  const rebuild = await endBridge(order, jetstream, target, stream);
+  const rebuild = await endBridge(call, jetstream, target, stream);
   let isOpen = false;
   try {
     const last = await copyAll();
-    await sleep(order.clock, QUIET);
+    await sleep(call.clock, QUIET);
     if (await copyAll() !== last) {
       throw new CommandFailed(`somebody publishes to channel ${shown(stream.channel)} still: nothing was changed`);
     }
-    order.confirm(`Open stream ${stream.stream} to publishers, and copy nothing more?`);
+    call.confirm(`Open stream ${stream.stream} to publishers, and copy nothing more?`);
     await target.admitPublishers(stream);
     isOpen = true;
     // What came meanwhile; an application that publishes to the stream already makes this fail.
@@ -259,87 +259,87 @@ async function openStream(
 }
 
 function copierFor(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   target: Target,
   stream: StreamPlan,
 ): InstanceType<JetStreamModule["ChannelCopier"]> {
   return new jetstream.ChannelCopier(stream, {
-    source: sourceOf(jetstream, order.desk),
+    source: sourceOf(jetstream, call.admin),
     target,
-    clock: order.clock,
+    clock: call.clock,
     pace: new jetstream.Pace(0),
     copied() {},
-    troubled: (text) => order.report(`${shown(text)}\n`),
+    warn: (text) => call.report(`${shown(text)}\n`),
   });
 }
 
 interface Moving extends Look {
-  readonly order: TypedOrder;
+  readonly call: Invocation;
   readonly jetstream: JetStreamModule;
   readonly target: Target;
 }
 
-async function moveThere({ order, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
-  const { clock, desk } = order;
-  const { stream, consumer } = await plannedFor(order, jetstream, subscriptions);
-  const copier = copierFor(order, jetstream, target, stream);
-  const copy = async () => copier.copy((await desk.ask<Pick<Look, "channel">>("channel.info", seen(channel))).channel);
+async function moveThere({ call, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
+  const { clock, admin } = call;
+  const { stream, consumer } = await plannedFor(call, jetstream, subscriptions);
+  const copier = copierFor(call, jetstream, target, stream);
+  const copy = async () => copier.copy((await admin.ask<Pick<Look, "channel">>("channel.info", seen(channel))).channel);
   try {
     // Most of it before clients are refused, and whatever may be in the way.
     await copy();
-    const handing = new jetstream.HandingOver(target, clock, stream, consumer);
-    await handing.rehearse(subscriptions.reduce((sum, { pending_count }) => sum + pending_count, 0));
+    const handover = new jetstream.Handover(target, clock, stream, consumer);
+    await handover.rehearse(subscriptions.reduce((sum, { pending_count }) => sum + pending_count, 0));
     const names = { stream: stream.stream, consumer: consumer.consumer };
-    const force = order.option("force") !== undefined;
-    const { last_sent, pending } = await moved(order, { channel, subscriptions }, { ...names, force });
+    const force = call.option("force") !== undefined;
+    const { last_sent, pending } = await moved(call, { channel, subscriptions }, { ...names, force });
     await copy();
     const place = { lastSent: last_sent, pending: sequencesIn(pending) };
-    await handing.make(place);
+    await handover.make(place);
     const text = `${nameOf(subscriptions)} of channel ${shown(channel.name)} is consumer ${names.consumer} of stream ` +
       `${names.stream} now: its applications can go on there`;
-    order.tell({ ...names, last_sent, pending }, text);
+    call.tell({ ...names, last_sent, pending }, text);
   } finally {
     copier.close();
   }
 }
 
-async function moveBack({ order, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
+async function moveBack({ call, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
   const [stream = "", consumer = ""] = subscriptions[0]!.moved_to.split(".");
   const whose = `${nameOf(subscriptions)} of channel ${shown(channel.name)}`;
-  if (consumer === "") return await removeLeftOver({ order, jetstream, target, channel, subscriptions });
+  if (consumer === "") return await removeLeftOver({ call, jetstream, target, channel, subscriptions });
   const plan = { subscription: "", client: "", consumer, ackWait: 0, maxPending: 0 };
-  const handing = new jetstream.HandingOver(target, order.clock, { channel: channel.name, stream }, plan);
-  const info = await handing.find();
+  const handover = new jetstream.Handover(target, call.clock, { channel: channel.name, stream }, plan);
+  const info = await handover.find();
   const names = { stream, consumer };
-  const left = await moved(order, { channel, subscriptions }, names);
-  const place = info === undefined ? undefined : await handing.place(info);
-  if (place === undefined) order.report(`consumer ${consumer} is not there, or was never ready\n`);
+  const left = await moved(call, { channel, subscriptions }, names);
+  const place = info === undefined ? undefined : await handover.place(info);
+  if (place === undefined) call.report(`consumer ${consumer} is not there, or was never ready\n`);
   const request = {
     ...requestFor({ channel, subscriptions }),
     ...names,
     last_sent: place?.lastSent ?? left.last_sent,
     pending: place === undefined ? left.pending : runsOf(place.pending),
   };
-  await order.desk.ask("sub.return", request);
-  await handing.remove();
-  order.tell(request, `${whose} is served here again, behind message ${request.last_sent}`);
+  await call.admin.ask("sub.return", request);
+  await handover.remove();
+  call.tell(request, `${whose} is served here again, behind message ${request.last_sent}`);
 }
 
 /** The way back was interrupted before its last step. */
-async function removeLeftOver({ order, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
+async function removeLeftOver({ call, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
   const whose = `${nameOf(subscriptions)} of channel ${shown(channel.name)}`;
-  const { stream, consumer } = await plannedFor(order, jetstream, subscriptions);
-  const handing = new jetstream.HandingOver(target, order.clock, stream, consumer);
-  if (await handing.find() === undefined) throw new CommandFailed(`${whose} has not moved`);
-  await handing.remove();
-  order.tell({ removed: consumer.consumer }, `${whose} is served here; consumer ${consumer.consumer} is removed`);
+  const { stream, consumer } = await plannedFor(call, jetstream, subscriptions);
+  const handover = new jetstream.Handover(target, call.clock, stream, consumer);
+  if (await handover.find() === undefined) throw new CommandFailed(`${whose} has not moved`);
+  await handover.remove();
+  call.tell({ removed: consumer.consumer }, `${whose} is served here; consumer ${consumer.consumer} is removed`);
 }
 
 /** Where it stood when it moved. Throws CommandFailed. */
-async function moved(order: TypedOrder, of: Look, how: object): Promise<CopiedSubscription> {
+async function moved(call: Invocation, of: Look, how: object): Promise<CopiedSubscription> {
   const request = { ...requestFor(of), ...how };
-  const answer = await order.desk.ask<{ subscription: CopiedSubscription }>("sub.move", request);
+  const answer = await call.admin.ask<{ subscription: CopiedSubscription }>("sub.move", request);
   if (answer.gone === true) throw new CommandFailed("it was removed meanwhile");
   return answer.subscription;
 }
@@ -350,13 +350,13 @@ function requestFor({ channel, subscriptions }: Look): object {
 
 /** What the plan makes of a subscription. Throws CommandFailed. */
 async function plannedFor(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   [one]: readonly SubscriptionView[],
 ): Promise<{ readonly stream: StreamPlan; readonly consumer: ConsumerPlan }> {
   const { channel, client_id, durable_name, queue_name } = one!;
-  const { channels, subscriptions } = await lookAround(order);
-  const stream = plannedOf(jetstream, order, subscriptions)(channels).find((each) => each.channel === channel);
+  const { channels, subscriptions } = await listAll(call);
+  const stream = plannedOf(jetstream, call, subscriptions)(channels).find((each) => each.channel === channel);
   const consumer = stream?.consumers.find(({ subscription, client }) =>
     subscription === (queue_name || durable_name) && client === (queue_name === "" ? client_id : "")
   );
@@ -366,8 +366,8 @@ async function plannedFor(
 
 export const jetstream = operatorCommand(
   "jetstream",
-  "Take channels to JetStream while everything runs. --to says where that is, without it where the streaming servers " +
-    "are; --to-config names a server's file with credentials and TLS for it",
+  "Migrate channels to another JetStream server without downtime. --to gives its URL (default: the streaming\n" +
+    "servers' NATS server); --to-config names a configuration file with its credentials and TLS settings",
   [
     plan,
     copy,

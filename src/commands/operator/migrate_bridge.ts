@@ -1,26 +1,25 @@
 /** `jetstream bridge`: applications publish to JetStream before everybody else has gone there. */
 import type { Bridge, StreamPlan, Target } from "../../migrate/mod.ts";
 import { CommandFailed } from "../command.ts";
-import { NotPermitted } from "./complaints.ts";
-import { chosenOf, type JetStreamModule, load, lookAround, TO, TO_USAGE, withTarget } from "./migrate_places.ts";
-import type { TypedOrder, Verb } from "./operator_command.ts";
+import { NotPermitted } from "./permission_errors.ts";
+import { chosenOf, type JetStreamModule, listAll, load, TO, TO_USAGE, withTarget } from "./migrate_places.ts";
+import type { Invocation, Verb } from "./operator_command.ts";
 import { StreamingPublisher } from "./streaming_publisher.ts";
 import { shown } from "./table.ts";
 
 export const bridge: Verb = {
   name: "bridge",
   usage: `<channel> ${TO_USAGE} [--plan <file>]`,
-  summary:
-    "Have publishers use JetStream before the subscribers do: what they publish there is brought to the channel, " +
-    "until this is ended",
+  summary: "Let publishers move to JetStream before subscribers do: forwards their messages to the channel " +
+    "until it is stopped",
   options: { ...TO, plan: "value", replicas: "value" },
   words: [1, 1],
-  async run(order) {
+  async run(call) {
     const jetstream = await load();
-    const [stream] = chosenOf(jetstream, order)((await lookAround(order)).channels);
-    await withTarget(order, jetstream, async (target) => {
+    const [stream] = chosenOf(jetstream, call)((await listAll(call)).channels);
+    await withTarget(call, jetstream, async (target) => {
       if (await target.openness(stream!) === "open") {
-        throw new CommandFailed(`stream ${stream!.stream} is open: there is no need`);
+        throw new CommandFailed(`stream ${stream!.stream} is already open and needs no bridge`);
       }
       if (!target.isSince2_10) {
         throw new CommandFailed(
@@ -29,16 +28,16 @@ export const bridge: Verb = {
       }
       const built = new jetstream.Bridge(target, stream!);
       await built.build();
-      order.report(
+      call.report(
         `what is published to ${
           shown(stream!.channel)
         } in JetStream goes to the channel, until this command is ended\n`,
       );
       try {
-        await carry(order, jetstream, stream!, built, false);
+        await carry(call, jetstream, stream!, built, false);
       } catch (error) {
         if (!(error instanceof jetstream.CopyFailed) || await built.isThere()) throw error;
-        order.tell({ ended: true }, "the bridge was taken down: publishers use the stream itself");
+        call.tell({ ended: true }, "the bridge was taken down: publishers use the stream itself");
       }
     });
   },
@@ -46,7 +45,7 @@ export const bridge: Verb = {
 
 /** Takes a bridge down, once all that came over it is in the channel; answers how to build it again. */
 export async function endBridge(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   target: Target,
   stream: StreamPlan,
@@ -54,7 +53,7 @@ export async function endBridge(
   const built = new jetstream.Bridge(target, stream);
   if (!await built.close()) return () => Promise.resolve();
   try {
-    await carry(order, jetstream, stream, built, true);
+    await carry(call, jetstream, stream, built, true);
   } catch (error) {
     // Publishers are not left without an answer.
     await built.build();
@@ -65,7 +64,7 @@ export async function endBridge(
 }
 
 async function carry(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   stream: StreamPlan,
   built: Bridge,
@@ -73,10 +72,10 @@ async function carry(
 ): Promise<void> {
   // The bridge itself may be there still when it is ended.
   const clientId = `jetstream-${untilEmpty ? "open" : "bridge"}-${stream.stream}`.replaceAll(/[^\w-]/g, "_");
-  const system = order.io.systemWith(order.io.files);
+  const system = call.io.systemWith(call.io.files);
   let publisher: Promise<StreamingPublisher> | undefined;
   const publish = async (data: Uint8Array) => {
-    publisher ??= StreamingPublisher.connect(order.options, system, clientId);
+    publisher ??= StreamingPublisher.connect(call.options, system, clientId);
     const used = publisher;
     try {
       await (await used).publish(stream.channel, data);
@@ -90,7 +89,7 @@ async function carry(
     }
   };
   try {
-    await built.carry(publish, order.clock, untilEmpty, (text) => order.report(`${shown(text)}\n`));
+    await built.carry(publish, call.clock, untilEmpty, (text) => call.report(`${shown(text)}\n`));
   } finally {
     await publisher?.then((each) => each.close(), () => {});
   }

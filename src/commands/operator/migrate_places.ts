@@ -4,9 +4,9 @@ import type { Source, StreamPlan, Target } from "../../migrate/mod.ts";
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import type { TypedOrder } from "./operator_command.ts";
-import { NO_ANSWER, type OrderDesk } from "./order_desk.ts";
-import { parseOrderLine } from "./order_line.ts";
+import type { Invocation } from "./operator_command.ts";
+import { type AdminClient, NO_ANSWER } from "./admin_client.ts";
+import { parseArguments } from "./arguments.ts";
 import { shown } from "./table.ts";
 
 /** Loaded when it is needed. */
@@ -25,9 +25,9 @@ interface Around {
   readonly subscriptions: readonly SubscriptionView[];
 }
 
-export async function lookAround({ desk }: TypedOrder): Promise<Around> {
-  const channels = await desk.askAll<Pick<Around, "channels">>("channel.ls", {});
-  const subscriptions = await desk.askAll<Pick<Around, "subscriptions">>("sub.ls", {});
+export async function listAll({ admin }: Invocation): Promise<Around> {
+  const channels = await admin.askAll<Pick<Around, "channels">>("channel.ls", {});
+  const subscriptions = await admin.askAll<Pick<Around, "subscriptions">>("sub.ls", {});
   return {
     channels: channels.flatMap((answer) => answer.channels),
     subscriptions: subscriptions.flatMap((answer) => answer.subscriptions),
@@ -35,38 +35,38 @@ export async function lookAround({ desk }: TypedOrder): Promise<Around> {
 }
 
 /** Whether the order is about a channel: it names some, or is about all. Throws CommandFailed when one is not there. */
-export function wantedOf({ words }: TypedOrder, channels: readonly ChannelView[]): (channel: string) => boolean {
+export function wantedOf({ words }: Invocation, channels: readonly ChannelView[]): (channel: string) => boolean {
   const missing = words.find((word) => !channels.some(({ name }) => name === word));
   if (missing !== undefined) throw new CommandFailed(`there is no channel ${shown(missing)}`);
   return (channel) => words.length === 0 || words.includes(channel);
 }
 
-export function plannerOf({ Planner }: JetStreamModule, order: TypedOrder): InstanceType<JetStreamModule["Planner"]> {
-  return new Planner({ replicas: wholeOf(order, "replicas", 1) });
+export function plannerOf({ Planner }: JetStreamModule, call: Invocation): InstanceType<JetStreamModule["Planner"]> {
+  return new Planner({ replicas: wholeOf(call, "replicas", 1) });
 }
 
 /** What the plan's file says, or what `plan` would; channels that come later are planned as they do. */
 export function plannedOf(
   jetstream: JetStreamModule,
-  order: TypedOrder,
+  call: Invocation,
   subscriptions: readonly SubscriptionView[] = [],
 ): (channels: readonly ChannelView[]) => readonly StreamPlan[] {
-  const path = order.option("plan");
+  const path = call.option("plan");
   if (path === undefined) {
-    const planner = plannerOf(jetstream, order);
+    const planner = plannerOf(jetstream, call);
     return (channels) => planner.plan(channels, { subscriptions }).streams;
   }
-  const streams = jetstream.readPlan(path, { read: order.io.read, env: order.io.environment });
+  const streams = jetstream.readPlan(path, { read: call.io.read, env: call.io.environment });
   return () => streams;
 }
 
 /** As {@link plannedOf}, for the channels that the order names. */
 export function chosenOf(
   jetstream: JetStreamModule,
-  order: TypedOrder,
+  call: Invocation,
 ): (channels: readonly ChannelView[]) => readonly StreamPlan[] {
-  const planned = plannedOf(jetstream, order);
-  const { words } = order;
+  const planned = plannedOf(jetstream, call);
+  const { words } = call;
   let isChecked = false;
   return (channels) => {
     const streams = planned(channels);
@@ -79,25 +79,25 @@ export function chosenOf(
   };
 }
 
-export function wholeOf(order: TypedOrder, name: string, otherwise: number): number {
-  const text = order.option(name);
+export function wholeOf(call: Invocation, name: string, otherwise: number): number {
+  const text = call.option(name);
   if (text === undefined) return otherwise;
-  if (!/^[1-9]\d{0,8}$/.test(text)) throw new CommandFailed(`--${name} is a whole number from 1 on, not ${text}`, true);
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new CommandFailed(`--${name} must be a positive integer, not ${text}`, true);
   return Number(text);
 }
 
 /** Connects to the servers with JetStream, and has what is refused there told. */
 export async function withTarget(
-  order: TypedOrder,
+  call: Invocation,
   jetstream: JetStreamModule,
   work: (target: Target) => Promise<void>,
 ): Promise<void> {
   const { connectToJetStream } = await import("../../compose/plugins/migration_client.ts");
-  const { io } = order;
-  const connection = await connectToJetStream(targetOptions(order), io.systemWith(io.files)).catch((error: Error) => {
+  const { io } = call;
+  const connection = await connectToJetStream(targetOptions(call), io.systemWith(io.files)).catch((error: Error) => {
     throw new CommandFailed(`${error.message}; say where JetStream is with --to`, false, NO_ANSWER);
   });
-  const isNamed = order.option("to") !== undefined || order.option("to-config") !== undefined;
+  const isNamed = call.option("to") !== undefined || call.option("to-config") !== undefined;
   try {
     const target = await jetstream.Target.open(connection).catch((error: unknown) => {
       if (isNamed || !(error instanceof jetstream.CopyFailed)) throw error;
@@ -113,15 +113,15 @@ export async function withTarget(
 }
 
 /** Without a word about it JetStream is where the streaming servers are. */
-function targetOptions(order: TypedOrder): Options {
-  const url = order.option("to");
-  const config = order.option("to-config");
-  if (url === undefined && config === undefined) return order.options;
+function targetOptions(call: Invocation): Options {
+  const url = call.option("to");
+  const config = call.option("to-config");
+  if (url === undefined && config === undefined) return call.options;
   const args = [...config === undefined ? [] : ["-c", config], ...url === undefined ? [] : ["-nats_server", url]];
-  return parseOrderLine(args, {}, order.io).options;
+  return parseArguments(args, {}, call.io).options;
 }
 
-export function sourceOf({ CopyFailed, messagesIn }: JetStreamModule, desk: OrderDesk): Source {
+export function sourceOf({ CopyFailed, messagesIn }: JetStreamModule, admin: AdminClient): Source {
   const told = async <T>(ask: () => Promise<T>): Promise<T> => {
     try {
       return await ask();
@@ -131,23 +131,23 @@ export function sourceOf({ CopyFailed, messagesIn }: JetStreamModule, desk: Orde
     }
   };
   return {
-    clusterId: desk.clusterId,
+    clusterId: admin.clusterId,
     channels: () =>
       told(async () => {
-        const answers = await desk.askAll<{ channels: ChannelView[] }>("channel.ls", {});
+        const answers = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {});
         return answers.flatMap((answer) => answer.channels);
       }),
     look: ({ name, incarnation, last_seq }) =>
       told(async () => {
         const seen = { channel: name, incarnation, last_seq };
-        const answer = await desk.ask<{ channel: ChannelView }>("channel.info", seen);
+        const answer = await admin.ask<{ channel: ChannelView }>("channel.info", seen);
         if (answer.gone === true) throw new CommandFailed("the channel was removed");
         return answer.channel;
       }),
     read: ({ name, incarnation, last_seq }, from) =>
       told(async () => {
         const range = { channel: name, incarnation, last_seq, from, to: last_seq };
-        const answer = await desk.ask<{ first: Sequence; next: Sequence; bytes: Uint8Array }>("backup.read", range);
+        const answer = await admin.ask<{ first: Sequence; next: Sequence; bytes: Uint8Array }>("backup.read", range);
         if (answer.gone === true) throw new CommandFailed("the channel was removed");
         return { messages: messagesIn(answer.bytes, answer.first), next: answer.next };
       }),

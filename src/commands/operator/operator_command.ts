@@ -4,11 +4,11 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Order } from "../../protocol/administration.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
-import { firstWord, type OptionKinds, ORDER_OPTIONS } from "../typed_options.ts";
-import { type Answer, OrderDesk } from "./order_desk.ts";
+import { ADMIN_OPTIONS, firstWord, type OptionKinds } from "../typed_options.ts";
+import { AdminClient, type Answer } from "./admin_client.ts";
 import { type Source, sourceOf, type Target, targetOf } from "./copy_places.ts";
-import { type OrderLine, parseOrderLine } from "./order_line.ts";
-import { absenceOf } from "./roll_call.ts";
+import { type Arguments, parseArguments } from "./arguments.ts";
+import { absenceOf } from "./responders.ts";
 import { shown } from "./table.ts";
 
 export interface Verb {
@@ -17,12 +17,12 @@ export interface Verb {
   readonly usage: string;
   /** One sentence, without a full stop. */
   readonly summary: string;
-  /** Besides {@link ORDER_OPTIONS}. */
+  /** Besides {@link ADMIN_OPTIONS}. */
   readonly options?: OptionKinds;
   /** How many words may follow. */
   readonly words: readonly [least: number, most: number];
   /** Rejects with CommandFailed. */
-  run(order: TypedOrder): Promise<void>;
+  run(call: Invocation): Promise<void>;
 }
 
 /** Longer than a cluster takes to find another leader. */
@@ -31,29 +31,29 @@ const HELP = ["-h", "-help", "--help"];
 
 const SERVER_OPTIONS = [
   "",
-  "Options of all these commands:",
-  "  --json        Print everything, for programs",
-  "  --yes         Do not ask before something is destroyed; needed where there is no terminal",
-  "  --wait <time> How long to ask again while nobody answers, e.g. while a cluster has no leader; 20s by default,",
-  "                and no wait for a NATS server that is not there",
+  "Common options:",
+  "  --json        Print the full result as JSON",
+  "  --yes         Skip the confirmation of destructive commands; required without a terminal",
+  "  --wait <time> Retry for this long while no server replies, e.g. during an election (default: 20s).",
+  "                An unreachable NATS server is retried only if this option is given",
   "  --without <ids>",
-  "                Leave out these servers, which do not answer, where several have channels of their own",
+  "                With partitioning, skip these unresponsive servers",
   "",
-  "The servers' own options say which servers are meant, and as whom: -nats_server, -cid, -user, -pass, -c …",
-  "The exit code is 0 when it is done, 1 when it was refused, 2 when nobody answered, or one of several servers did not.",
+  "Server options select the server and the credentials: -nats_server, -cid, -user, -pass, -c …",
+  "Exit code: 0 on success, 1 if the command was refused, 2 if a server did not reply.",
 ];
 
 /** An order as it was typed, and what it works with. */
-export class TypedOrder {
+export class Invocation {
   readonly words: readonly string[];
-  readonly desk: OrderDesk;
+  readonly admin: AdminClient;
   readonly options: Options;
   readonly io: CommandIo;
-  readonly #line: OrderLine;
+  readonly #line: Arguments;
 
-  constructor(line: OrderLine, desk: OrderDesk, io: CommandIo, readonly clock: Clock) {
+  constructor(line: Arguments, admin: AdminClient, io: CommandIo, readonly clock: Clock) {
     this.words = line.words;
-    this.desk = desk;
+    this.admin = admin;
     this.options = line.options;
     this.io = io;
     this.#line = line;
@@ -72,7 +72,7 @@ export class TypedOrder {
 
   /** What all servers say that are there; tells which are not. */
   async askPresent<T extends object>(name: Order, request: object): Promise<readonly Answer<T>[]> {
-    const { answers, missing } = await this.desk.askPresent<T>(name, request);
+    const { answers, missing } = await this.admin.askPresent<T>(name, request);
     for (const server of missing) this.report(`incomplete: ${absenceOf(server)}\n`);
     return answers;
   }
@@ -106,9 +106,11 @@ export class TypedOrder {
   /** Before something is destroyed. Throws CommandFailed where it is not to be. */
   confirm(question: string): void {
     if (this.option("yes") !== undefined) return;
-    const isAgreed = this.io.confirm(question);
-    if (isAgreed === undefined) throw new CommandFailed(`there is no terminal to ask at: add --yes. ${question}`);
-    if (!isAgreed) throw new CommandFailed("nothing was changed");
+    const isConfirmed = this.io.confirm(question);
+    if (isConfirmed === undefined) {
+      throw new CommandFailed(`cannot ask for confirmation without a terminal: add --yes. ${question}`);
+    }
+    if (!isConfirmed) throw new CommandFailed("nothing was changed");
   }
 }
 
@@ -127,19 +129,19 @@ export function durationOf(text: string): Millis {
   } catch {
     // Refused as a negative one is.
   }
-  if (duration < 0) throw new CommandFailed(`${JSON.stringify(text)} is no duration, e.g. 90s or 24h`, true);
+  if (duration < 0) throw new CommandFailed(`${JSON.stringify(text)} is not a duration, e.g. 90s or 24h`, true);
   return duration;
 }
 
 /** How many are wanted. Throws CommandFailed. */
 export function countOf(text: string): number {
-  if (!isPositive(text)) throw new CommandFailed(`${JSON.stringify(text)} is no number of messages`, true);
+  if (!isPositive(text)) throw new CommandFailed(`${JSON.stringify(text)} is not a positive number of messages`, true);
   return Number(text);
 }
 
 /** Throws CommandFailed. */
 export function sequenceOf(text: string): Sequence {
-  if (!isPositive(text)) throw new CommandFailed(`${JSON.stringify(text)} is no sequence`, true);
+  if (!isPositive(text)) throw new CommandFailed(`${JSON.stringify(text)} is not a sequence number`, true);
   return Number(text);
 }
 
@@ -152,12 +154,12 @@ export function singleCommand(verb: Verb & { readonly details: readonly string[]
   const { name, usage, summary, details } = verb;
   return {
     ...{ name, usage, summary },
-    options: { ...ORDER_OPTIONS, ...verb.options },
+    options: { ...ADMIN_OPTIONS, ...verb.options },
     details: [...details, ...SERVER_OPTIONS],
     async run(args, io) {
       if (args.some((each) => HELP.includes(each))) {
         io.print(`${[`  ${name} ${usage}`, `      ${summary}`, ...details, ...SERVER_OPTIONS].join("\n")}\n`);
-      } else await carryOut(name, verb, args, io);
+      } else await execute(name, verb, args, io);
       return 0;
     },
   };
@@ -169,9 +171,9 @@ export function operatorCommand(name: string, summary: string, verbs: readonly V
     usage: `(${verbs.map((verb) => verb.name).join(" | ")}) …`,
     summary,
     details: ["", ...verbs.flatMap((verb) => linesOf(name, verb)), ...SERVER_OPTIONS],
-    verbs: new Map(verbs.map((verb) => [verb.name, { ...ORDER_OPTIONS, ...verb.options }])),
+    verbs: new Map(verbs.map((verb) => [verb.name, { ...ADMIN_OPTIONS, ...verb.options }])),
     async run(typed, io) {
-      const at = firstWord(typed, Object.assign({}, ORDER_OPTIONS, ...verbs.map(({ options }) => options)));
+      const at = firstWord(typed, Object.assign({}, ADMIN_OPTIONS, ...verbs.map(({ options }) => options)));
       const args = at < 0 ? typed : typed.toSpliced(at, 1);
       const verb = verbNamed(typed[at] ?? "", verbs);
       if (verb === undefined) {
@@ -183,7 +185,7 @@ export function operatorCommand(name: string, summary: string, verbs: readonly V
         io.print(`${[...linesOf(name, verb), ...SERVER_OPTIONS].join("\n")}\n`);
         return 0;
       }
-      await carryOut(name, verb, args, io);
+      await execute(name, verb, args, io);
       return 0;
     },
   };
@@ -202,7 +204,7 @@ function linesOf(name: string, { name: verb, usage, summary }: Verb): string[] {
 }
 
 /** A wrong call is told how it would be right, without all of the help. */
-async function carryOut(name: string, verb: Verb, args: readonly string[], io: CommandIo): Promise<void> {
+async function execute(name: string, verb: Verb, args: readonly string[], io: CommandIo): Promise<void> {
   try {
     await ask(verb, args, io);
   } catch (error) {
@@ -213,18 +215,18 @@ async function carryOut(name: string, verb: Verb, args: readonly string[], io: C
 }
 
 async function ask(verb: Verb, args: readonly string[], io: CommandIo): Promise<void> {
-  const line = parseOrderLine(args, { ...ORDER_OPTIONS, ...verb.options }, io);
+  const line = parseArguments(args, { ...ADMIN_OPTIONS, ...verb.options }, io);
   const [least, most] = verb.words;
-  if (line.words.length < least) throw new CommandFailed("something is missing", true);
-  if (line.words.length > most) throw new CommandFailed(`${shown(line.words[most]!)} is too much`, true);
+  if (line.words.length < least) throw new CommandFailed("an argument is missing", true);
+  if (line.words.length > most) throw new CommandFailed(`${shown(line.words[most]!)} is an unexpected argument`, true);
   const wait = durationOf(line.given.get("wait") ?? WAIT);
   const system = io.systemWith(io.files);
   const without = (line.given.get("without") ?? "").split(",").map((id) => id.trim()).filter((id) => id !== "");
   const waitsForNats = line.given.has("wait");
-  const desk = await OrderDesk.open({ options: line.options, system, wait, waitsForNats, without });
+  const admin = await AdminClient.open({ options: line.options, system, wait, waitsForNats, without });
   try {
-    await verb.run(new TypedOrder(line, desk, io, system.clock));
+    await verb.run(new Invocation(line, admin, io, system.clock));
   } finally {
-    await desk.close();
+    await admin.close();
   }
 }

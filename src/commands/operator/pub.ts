@@ -17,10 +17,10 @@ const CARRIAGE_RETURN = 0x0d;
 export const pub = clientCommand({
   name: "pub",
   usage: "<channel> [<message> …] [--files] [--lines]",
-  summary: "Publish messages to a channel: those given, else what comes on standard input",
+  summary: "Publish the arguments, or else standard input, to a channel",
   details: [
-    "  --files           What follows the channel are names of files; each file is a message",
-    "  --lines           Each line, of standard input or of the files, is a message",
+    "  --files           Treat the arguments as file names; each file is one message",
+    "  --lines           Publish each line of the input as one message",
   ],
   options: { files: "flag", lines: "flag" },
   words: [1, Infinity],
@@ -49,7 +49,7 @@ class Sending {
   readonly #channel: string;
   readonly #io: CommandIo;
   readonly #clock: Clock;
-  readonly #underWay: Promise<void>[] = [];
+  readonly #inFlight: Promise<void>[] = [];
   #stored = 0;
   #toldAt: Millis;
 
@@ -66,13 +66,13 @@ class Sending {
     const publishing = this.#publisher.publish(this.#channel, data);
     // It is waited for in its turn.
     publishing.catch(() => {});
-    this.#underWay.push(publishing);
-    if (this.#underWay.length >= WINDOW) await this.#oldest();
+    this.#inFlight.push(publishing);
+    if (this.#inFlight.length >= WINDOW) await this.#oldest();
   }
 
   async #oldest(): Promise<void> {
     try {
-      await this.#underWay.shift();
+      await this.#inFlight.shift();
     } catch (error) {
       this.#io.printError(`message ${this.#stored + 1} is refused; ${this.#stored} before it are stored\n`);
       throw error;
@@ -85,7 +85,7 @@ class Sending {
 
   /** Answers how many are stored when all are. */
   async end(): Promise<number> {
-    while (this.#underWay.length > 0) await this.#oldest();
+    while (this.#inFlight.length > 0) await this.#oldest();
     return this.#stored;
   }
 }
@@ -119,21 +119,27 @@ async function* wholeOf(pieces: Pieces): AsyncIterable<Uint8Array> {
   yield joined(all);
 }
 
-/** Lines without their ends; a last one that is empty is none. */
-async function* linesOf(pieces: Pieces): AsyncIterable<Uint8Array> {
-  let begun: Uint8Array[] = [];
+/** Splits at LF, CR LF or CR. Empty lines at the end of the input are not messages; those between others are. */
+export async function* linesOf(pieces: Pieces): AsyncIterable<Uint8Array> {
+  let partial: Uint8Array[] = [];
+  let emptyLines = 0;
+  let previous = 0;
+  function* endLine(): Iterable<Uint8Array> {
+    const line = joined(partial);
+    partial = [];
+    if (line.length === 0) return void emptyLines++;
+    for (; emptyLines > 0; emptyLines--) yield new Uint8Array(0);
+    yield line;
+  }
   for await (const piece of pieces) {
     let start = 0;
-    for (let end = piece.indexOf(LINE_END); end >= 0; end = piece.indexOf(LINE_END, start)) {
-      yield withoutReturn(joined([...begun, piece.subarray(start, end)]));
-      begun = [];
-      start = end + 1;
+    for (let at = 0; at < piece.length; previous = piece[at++]!) {
+      if (piece[at] !== LINE_END && piece[at] !== CARRIAGE_RETURN) continue;
+      partial.push(piece.subarray(start, at));
+      start = at + 1;
+      if (piece[at] === CARRIAGE_RETURN || previous !== CARRIAGE_RETURN) yield* endLine();
     }
-    if (start < piece.length) begun.push(piece.slice(start));
+    if (start < piece.length) partial.push(piece.slice(start));
   }
-  if (begun.length > 0) yield withoutReturn(joined(begun));
-}
-
-function withoutReturn(line: Uint8Array): Uint8Array {
-  return line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line;
+  yield* endLine();
 }

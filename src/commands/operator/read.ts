@@ -14,16 +14,16 @@ const STARTS = ["all", "last", "new", "sequence", "since"];
 export const read = clientCommand({
   name: "read",
   usage: "<channel> [--all | --last | --new | --sequence <number> | --since <duration>]",
-  summary: "Print the messages of a channel, one a line, and go on with those that come",
+  summary: "Subscribe to a channel and print one message per line",
   details: [
     "  --all, --last, --new, --sequence <number>, --since <duration>",
-    "                    Where to begin: with the first message kept, the newest one, the next one (the default),",
-    "                    this one, or the first one younger than that, e.g. 10m",
-    "  --durable <name>  Go on where the last reading under this name ended",
-    "  --group <name>    Share the messages with the other subscribers of this queue group",
-    "  --count <number>  End after so many messages",
+    "                    Start position: the oldest message, the newest, the next one published (default),",
+    "                    this sequence, or the first message within this duration, e.g. 10m",
+    "  --durable <name>  Use a durable subscription, and resume where it left off",
+    "  --group <name>    Join this queue group",
+    "  --count <number>  Exit after this many messages",
     "  --timeout <duration>",
-    "                    End when no message has come for so long: with --count that is a failure",
+    "                    Exit after this long without a message; with --count that is an error",
   ],
   options: {
     ...{ "all": "flag", "last": "flag", "new": "flag", "sequence": "value", "since": "value" },
@@ -32,7 +32,7 @@ export const read = clientCommand({
   words: [1, 1],
   async run({ words: [channel], given, options }, io) {
     const count = given.has("count") ? countOf(given.get("count")!) : Infinity;
-    const patience = given.has("timeout") ? durationOf(given.get("timeout")!) : Infinity;
+    const timeout = given.has("timeout") ? durationOf(given.get("timeout")!) : Infinity;
     const reading = { channel: channel!, most: count, ...namesOf(given), ...startOf(given) };
     const system = io.systemWith(io.files);
     // A durable belongs to its client: the same one has to come again.
@@ -47,7 +47,7 @@ export const read = clientCommand({
     });
     try {
       await reader.subscribe(reading);
-      const got = await printAll(reader, { count, patience, json: given.has("json") }, io);
+      const got = await printAll(reader, { count, timeout, json: given.has("json") }, io);
       if (got >= count || count === Infinity) return 0;
       if (isInterrupted) return INTERRUPTED;
       throw new CommandFailed(`only ${got} of ${count} messages came within ${given.get("timeout")}`);
@@ -87,15 +87,15 @@ function startOf(given: ReadonlyMap<string, string>): Pick<Reading, "startPositi
 interface Wanted {
   readonly count: number;
   /** How long to wait for a message. */
-  readonly patience: Millis;
+  readonly timeout: Millis;
   readonly json: boolean;
 }
 
 /** Answers how many were printed; all that are wanted where the output is closed. */
-async function printAll(reader: StreamingReader, { count, patience, json }: Wanted, io: CommandIo): Promise<number> {
+async function printAll(reader: StreamingReader, { count, timeout, json }: Wanted, io: CommandIo): Promise<number> {
   let printed = 0;
   for (; printed < count; printed++) {
-    const message = await reader.next(patience);
+    const message = await reader.next(timeout);
     if (message === undefined) break;
     try {
       io.write(json ? jsonLineOf(message) : textLineOf(message));

@@ -9,8 +9,8 @@ import { type BackedUpChannel, contentsOf } from "./backup_contents.ts";
 import { type CopiedMessages, readBackup } from "./backup_file.ts";
 import { checkChoice, choiceOf, isChosen } from "./channel_choice.ts";
 import { emptyMessages, rowsOf } from "./copied_messages.ts";
-import { interruption, singleCommand, type TypedOrder } from "./operator_command.ts";
-import { NO_ANSWER } from "./order_desk.ts";
+import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
+import { NO_ANSWER } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
 import { shown } from "./table.ts";
 
@@ -20,20 +20,20 @@ const ROW_BYTES = 512 * 1024;
 export const restore = singleCommand({
   name: "restore",
   usage: "<file> [--channels <names>] [--as <name>]",
-  summary: "Bring channels back from a backup, or with - from standard input, with their messages and durables",
+  summary: "Restore channels and streams with their messages and durables from a file, or from standard input with -",
   details: [
-    "  --channels a,b.*  Only these: names or patterns, with commas between them",
-    "  --as copy.*       Under another name, in which * stands for the channel's own",
+    "  --channels a,b.*  Only these channels: comma-separated names or patterns",
+    "  --as copy.*       Restore under a new name; * stands for the original name",
   ],
   options: { channels: "value", as: "value" },
   words: [1, 1],
-  async run(order) {
-    const source = order.source(order.words[0]!);
+  async run(call) {
+    const source = call.source(call.words[0]!);
     try {
-      const plan = planOf(order, contentsOf(source.reader()));
-      await checkRoom(order, plan);
-      const restoring = new Restoring(order, plan);
-      void order.io.interrupted().then(() => restoring.interrupt());
+      const plan = planOf(call, contentsOf(source.reader()));
+      await checkChannelLimit(call, plan);
+      const restoring = new Restoring(call, plan);
+      void call.io.interrupted().then(() => restoring.interrupt());
       await restoring.run(source.reader());
     } finally {
       source.close();
@@ -47,10 +47,10 @@ interface Planned extends BackedUpChannel {
 }
 
 /** By the names that channels have in the backup. Throws CommandFailed. */
-function planOf(order: TypedOrder, channels: readonly BackedUpChannel[]): ReadonlyMap<string, Planned> {
-  const choice = choiceOf(order.option("channels"));
+function planOf(call: Invocation, channels: readonly BackedUpChannel[]): ReadonlyMap<string, Planned> {
+  const choice = choiceOf(call.option("channels"));
   checkChoice(choice, channels.map(({ name }) => name));
-  const as = order.option("as") ?? "*";
+  const as = call.option("as") ?? "*";
   if (as === "") throw new CommandFailed("--as needs a name, in which * may stand for the channel's own", true);
   const plan = new Map<string, Planned>();
   const targets = new Set<string>();
@@ -59,9 +59,9 @@ function planOf(order: TypedOrder, channels: readonly BackedUpChannel[]): Readon
     const target = as.replaceAll("*", () => channel.name);
     if (target !== channel.name && channel.name.startsWith(APART)) {
       const stream = shown(channel.stream?.name ?? channel.name);
-      throw new CommandFailed(`stream ${stream} can come back under its own name only: leave it out with --channels`);
+      throw new CommandFailed(`stream ${stream} cannot be restored under another name: exclude it with --channels`);
     }
-    if (!isChannelName(target)) throw new CommandFailed(`${shown(target)} is no channel's name`);
+    if (!isChannelName(target)) throw new CommandFailed(`${shown(target)} is not a valid channel name`);
     if (targets.has(target)) {
       throw new CommandFailed(`several channels would become ${shown(target)}: put a * into --as for their names`);
     }
@@ -76,9 +76,9 @@ function properties({ name, last, first, subscriptions, stream, largest }: Backe
 }
 
 /** Throws CommandFailed where channels are there already, or messages larger than NATS takes. */
-async function checkRoom({ desk }: TypedOrder, plan: ReadonlyMap<string, Planned>): Promise<void> {
+async function checkChannelLimit({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
   const targets = [...plan.values()].map(({ target }) => target);
-  const answers = await desk.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
+  const answers = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
   const present = new Set(answers.flatMap(({ channels }) => channels.map(({ name }) => name)));
   const taken = [...plan.values()].filter(({ target }) => present.has(target)).map(({ target }) => shown(target));
   if (taken.length > 0) {
@@ -86,10 +86,10 @@ async function checkRoom({ desk }: TypedOrder, plan: ReadonlyMap<string, Planned
     throw new CommandFailed(`there already: ${those}; give others with --as, or choose with --channels`);
   }
   for (const { name, largest, last, target } of plan.values()) {
-    const lack = largest - desk.room({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
+    const lack = largest - admin.room({ channel: target, incarnation: Number.MAX_SAFE_INTEGER, last_seq: last });
     if (lack <= 0) continue;
     throw new CommandFailed(
-      `channel ${shown(name)} has a message that NATS does not take: raise its max_payload by ${lack} bytes`,
+      `channel ${shown(name)} has a message that is too large for NATS: raise its max_payload by ${lack} bytes`,
     );
   }
 }
@@ -106,7 +106,7 @@ interface Filling {
 }
 
 export class Restoring {
-  readonly #order: TypedOrder;
+  readonly #call: Invocation;
   readonly #plan: ReadonlyMap<string, Planned>;
   readonly #progress: Progress;
   readonly #begun: Filling[] = [];
@@ -116,11 +116,11 @@ export class Restoring {
   #ended = 0;
   #isInterrupted = false;
 
-  constructor(order: TypedOrder, plan: ReadonlyMap<string, Planned>) {
-    this.#order = order;
+  constructor(call: Invocation, plan: ReadonlyMap<string, Planned>) {
+    this.#call = call;
     this.#plan = plan;
     const counts = [...plan.values()].map(({ first, last }) => last - first + 1);
-    this.#progress = new Progress(order, counts.reduce((sum, count) => sum + count, 0));
+    this.#progress = new Progress(call, counts.reduce((sum, count) => sum + count, 0));
   }
 
   /** With its next step it fails, and takes back what is half restored. */
@@ -140,7 +140,7 @@ export class Restoring {
     const { done: messages } = this.#progress;
     const restored = { channels: this.#plan.size, messages, durables: this.#durables };
     const left = this.#ended === 0 ? "" : `; ${this.#ended} subscriptions were not durable, and ended with the others`;
-    this.#order.tell(
+    this.#call.tell(
       restored,
       `restored: ${restored.channels} channels, ${messages} messages, ${this.#durables} durables${left}`,
     );
@@ -163,7 +163,7 @@ export class Restoring {
     // Stores know by its messages how far a channel is numbered.
     const after = first > last ? Math.max(0, last - 1) : first - 1;
     this.#beginning = target;
-    const { incarnation } = await this.#order.desk.ask<{ incarnation: number }>("restore.channel", {
+    const { incarnation } = await this.#call.admin.ask<{ incarnation: number }>("restore.channel", {
       channel: target,
       after,
       // Under another name it is a channel like others: there cannot be two streams of one name.
@@ -178,7 +178,7 @@ export class Restoring {
   /** What is before the channel's first message is left out. */
   async #append(filling: Filling, { first, bytes }: CopiedMessages): Promise<void> {
     if (first < filling.plan.first) return;
-    const size = Math.min(ROW_BYTES, this.#order.desk.room(this.#seen(filling)));
+    const size = Math.min(ROW_BYTES, this.#call.admin.room(this.#seen(filling)));
     for (const { count, row } of rowsOf(bytes, size)) {
       filling.next = filling.last + count;
       await this.#ask(filling, "restore.messages", {}, row);
@@ -229,7 +229,7 @@ export class Restoring {
     bytes?: Uint8Array,
   ): Promise<void> {
     if (this.#isInterrupted) throw interruption();
-    const answer = await this.#order.desk.ask<{ shared_since?: Sequence }>(
+    const answer = await this.#call.admin.ask<{ shared_since?: Sequence }>(
       what,
       { ...more, ...this.#seen(filling) },
       bytes,
@@ -246,7 +246,7 @@ export class Restoring {
     let isAnswered = true;
     for (const filling of this.#begun) {
       try {
-        if (isAnswered && await this.#isOurs(filling)) await this.#order.desk.ask("channel.rm", this.#seen(filling));
+        if (isAnswered && await this.#isOurs(filling)) await this.#call.admin.ask("channel.rm", this.#seen(filling));
         else left.push(filling.plan.target);
       } catch (error) {
         if (!(error instanceof CommandFailed)) throw error;
@@ -262,7 +262,7 @@ export class Restoring {
   /** Whether no client has published to it. */
   async #isOurs(filling: Filling): Promise<boolean> {
     if (filling.isShared) return false;
-    const { channel } = await this.#order.desk.ask<{ channel?: ChannelView }>("channel.info", this.#seen(filling));
+    const { channel } = await this.#call.admin.ask<{ channel?: ChannelView }>("channel.info", this.#seen(filling));
     return channel === undefined || channel.last_seq <= filling.next;
   }
 }

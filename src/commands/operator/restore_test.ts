@@ -3,7 +3,7 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { CommandFailed } from "../command.ts";
 import { BackupWriter } from "./backup_file.ts";
-import type { TypedOrder } from "./operator_command.ts";
+import type { Invocation } from "./operator_command.ts";
 import { Restoring } from "./restore.ts";
 
 const NAMES = ["a", "b", "c"];
@@ -24,7 +24,7 @@ async function failing(
   readable = Infinity,
 ) {
   const asked: string[] = [];
-  const desk = {
+  const admin = {
     ask: async (what: string, { channel }: { channel: string }) => {
       asked.push(`${what} ${channel}`);
       return answer(what, channel, restoring);
@@ -41,7 +41,7 @@ async function failing(
     into.set(piece);
     return piece.length;
   };
-  const restoring = new Restoring({ desk, clock: new VirtualClock() } as unknown as TypedOrder, plan);
+  const restoring = new Restoring({ admin, clock: new VirtualClock() } as unknown as Invocation, plan);
   const error = await restoring.run(read).then(() => undefined, (error: unknown) => error);
   assert.ok(error instanceof CommandFailed);
   return { asked, error };

@@ -12,7 +12,7 @@ import {
 } from "../../protocol/client_messages.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { NO_ANSWER } from "./order_desk.ts";
+import { NO_ANSWER } from "./admin_client.ts";
 import { StreamingSession } from "./streaming_session.ts";
 
 const SUBSCRIBE_TIMEOUT: Millis = 30_000;
@@ -80,9 +80,9 @@ export class StreamingReader {
     this.#wake();
   }
 
-  /** The next message; `undefined` when none comes within `patience`. Rejects with CommandFailed when NATS is lost. */
-  async next(patience: Millis): Promise<MsgWithHeaders | undefined> {
-    const end = this.#clock.now() + patience;
+  /** The next message; `undefined` when none comes within `timeout`. Rejects with CommandFailed when NATS is lost. */
+  async next(timeout: Millis): Promise<MsgWithHeaders | undefined> {
+    const end = this.#clock.now() + timeout;
     while (this.#waiting.length === 0 || this.#hasEnough) {
       if (this.#hasEnough) return undefined;
       if (!this.#session.bus.connected) throw new CommandFailed("the connection to NATS is lost", false, NO_ANSWER);

@@ -8,8 +8,8 @@ import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { Complaints, PermittedRequests } from "./complaints.ts";
-import { NO_ANSWER, notConnected } from "./order_desk.ts";
+import { PermissionErrors, PermittedRequests } from "./permission_errors.ts";
+import { NO_ANSWER, notConnected } from "./admin_client.ts";
 import { shown } from "./table.ts";
 
 const CONNECT_TIMEOUT: Millis = 30_000;
@@ -40,8 +40,8 @@ export class StreamingSession {
 
   /** Rejects with CommandFailed, also where another client has this id. */
   static async connect(options: Options, system: System, clientId: string): Promise<StreamingSession> {
-    const complaints = new Complaints();
-    const bus = await connectBeside(options, clientId, { ...system, log: complaints.log }).catch((error: unknown) => {
+    const denials = new PermissionErrors();
+    const bus = await connectBeside(options, clientId, { ...system, log: denials.log }).catch((error: unknown) => {
       throw error instanceof StartFailed ? notConnected(error, options, system) : error;
     });
     const nuid = new Nuid(system.random);
@@ -52,7 +52,7 @@ export class StreamingSession {
     const connId = encoder.encode(nuid.next());
     const { clusterId, discoverPrefix } = options.streaming;
     const request = ConnectRequest.encode({ clientId, heartbeatInbox, connId, protocol: PROTOCOL });
-    const requests = new PermittedRequests(bus, complaints);
+    const requests = new PermittedRequests(bus, denials);
     const answer = await requests.send(`${discoverPrefix}.${clusterId}`, request, CONNECT_TIMEOUT)
       .catch(async (error: unknown) => {
         await bus.close();

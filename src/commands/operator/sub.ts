@@ -2,7 +2,7 @@
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { operatorCommand, sequenceOf, type TypedOrder, type Verb } from "./operator_command.ts";
+import { type Invocation, operatorCommand, sequenceOf, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
 
 const WHICH = "<channel> <number or name>";
@@ -10,14 +10,14 @@ const WHICH = "<channel> <number or name>";
 const ls: Verb = {
   name: "ls",
   usage: "[<channel>]",
-  summary: "List subscriptions, of a channel or of all, with what they have not received (WAITING) or not acknowledged",
+  summary: "List subscriptions with their undelivered (WAITING) and unacknowledged messages",
   words: [0, 1],
-  async run(order) {
-    const [channel] = order.words;
+  async run(call) {
+    const [channel] = call.words;
     type Listed = { subscriptions: SubscriptionView[] };
     const answers = channel === undefined
-      ? await order.askPresent<Listed>("sub.ls", {})
-      : [await order.desk.ask<Listed>("sub.ls", { channel })];
+      ? await call.askPresent<Listed>("sub.ls", {})
+      : [await call.admin.ask<Listed>("sub.ls", { channel })];
     const subscriptions = answers.flatMap((answer) => answer.subscriptions)
       .sort((a, b) => a.channel === b.channel ? a.id - b.id : a.channel < b.channel ? -1 : 1);
     const rows = subscriptions.map((each) => [
@@ -25,7 +25,7 @@ const ls: Verb = {
       ...[each.last_sent, each.condition.undelivered, each.pending_count, each.condition.state],
     ]);
     const titles = ["CHANNEL", "NUMBER", "CLIENT", "NAME", "KIND", "SENT", "WAITING", "UNACKNOWLEDGED", "STATE"];
-    order.tell(subscriptions, rows.length === 0 ? "there are no subscriptions" : table(titles, rows));
+    call.tell(subscriptions, rows.length === 0 ? "there are no subscriptions" : table(titles, rows));
   },
 };
 
@@ -38,12 +38,11 @@ function kindOf({ is_durable, is_offline, queue_name, consumer }: SubscriptionVi
 const info: Verb = {
   name: "info",
   usage: WHICH,
-  summary:
-    "Tell everything about a subscription, and why it is sent nothing more; it is named by its number, its durable name or its queue group",
+  summary: "Show a subscription's details and why it is stalled; select it by number, durable name or queue group",
   words: [2, 2],
-  async run(order) {
-    const { subscriptions } = await look(order);
-    order.tell(subscriptions, subscriptions.map(textOf).join("\n\n"));
+  async run(call) {
+    const { subscriptions } = await look(call);
+    call.tell(subscriptions, subscriptions.map(textOf).join("\n\n"));
   },
 };
 
@@ -54,14 +53,14 @@ function textOf({ condition: { state, reason, undelivered }, ...rest }: Subscrip
 const rm: Verb = {
   name: "rm",
   usage: WHICH,
-  summary: "Remove a subscription, or a whole queue group by its name; clients that use it do not hear of it",
+  summary: "Delete a subscription, or a whole queue group by name; its clients are not notified",
   words: [2, 2],
-  async run(order) {
-    const { channel, subscriptions } = await look(order);
-    order.confirm(`Remove ${nameOf(subscriptions)} of channel ${shown(channel.name)}?`);
-    await order.desk.ask("sub.rm", { ...seen(channel), ids: subscriptions.map(({ id }) => id) });
+  async run(call) {
+    const { channel, subscriptions } = await look(call);
+    call.confirm(`Remove ${nameOf(subscriptions)} of channel ${shown(channel.name)}?`);
+    await call.admin.ask("sub.rm", { ...seen(channel), ids: subscriptions.map(({ id }) => id) });
     const text = `${nameOf(subscriptions)} of channel ${shown(channel.name)} is removed`;
-    order.tell({ removed: subscriptions.map(({ id }) => id) }, text);
+    call.tell({ removed: subscriptions.map(({ id }) => id) }, text);
   },
 };
 
@@ -69,27 +68,27 @@ const reset: Verb = {
   name: "reset",
   usage: `${WHICH} (--sequence <number> | --time <time> | --ago <duration> | --all | --new)`,
   summary:
-    "Have a subscription, or its queue group, go on from another message; what comes again is not marked as such",
+    "Move a subscription or its queue group to another position; repeated messages are not marked as redelivered",
   options: { "sequence": "value", "time": "value", "ago": "value", "all": "flag", "new": "flag" },
   words: [2, 2],
-  async run(order) {
-    const wanted = ["sequence", "time", "ago", "all", "new"].filter((name) => order.option(name) !== undefined);
+  async run(call) {
+    const wanted = ["sequence", "time", "ago", "all", "new"].filter((name) => call.option(name) !== undefined);
     if (wanted.length !== 1) {
       throw new CommandFailed("from where? Say one of --sequence, --time, --ago, --all and --new", true);
     }
-    const { channel, subscriptions, sequence_at } = await look(order);
-    const sequence = startOf(order, channel, sequence_at);
+    const { channel, subscriptions, sequence_at } = await look(call);
+    const sequence = startOf(call, channel, sequence_at);
     const where = sequence === undefined ? "the next message" : `message ${sequence}`;
-    order.confirm(`Have ${nameOf(subscriptions)} of channel ${shown(channel.name)} go on from ${where}?`);
+    call.confirm(`Have ${nameOf(subscriptions)} of channel ${shown(channel.name)} go on from ${where}?`);
     const ids = [subscriptions[0]!.id];
-    const answer = await order.desk.ask("sub.reset", { ...seen(channel), ids, sequence });
+    const answer = await call.admin.ask("sub.reset", { ...seen(channel), ids, sequence });
     // Asked twice, it has got another number with the first time.
     const text = `${nameOf(subscriptions)} of channel ${shown(channel.name)} goes on from ${where}`;
-    order.tell({ ...seen(channel), sequence: sequence ?? channel.last_seq + 1, ...answer }, text);
+    call.tell({ ...seen(channel), sequence: sequence ?? channel.last_seq + 1, ...answer }, text);
   },
 };
 
-export const sub = operatorCommand("sub", "Look after the subscriptions of running servers", [ls, info, rm, reset]);
+export const sub = operatorCommand("sub", "Manage the subscriptions of a running server", [ls, info, rm, reset]);
 
 export interface Look {
   readonly channel: ChannelView;
@@ -98,19 +97,19 @@ export interface Look {
 }
 
 /** What is meant: one subscription, or all members of one queue group. */
-export async function look(order: TypedOrder): Promise<Look> {
-  const [name, subscription] = order.words;
-  const time = order.option("time");
-  const age = order.seconds("ago");
+export async function look(call: Invocation): Promise<Look> {
+  const [name, subscription] = call.words;
+  const time = call.option("time");
+  const age = call.seconds("ago");
   const at = { ...(time === undefined ? {} : { time }), ...(age === undefined ? {} : { age }) };
-  const found = await order.desk.ask<Omit<Look, "subscriptions">>("channel.info", { channel: name, ...at });
-  const { subscriptions } = await order.desk.ask<Pick<Look, "subscriptions">>("sub.info", {
+  const found = await call.admin.ask<Omit<Look, "subscriptions">>("channel.info", { channel: name, ...at });
+  const { subscriptions } = await call.admin.ask<Pick<Look, "subscriptions">>("sub.info", {
     ...{ channel: name, subscription },
   });
   const groups = new Set(subscriptions.map(({ id, queue_name }) => queue_name || id));
   if (groups.size === 1) return { ...found, subscriptions };
   const each = subscriptions.map(({ id, client_id }) => `${id} of client ${shown(client_id)}`).join(", ");
-  throw new CommandFailed(`${shown(subscription!)} is the name of several, say which by its number: ${each}`);
+  throw new CommandFailed(`${shown(subscription!)} matches several subscriptions; select one by number: ${each}`);
 }
 
 export function seen({ name, incarnation, last_seq }: ChannelView): object {
@@ -125,10 +124,10 @@ export function nameOf([one, ...more]: readonly SubscriptionView[]): string {
 }
 
 /** `undefined`: the next one published. */
-function startOf(order: TypedOrder, { name, last_seq }: ChannelView, at: Sequence | undefined): Sequence | undefined {
-  if (order.option("new") !== undefined) return undefined;
-  if (order.option("all") !== undefined) return 1;
-  const sequence = order.option("sequence");
+function startOf(call: Invocation, { name, last_seq }: ChannelView, at: Sequence | undefined): Sequence | undefined {
+  if (call.option("new") !== undefined) return undefined;
+  if (call.option("all") !== undefined) return 1;
+  const sequence = call.option("sequence");
   if (sequence === undefined) return at ?? 1;
   if (sequenceOf(sequence) > last_seq + 1) {
     throw new CommandFailed(`channel ${shown(name)} has no message ${sequence} yet: the next one is ${last_seq + 1}`);

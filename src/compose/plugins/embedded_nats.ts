@@ -53,7 +53,7 @@ export const embeddedNats: BusPlugin = {
     else if (!await server.logIn(await ownLogin(options, system))) {
       await server.close();
       if (options.nats.operators.keys.length > 0) {
-        log.error("The credentials of streaming are not taken: is the JWT of its account in resolver_preload?");
+        log.error("The streaming credentials were refused: is the JWT of its account in resolver_preload?");
       }
       throw new StartFailed("nats: Authorization Violation");
     }

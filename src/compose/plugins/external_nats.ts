@@ -39,7 +39,7 @@ export const externalNats: BusPlugin = {
     return {
       url: base.servers[0] ?? "",
       connect,
-      obstacleToJetStream: "it is that of the external NATS server, if that has it",
+      obstacleToJetStream: "with an external NATS server, enable JetStream on that server",
       page: (path, query) => monitoringPage(unused, options.nats, path, query),
       reload() {},
       async close() {

@@ -113,7 +113,7 @@ async function trySettings(database: Database, settings: DatabaseSource["setting
     } catch (error) {
       await database.close();
       if (!(error instanceof DatabaseFailed) || error.code === "away") throw error;
-      const text = `sql_source: the database does not take the parameter ${key}=${value}: ${error.message}`;
+      const text = `sql_source: the database rejects the parameter ${key}=${value}: ${error.message}`;
       throw new DatabaseFailed(error.code, text, { cause: error });
     }
   }

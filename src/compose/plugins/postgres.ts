@@ -86,7 +86,7 @@ const FAILURES: readonly (readonly [code: string, failure: DatabaseFailure])[] =
 
 const NO_PASSWORD = "the database wants a password: add password=… to sql_source, or set PGPASSWORD";
 const NO_SETTINGS =
-  "PgBouncer passes no settings on: take them out of sql_source, and give them to the role (ALTER ROLE … SET …)";
+  "PgBouncer does not forward settings: remove them from sql_source and set them on the role (ALTER ROLE … SET …)";
 
 /** Written in the import itself, it would be fetched with every server. */
 const DRIVER = "./postgres_driver.ts";

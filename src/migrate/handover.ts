@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answerOf, answersOf } from "./api_answers.ts";
+import { answerOf, answersOf } from "./api_replies.ts";
 import { finalSettings, isReady, type Place, type Settings, settingsMeanwhile, startOf } from "./consumer_place.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type ConsumerConfig, type ConsumerInfo, DeliverPolicy, type JsMsg } from "./library.ts";
@@ -23,7 +23,7 @@ const LOOKS = 600;
 const SHORT_WAIT: Millis = 1_000;
 const NANOS_PER_MILLI = 1_000_000;
 
-export class HandingOver {
+export class Handover {
   readonly #target: Target;
   readonly #clock: Clock;
   readonly #stream: Pick<StreamPlan, "channel" | "stream">;
@@ -139,7 +139,7 @@ export class HandingOver {
       const left = (await this.#info())?.num_ack_pending ?? 0;
       if (left <= pending.size) return { lastSent, pending: [...pending].sort((a, b) => a - b) };
     }
-    throw new CopyFailed("again", `consumer ${name} does not say what it has not acknowledged`);
+    throw new CopyFailed("again", `consumer ${name} does not report its unacknowledged messages`);
   }
 
   #info(): Promise<ConsumerInfo | undefined> {
@@ -169,7 +169,9 @@ export class HandingOver {
         else message.ack();
         left--;
       }
-      if (left === before) throw new CopyFailed("again", `consumer ${name} is not given the messages up to its place`);
+      if (left === before) {
+        throw new CopyFailed("again", `consumer ${name} does not receive the messages up to its position`);
+      }
     }
     await this.#isSettled(waiting.length);
     return waiting;
@@ -181,6 +183,6 @@ export class HandingOver {
       if ((await this.#info())?.num_ack_pending === pending) return;
       await sleep(this.#clock, PAUSE);
     }
-    throw new CopyFailed("again", `consumer ${this.#plan.consumer} does not take acknowledgements`);
+    throw new CopyFailed("again", `consumer ${this.#plan.consumer} does not accept acknowledgements`);
   }
 }

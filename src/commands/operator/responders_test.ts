@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
-import { absenceOf, RollCall, type RollCallScope } from "./roll_call.ts";
+import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 
 function other(server: string, state: ChannelServer["state"], ...channels: string[]): ChannelServer {
   return { server, state, channels };
@@ -11,14 +11,14 @@ function answer(server: string, ...others: ChannelServer[]): AnswerHead {
   return { server, part: 0, shared: true, servers: [other(server, "serving", server), ...others] };
 }
 
-function called(scope: RollCallScope, ...answers: AnswerHead[]): RollCall {
-  const call = new RollCall(scope, 0);
+function called(scope: ResponderScope, ...answers: AnswerHead[]): Responders {
+  const call = new Responders(scope, 0);
   for (const each of answers) call.add(each, 100);
   return call;
 }
 
 const b = other("b", "serving", "bar");
-const ids = (call: RollCall) => call.missing.map(({ server }) => server);
+const ids = (call: Responders) => call.missing.map(({ server }) => server);
 
 Deno.test("nobody has answered: there is no end", () => {
   assert.equal(called({ wanted: "one" }).waitUntil, Infinity);
@@ -83,5 +83,8 @@ Deno.test("a missing server is named with its channels", () => {
   assert.equal(absenceOf(b), "server b with the channels bar does not answer");
   const many = other("c", "stopped", ..."1234567");
   assert.equal(absenceOf(many), "server c with the channels 1, 2, 3, 4, 5, 2 more was stopped");
-  assert.match(absenceOf(other("d", "silent")), /^server d with unknown channels takes no orders: it is a Go server/);
+  assert.match(
+    absenceOf(other("d", "silent")),
+    /^server d with unknown channels does not accept admin commands: it is a Go server/,
+  );
 });

@@ -5,7 +5,7 @@ import { ConfigError, type Options, optionsOfServers } from "../../config/mod.ts
 import { CommandFailed, type CommandIo } from "../command.ts";
 import { isPlace, kindOf, optionIn, type OptionKinds } from "../typed_options.ts";
 
-export interface OrderLine {
+export interface Arguments {
   readonly words: readonly string[];
   /** By name without dashes; of a flag the empty text. */
   readonly given: ReadonlyMap<string, string>;
@@ -13,7 +13,7 @@ export interface OrderLine {
 }
 
 /** Throws CommandFailed. */
-export function parseOrderLine(args: readonly string[], own: OptionKinds, io: CommandIo): OrderLine {
+export function parseArguments(args: readonly string[], own: OptionKinds, io: CommandIo): Arguments {
   const words: string[] = [];
   const given = new Map<string, string>();
   const ofServer: string[] = [];
@@ -31,7 +31,7 @@ export function parseOrderLine(args: readonly string[], own: OptionKinds, io: Co
     const { name, value } = option;
     const kind = kindOf(name, own, value ?? args[at + 1]);
     if (kind === undefined) {
-      throw new CommandFailed(`--${name} is no option of this command, nor of a server`, true);
+      throw new CommandFailed(`--${name} is not an option of this command or of the server`, true);
     }
     const takesNext = value === undefined && kind === "value";
     if (takesNext && at + 1 === args.length) throw new CommandFailed(`${argument} needs a value`, true);

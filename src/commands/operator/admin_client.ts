@@ -9,9 +9,9 @@ import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../../compose/mod.ts";
 import { CommandFailed } from "../command.ts";
-import { Complaints } from "./complaints.ts";
-import { Inquiry } from "./inquiry.ts";
-import { absenceOf, RollCall, type RollCallScope } from "./roll_call.ts";
+import { PermissionErrors } from "./permission_errors.ts";
+import { ScatterGather } from "./scatter_gather.ts";
+import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 
 const PAUSE: Millis = 250;
 /** No server could be asked, or none answered. */
@@ -20,9 +20,9 @@ export const NO_ANSWER = 2;
 /** By why there is no connection to NATS: another try meets the same. */
 const REMEDIES = new Map<unknown, string>([
   ["BAD_URL", "write it as nats://host:4222"],
-  ["AUTHORIZATION", "say as whom with -user and -pass, or with the server's file behind -c"],
-  ["BAD_CREDENTIALS", "see what the server's options name"],
-  ["CERTIFICATE", "name its authority with -tls_client_cacert, and the server as the certificate does"],
+  ["AUTHORIZATION", "give credentials with -user and -pass, or the server's file with -c"],
+  ["BAD_CREDENTIALS", "check the credential files in the server's options"],
+  ["CERTIFICATE", "give its CA with -tls_client_cacert, and use the host name in its certificate"],
   ["SECURE_NOT_AVAILABLE", "leave out -secure"],
 ]);
 const LINE_END = 0x0a;
@@ -31,7 +31,7 @@ const encoder = new TextEncoder();
 /** One server's whole answer. */
 export type Answer<T> = AnswerHead & T;
 
-export interface DeskParts {
+export interface AdminClientOptions {
   readonly options: Options;
   readonly system: System;
   /** How long to ask again while no server answers. */
@@ -62,23 +62,23 @@ export function notConnected(error: StartFailed, options: Options, system: Syste
   return new CommandFailed(`${error.message} at ${place}; say where with -nats_server`, false, NO_ANSWER);
 }
 
-export class OrderDesk {
+export class AdminClient {
   readonly clusterId: string;
   readonly #bus: MessageBus;
   readonly #system: System;
   readonly #wait: Millis;
   readonly #nuid: Nuid;
-  readonly #complaints: Complaints;
+  readonly #denials: PermissionErrors;
   readonly #without: readonly string[];
 
   /** Connects as the server with these options would. Rejects with CommandFailed. */
-  static async open({ options, system, wait, waitsForNats, without }: DeskParts): Promise<OrderDesk> {
+  static async open({ options, system, wait, waitsForNats, without }: AdminClientOptions): Promise<AdminClient> {
     const { clock } = system;
-    const complaints = new Complaints();
+    const denials = new PermissionErrors();
     for (const end = clock.now() + (waitsForNats ? wait : 0);;) {
       try {
-        const bus = await connectBeside(options, "operator", { ...system, log: complaints.log });
-        return new OrderDesk(options.streaming.clusterId, bus, { system, wait, complaints, without });
+        const bus = await connectBeside(options, "operator", { ...system, log: denials.log });
+        return new AdminClient(options.streaming.clusterId, bus, { system, wait, denials, without });
       } catch (error) {
         if (!(error instanceof StartFailed)) throw error;
         const isLasting = error.cause === undefined || REMEDIES.has(codeOf(error));
@@ -91,8 +91,8 @@ export class OrderDesk {
   private constructor(
     clusterId: string,
     bus: MessageBus,
-    { system, wait, complaints, without }: Omit<DeskParts, "options" | "waitsForNats"> & {
-      readonly complaints: Complaints;
+    { system, wait, denials, without }: Omit<AdminClientOptions, "options" | "waitsForNats"> & {
+      readonly denials: PermissionErrors;
     },
   ) {
     this.clusterId = clusterId;
@@ -100,7 +100,7 @@ export class OrderDesk {
     this.#system = system;
     this.#wait = wait;
     this.#nuid = new Nuid(system.random);
-    this.#complaints = complaints;
+    this.#denials = denials;
     this.#without = without;
   }
 
@@ -109,13 +109,13 @@ export class OrderDesk {
   }
 
   /** Answers what the one server says that the order is for. Rejects with CommandFailed, also with its refusal. */
-  async ask<T extends object>(order: Order, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
-    return accepted((await this.#ask<T>(order, payloadOf(request, bytes), { wanted: "one" })).answers);
+  async ask<T extends object>(command: Order, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
+    return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).answers);
   }
 
   /** As {@link ask}, where whoever is asked may have to leave the answer to the next one. */
-  async askSuccessor<T extends object>(order: Order, request: object): Promise<Answer<T>> {
-    return accepted((await this.#ask<T>(order, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
+  async askSuccessor<T extends object>(command: Order, request: object): Promise<Answer<T>> {
+    return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
   }
 
   /** How many bytes a request takes besides its object. */
@@ -128,11 +128,11 @@ export class OrderDesk {
    * is about, where not all. Rejects with CommandFailed also when one is missing.
    */
   async askAll<T extends object>(
-    order: Order,
+    command: Order,
     request: object,
     channels?: readonly string[],
   ): Promise<readonly Answer<T>[]> {
-    const { answers, missing } = await this.#askSeveral<T>(order, request, { wanted: "all", channels });
+    const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "all", channels });
     const refusal = answers.find(({ error }) => error !== undefined);
     if (refusal !== undefined) throw new CommandFailed(`server ${refusal.server}: ${asTyped(refusal.error!)}`);
     if (missing.length === 0) return answers;
@@ -142,41 +142,39 @@ export class OrderDesk {
   }
 
   /** As {@link askAll}, where what some of them say is of use, too. */
-  async askPresent<T extends object>(order: Order, request: object): Promise<Present<T>> {
-    const { answers, missing } = await this.#askSeveral<T>(order, request, { wanted: "those there" });
+  async askPresent<T extends object>(command: Order, request: object): Promise<Present<T>> {
+    const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "those there" });
     return { answers: answers.filter(({ error }) => error === undefined), missing };
   }
 
-  async #askSeveral<T extends object>(order: Order, request: object, scope: RollCallScope): Promise<Present<T>> {
-    const present = await this.#ask<T>(order, payloadOf(request), { ...scope, without: this.#without });
+  async #askSeveral<T extends object>(command: Order, request: object, scope: ResponderScope): Promise<Present<T>> {
+    const present = await this.#ask<T>(command, payloadOf(request), { ...scope, without: this.#without });
     accepted(present.answers);
     return present;
   }
 
   async #ask<T extends object>(
-    order: Order,
+    command: Order,
     request: Uint8Array,
-    scope: RollCallScope,
-    patience?: Millis,
+    scope: ResponderScope,
+    timeout?: Millis,
   ): Promise<Present<T>> {
     const { clock } = this.#system;
-    const subject = adminSubject(this.clusterId, order);
-    const rollCall = new RollCall(scope, clock.now());
+    const subject = adminSubject(this.clusterId, command);
+    const responders = new Responders(scope, clock.now());
     const inbox = `_INBOX.${this.#nuid.next()}`;
-    const inquiry = new Inquiry({ bus: this.#bus, clock, inbox, patience, complaints: this.#complaints }, rollCall);
-    await inquiry.run(subject, request, this.#wait);
-    const { answers, missing } = rollCall;
+    const gather = new ScatterGather({ bus: this.#bus, clock, inbox, timeout, denials: this.#denials }, responders);
+    await gather.run(subject, request, this.#wait);
+    const { answers, missing } = responders;
     if (answers.length > 0) return { answers: answers as Answer<T>[], missing };
-    if (this.#complaints.denial !== undefined) throw this.#complaints.denial;
+    if (this.#denials.denial !== undefined) throw this.#denials.denial;
     throw new CommandFailed(this.#silence, false, NO_ANSWER);
   }
 
   get #silence(): string {
     if (!this.#bus.connected) return "the connection to NATS is lost";
-    return `nobody answers for cluster ${
-      JSON.stringify(this.clusterId)
-    }: it has no leader at present, it has another ` +
-      "name (-cid), its servers are Go servers or of an older release, or orders are switched off there (-administration=false)";
+    return `nobody answers for cluster ${JSON.stringify(this.clusterId)}: it has no leader, it has another ` +
+      "name (-cid), its servers are Go servers or of an older release, or admin commands are disabled (-administration=false)";
   }
 }
 

@@ -1,12 +1,12 @@
 /**
  * An order over NATS and the answers to it. It is asked again until there are enough: what is ordered twice is done once.
  */
-import type { Complaints } from "./complaints.ts";
+import type { PermissionErrors } from "./permission_errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { AnswerHead } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { RollCall } from "./roll_call.ts";
+import type { Responders } from "./responders.ts";
 
 /** When it is asked for again, unless told otherwise. */
 const ANSWER_TIMEOUT: Millis = 4_000;
@@ -15,52 +15,52 @@ const PAUSE: Millis = 250;
 const LINE_END = 0x0a;
 const encoder = new TextEncoder();
 
-export interface InquiryParts {
+export interface ScatterGatherOptions {
   readonly bus: Pick<MessageBus, "subscribe" | "publishRequest">;
   readonly clock: Clock;
   /** A subject of the inquiry's own. */
   readonly inbox: string;
   /** How long an answer may take before it is asked for again. */
-  readonly patience?: Millis | undefined;
+  readonly timeout?: Millis | undefined;
   /** `denied` is called when NATS forbids it. */
-  readonly complaints: Pick<Complaints, "denied">;
+  readonly denials: Pick<PermissionErrors, "denied">;
 }
 
-export class Inquiry {
-  readonly #parts: InquiryParts;
-  readonly #rollCall: RollCall;
+export class ScatterGather {
+  readonly #parts: ScatterGatherOptions;
+  readonly #responders: Responders;
   /** What came back, for each time that was asked: late answers count. */
   readonly #rounds: Gathered[] = [];
   #askAt: Millis;
   #wake = () => {};
 
-  constructor(parts: InquiryParts, rollCall: RollCall) {
+  constructor(parts: ScatterGatherOptions, responders: Responders) {
     this.#parts = parts;
-    this.#rollCall = rollCall;
+    this.#responders = responders;
     this.#askAt = parts.clock.now();
   }
 
   /** Resolves when there is nothing more to wait for, or no server to ask after `wait`. */
   async run(subject: string, request: Uint8Array, wait: Millis): Promise<void> {
-    const { bus, clock, inbox, complaints, patience = ANSWER_TIMEOUT } = this.#parts;
+    const { bus, clock, inbox, denials, timeout = ANSWER_TIMEOUT } = this.#parts;
     const end = clock.now() + wait;
     const subscription = bus.subscribe(`${inbox}.*`, (message) => this.#hear(message));
     let isDenied = false;
-    complaints.denied = () => {
+    denials.denied = () => {
       isDenied = true;
       this.#wake();
     };
-    while (clock.now() < this.#rollCall.waitUntil && !isDenied) {
+    while (clock.now() < this.#responders.waitUntil && !isDenied) {
       if (clock.now() >= this.#askAt) {
         if (this.#rounds.length > 0 && clock.now() >= end) break;
         const reply = encoder.encode(`${inbox}.${this.#rounds.length}`);
         this.#rounds.push(new Gathered());
         const isSent = bus.publishRequest(encoder.encode(subject), reply, request);
-        this.#askAt = clock.now() + (isSent ? patience : PAUSE);
+        this.#askAt = clock.now() + (isSent ? timeout : PAUSE);
       }
       await this.#news();
     }
-    complaints.denied = () => {};
+    denials.denied = () => {};
     subscription.unsubscribe();
   }
 
@@ -70,7 +70,7 @@ export class Inquiry {
     let cancel = () => {};
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
-      cancel = clock.wakeAt(Math.min(this.#askAt, this.#rollCall.waitUntil), resolve);
+      cancel = clock.wakeAt(Math.min(this.#askAt, this.#responders.waitUntil), resolve);
     });
     cancel();
   }
@@ -82,7 +82,7 @@ export class Inquiry {
       const round = new TextDecoder().decode(buffer.subarray(subjectStart + inbox.length + 1, subjectEnd));
       const answer = this.#rounds[Number(round)]?.add(buffer.subarray(payloadStart, payloadEnd));
       if (answer === undefined) return;
-      this.#rollCall.add(answer, clock.now());
+      this.#responders.add(answer, clock.now());
     }
     this.#wake();
   }

@@ -8,18 +8,18 @@ import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
 
 /** What a server answered, all parts of it. */
-export interface OrderAnswer {
+export interface CommandReply {
   readonly what: Readonly<Record<string, unknown>> & Partial<AnswerHead>;
   readonly bytes: Uint8Array;
 }
 
 /** Whoever leads meanwhile answers; a cluster finds a leader sooner. */
-const PATIENCE: Millis = 8_000;
+const TIMEOUT: Millis = 8_000;
 const AGAIN: Millis = 1_000;
 const LINE_END = 0x0a;
 const encoder = new TextEncoder();
 
-export class UserOrders {
+export class UserCommands {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #nuid: Nuid;
@@ -52,10 +52,10 @@ export class UserOrders {
   }
 
   /** "denied": this user may not; `undefined`: nobody answers. */
-  async ask(order: Order, request: object): Promise<OrderAnswer | "denied" | undefined> {
-    const subject = encoder.encode(adminSubject(this.#clusterId, order));
+  async ask(command: Order, request: object): Promise<CommandReply | "denied" | undefined> {
+    const subject = encoder.encode(adminSubject(this.#clusterId, command));
     const payload = encoder.encode(JSON.stringify(request));
-    const end = this.#clock.now() + PATIENCE;
+    const end = this.#clock.now() + TIMEOUT;
     while (this.#clock.now() < end) {
       const answer = await this.#askOnce(subject, payload);
       if (answer !== undefined) return answer;
@@ -63,8 +63,8 @@ export class UserOrders {
     return undefined;
   }
 
-  async #askOnce(subject: Uint8Array, payload: Uint8Array): Promise<OrderAnswer | "denied" | undefined> {
-    const { promise, resolve } = Promise.withResolvers<OrderAnswer | "denied" | undefined>();
+  async #askOnce(subject: Uint8Array, payload: Uint8Array): Promise<CommandReply | "denied" | undefined> {
+    const { promise, resolve } = Promise.withResolvers<CommandReply | "denied" | undefined>();
     const inbox = `_INBOX.${this.#nuid.next()}`;
     const pieces: Uint8Array[] = [];
     const listening = this.#bus.subscribe(inbox, ({ buffer, payloadStart, payloadEnd }) => {
@@ -77,7 +77,7 @@ export class UserOrders {
     });
     this.#denied = () => resolve("denied");
     const cancel = this.#clock.wakeAt(this.#clock.now() + AGAIN, () => pieces.length === 0 && resolve(undefined));
-    const giveUp = this.#clock.wakeAt(this.#clock.now() + PATIENCE, () => resolve(undefined));
+    const giveUp = this.#clock.wakeAt(this.#clock.now() + TIMEOUT, () => resolve(undefined));
     this.#bus.publishRequest(subject, encoder.encode(inbox), payload);
     try {
       return await promise;

@@ -9,7 +9,7 @@ const DENIAL = /permissions violation for (publish|subscription) to "([^"]+)"/i;
 /** It is no use to try again. */
 export class NotPermitted extends CommandFailed {}
 
-export class Complaints {
+export class PermissionErrors {
   /** The first thing that was not permitted. */
   denial: CommandFailed | undefined;
   /** Called with each, and with the subject that it is about. */
@@ -24,7 +24,7 @@ export class Complaints {
     const needed = what!.toLowerCase() === "publish"
       ? `publish to ${subject}`
       : `subscribe to ${subject.replace(/^_INBOX\..*/, "_INBOX.>")}`;
-    const denial = new NotPermitted(`this NATS user may not do that, it needs the permission to ${needed}`);
+    const denial = new NotPermitted(`this NATS user needs the permission to ${needed}`);
     this.denial ??= denial;
     this.denied(denial, subject);
   }
@@ -34,24 +34,24 @@ export class Complaints {
 export class PermittedRequests {
   readonly #bus: MessageBus;
   /** What ends each that is under way, with its subject. */
-  readonly #underWay = new Map<(denied: CommandFailed) => void, string>();
+  readonly #inFlight = new Map<(denied: CommandFailed) => void, string>();
 
-  constructor(bus: MessageBus, complaints: Complaints) {
+  constructor(bus: MessageBus, denials: PermissionErrors) {
     this.#bus = bus;
-    complaints.denied = (denial, denied) => {
+    denials.denied = (denial, denied) => {
       const isForAll = denied.startsWith("_INBOX.");
-      for (const [end, subject] of this.#underWay) if (isForAll || subject === denied) end(denial);
+      for (const [end, subject] of this.#inFlight) if (isForAll || subject === denied) end(denial);
     };
   }
 
   /** Rejects with CommandFailed where it is not permitted. */
-  async send(subject: string, payload: Uint8Array, patience: Millis): Promise<Answer> {
+  async send(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
     const { promise: denial, reject } = Promise.withResolvers<never>();
-    this.#underWay.set(reject, subject);
+    this.#inFlight.set(reject, subject);
     try {
-      return await Promise.race([this.#bus.request(subject, payload, patience), denial]);
+      return await Promise.race([this.#bus.request(subject, payload, timeout), denial]);
     } finally {
-      this.#underWay.delete(reject);
+      this.#inFlight.delete(reject);
     }
   }
 }

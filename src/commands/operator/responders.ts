@@ -7,7 +7,7 @@ import { shown } from "./table.ts";
 /** "one": the server that the order is for; "those there": all, but none for long; "all": none may be missing. */
 export type Wanted = "one" | "those there" | "all";
 
-export interface RollCallScope {
+export interface ResponderScope {
   readonly wanted: Wanted;
   /** Only servers that have some of these matter: names and patterns. Absent: all do. */
   readonly channels?: readonly string[] | undefined;
@@ -16,24 +16,24 @@ export interface RollCallScope {
 }
 
 /** For servers that are known of, where not all are needed. */
-const PATIENCE: Millis = 4_000;
+const TIMEOUT: Millis = 4_000;
 /** Who may not answer at all has, when nothing new has come for so long, and for so many times what the last one took. */
 const QUIET: Millis = 500;
 const QUIET_SHARES = 4;
 /** Where all are needed: the others notice by then that it was replaced, and say so when they are asked again. */
-const SILENT_PATIENCE: Millis = 6_000;
+const SILENCE_TIMEOUT: Millis = 6_000;
 const CHANNELS_SHOWN = 5;
 /** Whoever says more of a server is right. */
 const STATES = ["silent", "serving", "stopped"] as const;
 
-export class RollCall {
-  readonly #scope: RollCallScope;
+export class Responders {
+  readonly #scope: ResponderScope;
   readonly #askedAt: Millis;
   /** In the order in which servers answered first. */
   readonly #answers = new Map<string, AnswerHead>();
   #lastNews: Millis;
 
-  constructor(scope: RollCallScope, now: Millis) {
+  constructor(scope: ResponderScope, now: Millis) {
     this.#scope = scope;
     this.#askedAt = this.#lastNews = now;
   }
@@ -82,8 +82,8 @@ export class RollCall {
     const quietAt = this.#lastNews + QUIET + QUIET_SHARES * (this.#lastNews - this.#askedAt);
     const isOld = this.answers.some(({ shared, servers }) => shared === true && servers === undefined);
     const ends = this.missing.map(({ state }) => {
-      if (wanted === "all") return state === "silent" ? this.#lastNews + SILENT_PATIENCE : Infinity;
-      return { serving: this.#lastNews + PATIENCE, silent: quietAt, stopped: -Infinity }[state];
+      if (wanted === "all") return state === "silent" ? this.#lastNews + SILENCE_TIMEOUT : Infinity;
+      return { serving: this.#lastNews + TIMEOUT, silent: quietAt, stopped: -Infinity }[state];
     });
     return Math.max(isOld ? quietAt : -Infinity, ...ends);
   }
@@ -97,7 +97,8 @@ function channelsOf({ server, servers = [] }: AnswerHead): readonly string[] {
 const ABSENCE = {
   serving: "does not answer",
   stopped: "was stopped",
-  silent: "takes no orders: it is a Go server, of an older release, or has them switched off (-administration=false)",
+  silent:
+    "does not accept admin commands: it is a Go server or an older release, or they are disabled (-administration=false)",
 };
 
 /** E.g. `server AbC with the channels foo, bar was stopped`. */

@@ -4,8 +4,8 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { Inquiry } from "./inquiry.ts";
-import { RollCall, type Wanted } from "./roll_call.ts";
+import { ScatterGather } from "./scatter_gather.ts";
+import { Responders, type Wanted } from "./responders.ts";
 
 class World {
   readonly clock = new VirtualClock();
@@ -28,13 +28,15 @@ class World {
   async ask(wanted: Wanted, wait: Millis): Promise<{ answered: string[]; missing: string[]; took: Millis }> {
     const { clock } = this;
     const begun = clock.now();
-    const rollCall = new RollCall({ wanted }, begun);
-    const parts = { bus: this.net.connect("operator"), clock, inbox: "_INBOX.me", complaints: { denied() {} } };
+    const responders = new Responders({ wanted }, begun);
+    const parts = { bus: this.net.connect("operator"), clock, inbox: "_INBOX.me", denials: { denied() {} } };
     let took: Millis | undefined;
-    void new Inquiry(parts, rollCall).run("order", new Uint8Array(0), wait).then(() => took = clock.now() - begun);
+    void new ScatterGather(parts, responders).run("order", new Uint8Array(0), wait).then(() =>
+      took = clock.now() - begun
+    );
     await clock.until(() => took !== undefined, 120_000);
     const names = (list: readonly { readonly server: string }[]) => list.map(({ server }) => server).sort();
-    return { answered: names(rollCall.answers), missing: names(rollCall.missing), took: took! };
+    return { answered: names(responders.answers), missing: names(responders.missing), took: took! };
   }
 }
 
@@ -56,12 +58,12 @@ Deno.test("a server that always takes longer than it takes to ask again is heard
 
 Deno.test("whoever takes the place of the server that was asked hears it soon", async () => {
   const { clock, net } = new World();
-  const rollCall = new RollCall({ wanted: "one" }, clock.now());
-  const parts = { bus: net.connect("operator"), clock, inbox: "_INBOX.me", patience: 250, complaints: { denied() {} } };
+  const responders = new Responders({ wanted: "one" }, clock.now());
+  const parts = { bus: net.connect("operator"), clock, inbox: "_INBOX.me", timeout: 250, denials: { denied() {} } };
   // It is there, and has nothing to say any more.
   const former = net.connect("former").subscribe("order", () => {});
   let isDone = false;
-  void new Inquiry(parts, rollCall).run("order", new Uint8Array(0), 20_000).then(() => isDone = true);
+  void new ScatterGather(parts, responders).run("order", new Uint8Array(0), 20_000).then(() => isDone = true);
   await clock.advance(1_100);
   former.unsubscribe();
   const next = net.connect("next");

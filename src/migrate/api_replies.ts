@@ -54,7 +54,7 @@ export async function* answersOf<T>(messages: AsyncIterable<T>): AsyncGenerator<
 export function failureOf(cause: unknown): CopyFailed {
   if (cause instanceof JetStreamApiError) return refusalOf(cause.apiError(), cause);
   const { name, message: text } = cause instanceof Error ? cause : new Error(String(cause));
-  const message = name === "JetStreamNotEnabled" ? "nobody answers for JetStream" : text;
+  const message = name === "JetStreamNotEnabled" ? "no JetStream server replied" : text;
   return new CopyFailed("again", message, { cause });
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { answerOf, failureOf } from "./api_answers.ts";
+import { answerOf, failureOf } from "./api_replies.ts";
 import { JetStreamApiError } from "./library.ts";
 
 /** As the servers answer, with their own words. */
