@@ -1,4 +1,4 @@
-/** Commands on directories that are there: what they print, how they end, and that looking changes nothing. */
+/** Commands that read existing directories: their output, their exit codes, and that they change nothing. */
 import assert from "node:assert/strict";
 import { goClusterInMemory, goClusterNames } from "../../tests/support/go_cluster_fixtures.ts";
 import { MemoryFiles } from "../../tests/support/memory_files.ts";
@@ -44,7 +44,7 @@ async function type(files: MemoryFiles, args: readonly string[], environment: Re
   return { code, printed };
 }
 
-Deno.test("what names no command is left to the server", () => {
+Deno.test("arguments without a command name are left to the server", () => {
   for (const first of ["-store", "version", "help", "signal"]) {
     assert.equal(runCommand([first], undefined as never), undefined);
   }
@@ -62,7 +62,7 @@ Deno.test("the program's help names every command, and each has help of its own"
   }
 });
 
-Deno.test("a command without arguments, or with wrong ones, says how it is called", async () => {
+Deno.test("missing or wrong arguments print the command's usage", async () => {
   for (const args of [["inspect"], ["inspect", "--what", "x"], ["inspect", "a", "b"], ["export-go"]]) {
     const { code, printed } = await type(new MemoryFiles(), args);
     assert.equal(code, 1);
@@ -71,7 +71,7 @@ Deno.test("a command without arguments, or with wrong ones, says how it is calle
   assert.equal((await type(new MemoryFiles(), ["inspect", "--help"])).code, 0);
 });
 
-Deno.test("inspect tells all of a Go node, and changes nothing", async () => {
+Deno.test("inspect reports the whole state of a Go node and changes nothing", async () => {
   const files = goClusterInMemory("single");
   const before = contents(files, "/data");
   const { code, printed } = await type(files, ["inspect", "--json", "--log", "/data/a/log", "/data/a/store"]);
@@ -105,7 +105,7 @@ Deno.test("inspect says why a server does not start", async () => {
   assert.match((await type(files, ["inspect", "/nowhere"])).printed, /inspect: \/nowhere does not exist/);
 });
 
-Deno.test("export-go wants the options of the server whose store it is", async () => {
+Deno.test("export-go requires the options of the server that owns the store", async () => {
   const files = goClusterInMemory("single");
   const alone = await type(files, ["export-go", "-store", "file", "-dir", "/data/a/store"]);
   assert.match(alone.printed, /is the store of node a of a cluster: give all options that the node is started with/);
@@ -136,7 +136,7 @@ Deno.test({
   },
 });
 
-Deno.test("a NATS server's address that is none is told like one where nobody is", async () => {
+Deno.test("a malformed NATS address is reported like an unreachable one", async () => {
   for (const command of [["channel", "ls"], ["backup", "file"], ["jetstream", "plan"]]) {
     const { code, printed } = await type(new MemoryFiles(), [...command, "-nats_server", "localhost"]);
     assert.equal(printed, `${command[0]}: malformed url: localhost: write it as nats://host:4222\n`);
@@ -144,7 +144,7 @@ Deno.test("a NATS server's address that is none is told like one where nobody is
   }
 });
 
-Deno.test("options may stand before, between and behind the words of a command", async () => {
+Deno.test("options are accepted before, between and after a command's arguments", async () => {
   const address = ["-nats_server", "localhost"];
   for (
     const typed of [
@@ -160,7 +160,7 @@ Deno.test("options may stand before, between and behind the words of a command",
   for (const typed of [["-p", "channel"], ["-store", "file", "-v", "channel"], ["-what", "ever", "channel", "ls"]]) {
     assert.equal(runCommand(typed, undefined as never), undefined, typed.join(" "));
   }
-  // As other programs for NATS have it: here `-s` alone is a flag, and the URL would be one more message.
+  // Other NATS tools take `-s <url>`. Here `-s` alone is a flag, so the URL would become one more message.
   for (const place of [["-s", "u:secret@localhost:99999"], ["--server=nats://u:secret@localhost:99999"]]) {
     const { printed } = await type(new MemoryFiles(), ["pub", "foo", "hello", ...place]);
     assert.match(
@@ -168,7 +168,12 @@ Deno.test("options may stand before, between and behind the words of a command",
       /^pub: nats: "nats:\/\/\[REDACTED\]@localhost:99999" is no URL of a NATS server: write it as/,
     );
   }
-  for (const [channel, refusal] of [["", "is no name"], ["foo.*", "is no name"], ["a b", "no message can be"]]) {
+  for (
+    const [channel, refusal] of [["", "is not a valid channel name"], ["foo.*", "is not a valid channel name"], [
+      "a b",
+      "no message can be",
+    ]]
+  ) {
     const { printed } = await type(new MemoryFiles(), ["pub", channel!, "hello"]);
     assert.match(printed, new RegExp(`^pub: .*${refusal}`));
   }
@@ -179,7 +184,7 @@ Deno.test("options may stand before, between and behind the words of a command",
   );
 });
 
-Deno.test("files over others: what is written, renamed and removed is seen, and the disk stays", () => {
+Deno.test("an overlay shows writes, renames and removals, and leaves the disk unchanged", () => {
   const below = new MemoryFiles();
   below.makeDirectory("d/e");
   writeFile(below, "d/one", new Uint8Array(100_000).fill(1));

@@ -1,12 +1,14 @@
-/** `completion`: what a shell needs to complete this program's commands and options. */
+/** `completion`: prints a script that completes commands and options in a shell. */
 import { serverFlags, valuedFlags } from "../config/mod.ts";
 import { type Command, CommandFailed, PROGRAM } from "./command.ts";
 import type { OptionKinds } from "./typed_options.ts";
 
-/** What may follow at a place of a command line, e.g. behind `channel purge`; behind nothing there are the commands. */
+/**
+ * The completions at one position of a command line, e.g. after `channel purge`. The empty position has the commands.
+ */
 interface Place {
   readonly behind: string;
-  /** One of them has to follow. */
+  /** The words of which one must follow. */
   readonly words: readonly string[];
   readonly options: OptionKinds;
 }
@@ -17,7 +19,7 @@ const SHELLS: ReadonlyMap<string, (commands: readonly Command[]) => string> = ne
   ["fish", fishScript],
 ]);
 
-/** `commands` loads all that there are. */
+/** `commands` loads every command. */
 export function completionOf(commands: () => Promise<readonly Command[]>): Command {
   return {
     name: "completion",
@@ -49,7 +51,7 @@ function placesOf(commands: readonly Command[]): readonly Place[] {
   ]);
 }
 
-/** Names without dashes of all options that a value follows. */
+/** Returns the names, without dashes, of all options that take a value. */
 function valuedOptions(places: readonly Place[]): readonly string[] {
   const own = places.flatMap(({ options }) => Object.keys(options).filter((name) => options[name] === "value"));
   return [...new Set([...own, ...valuedFlags()])];

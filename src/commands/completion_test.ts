@@ -18,14 +18,14 @@ async function scriptFor(shell: string): Promise<string> {
 }
 
 async function printedBy(shell: string, script: string): Promise<string> {
-  // No names of files are mixed in.
+  // An empty directory keeps file names out of the completions.
   const cwd = Deno.makeTempDirSync();
   const { stdout } = await new Deno.Command(shell, { args: ["-c", script], cwd, env: { HOME: cwd } }).output();
   Deno.removeSync(cwd, { recursive: true });
   return new TextDecoder().decode(stdout).trim();
 }
 
-/** What a shell offers for the last of these words; a colon is a word for bash. */
+/** Returns a shell's completions for the last word. Bash treats a colon as a word. */
 type Offer = (...typed: string[]) => Promise<string>;
 
 const bash: Offer = async (...typed) => {
@@ -66,7 +66,7 @@ for (const [shell, offer] of Object.entries({ bash, fish })) {
   });
 }
 
-/** A shell at a terminal of its own, where somebody types a tab. The program prints what it was called with. */
+/** Runs a shell on a pseudo-terminal and types a tab. The program prints its arguments. */
 const AT_TERMINAL = `zmodload zsh/zpty
 zpty terminal zsh -f -i
 zpty -w terminal 'PS1=; source ./completion; nats-streaming-server() { print CALLED "$*" DONE }; print READY""NOW'
@@ -87,6 +87,6 @@ Deno.test({
   },
 });
 
-Deno.test("a shell that is not known is refused", async () => {
+Deno.test("an unknown shell is refused", async () => {
   await assert.rejects(scriptFor("tcsh"), /"tcsh" is not a supported shell/);
 });

@@ -1,4 +1,4 @@
-/** `export-go`: writes what a stopped node holds as a directory that the Go server starts on. */
+/** `export-go`: converts a stopped node's state into a directory that the Go server can start on. */
 import { type Options, parentFolder, parseCommandLine } from "../config/mod.ts";
 import { writeGoNode } from "../go_cluster/mod.ts";
 import type { StoppedNode } from "../raft/mod.ts";
@@ -38,7 +38,7 @@ export const exportGo: Command = {
   },
 };
 
-/** Both servers keep a store in the same form. */
+/** Both servers use the same store format, so a standalone store is only checked. */
 async function checkAlone(options: Options, system: System): Promise<string> {
   refuseNode(system.files, options.streaming.dir);
   const { state, warnings } = await readServer(options, system);
@@ -60,7 +60,7 @@ async function checkDatabase(options: Options, system: System): Promise<string> 
   return text(["nothing has to be written: the Go server goes on with the database as it is"]);
 }
 
-/** Without -clustered a node's clients and subscriptions would be left behind. */
+/** Without -clustered the export would omit the node's clients and subscriptions. */
 function refuseNode(files: Files, directory: string): void {
   if (!files.exists(`${directory}/server.dat`)) throw new CommandFailed(`${directory} is no server's store`);
   const { nodeId = "" } = inspectServer({ files, directory, damage: () => {} }) ?? {};
@@ -90,7 +90,7 @@ async function exportNode(options: Options, system: System): Promise<string> {
     writeGoNode(files, fresh(written.target), { clusterId, ...node }, now);
   });
   if (written === undefined) return text([`nothing has to be written: ${node!.directory} is a Go server's still`]);
-  // Each step leaves either server's directory whole; what is interrupted here the next run ends.
+  // After each step one server's directory is complete. The next run finishes an interrupted export.
   const { target, node: { directory, learners } } = written;
   const aside = `${target}.before-go-${now}`;
   moveTree(files, directory, aside);
@@ -111,7 +111,7 @@ async function exportNode(options: Options, system: System): Promise<string> {
   ]);
 }
 
-/** Of an export that was interrupted between its last two steps. */
+/** Finishes an export that was interrupted between its last two steps. */
 function finishExport(files: Files, target: string): string | undefined {
   if (files.exists(target) || !files.exists(`${fresh(target)}/raft.log`)) return undefined;
   files.rename(fresh(target), target);
@@ -123,7 +123,7 @@ function fresh(target: string): string {
   return `${target}.go-new`;
 }
 
-/** By copying where the one place is on another file system than the other; what is moved is whole in one of them. */
+/** Falls back to copying across file systems. At any moment one of the two places has the complete tree. */
 function moveTree(files: Files, from: string, to: string): void {
   try {
     files.rename(from, to);
@@ -162,14 +162,14 @@ function copyFile(files: Files, from: string, to: string): void {
   }
 }
 
-/** The Go server takes every folder in its store for a channel. */
+/** The Go server treats every directory in its store as a channel. */
 function removeEmpty(files: Files, store: string, directory: string): void {
   if (store !== "" && directory.startsWith(`${store}/`) && files.list(directory).length === 0) {
     files.removeTree(directory);
   }
 }
 
-/** Channels in which messages were lost: the Go server knows no gaps in files. `store`: none, if it is a database. */
+/** Lists channels with lost messages, because the Go file store cannot have gaps. `store` is absent for a database. */
 function lostMessages(files: Files, store: string, channels: readonly string[]): string[] {
   if (store === "") return [];
   return channels.filter((name) => files.exists(`${store}/${name}/.gap`))

@@ -1,4 +1,4 @@
-/** `inspect`: says what a directory of either server holds, and whether this server starts on it. Changes nothing. */
+/** `inspect`: reports what a stopped server's directory holds and whether this server can start on it. Read-only. */
 import { unreadNatsServerStore } from "../compose/mod.ts";
 import { ENCRYPTION_KEY_VARIABLE, parseCommandLine } from "../config/mod.ts";
 import type { Files } from "../ports/files.ts";
@@ -57,7 +57,7 @@ function parse(args: readonly string[]): InspectArguments {
 interface Place {
   readonly directory: string;
   readonly clusterId: string;
-  /** Empty for a server alone. */
+  /** Empty for a standalone server. */
   readonly nodeId: string;
   readonly logPath: string | undefined;
 }
@@ -81,7 +81,7 @@ function findServer(files: Files, directory: string, logPath: string | undefined
   const inspection = { files, directory, damage };
   const info = files.exists(`${directory}/server.dat`) ? inspectServer(inspection) : undefined;
   if (info !== undefined) {
-    // Of what was stored without the cluster its log does not know.
+    // The Raft log does not cover messages that were stored while the node ran standalone.
     const nodeId = info.mode === "apart" ? "" : info.nodeId;
     return { directory, clusterId: info.clusterId, nodeId, logPath };
   }
@@ -96,13 +96,13 @@ function findServer(files: Files, directory: string, logPath: string | undefined
   );
 }
 
-/** What programs read. */
+/** The output of `--json`. */
 interface Report {
   readonly directory: string;
   readonly cluster_id: string;
   readonly written_by: "the Go server" | "this server" | "either server";
   readonly starts: boolean;
-  /** Why it does not, or what a start will do. */
+  /** Why a start would fail, or what it would do. */
   readonly start: string;
   readonly node?: {
     readonly id: string;

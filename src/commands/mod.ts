@@ -1,7 +1,7 @@
 /**
- * What the program does besides running a server: commands that are words, e.g. `inspect`.
- * Knows servers that are put together but not run, and the files that they leave.
- * Must not know the machine: that comes with {@link CommandIo}.
+ * The subcommands of the program, e.g. `inspect`.
+ * Knows how to assemble a server without running it, and the files that a server leaves.
+ * Must not access the system directly: all I/O goes through {@link CommandIo}.
  */
 import { FileFailed } from "../ports/files.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "./command.ts";
@@ -9,7 +9,7 @@ import { ADMIN_OPTIONS, firstWord } from "./typed_options.ts";
 
 export type { CommandIo } from "./command.ts";
 
-/** All of them; a server that starts needs none. */
+/** Loaded lazily, because a server's start needs none of them. */
 const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, () => Promise<Command>>([
   ["inspect", async () => (await import("./inspect.ts")).inspect],
   ["export-go", async () => (await import("./export_go.ts")).exportGo],
@@ -30,12 +30,14 @@ function loadAll(): Promise<Command[]> {
 }
 
 const HELP = ["-h", "-help", "--help"];
-/** What the program itself answers, whatever follows. */
+/** Flags that the program handles itself, whatever follows them. */
 const REQUESTS = [...HELP, "-v", "-version", "--version", "-help_tls", "--help_tls"];
 
 export const commandNames: readonly string[] = [...commands.keys()];
 
-/** Runs the command that the first word names; `undefined`: it names none, and all of them are a server's options. */
+/**
+ * Runs the command that the first word names. Returns `undefined` if it names none: the arguments are then a server's.
+ */
 export function runCommand(args: readonly string[], io: CommandIo): Promise<number> | undefined {
   const at = firstWord(args, ADMIN_OPTIONS);
   const load = commands.get(args[at] ?? "");

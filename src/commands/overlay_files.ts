@@ -1,4 +1,4 @@
-/** Files that can be written to without changing any: what is written stays in memory, over what is on the disk. */
+/** A copy-on-write file system: writes stay in memory, on top of the files on disk. */
 import {
   type DirectoryEntry,
   FileFailed,
@@ -9,16 +9,16 @@ import {
 } from "../ports/files.ts";
 import type { Offset } from "../protocol/units.ts";
 
-/** Of a file that is written to, so much is copied at a time. */
+/** The unit of copying on a write. */
 const PIECE = 64 * 1024;
 
-/** A file as it would be. */
+/** A file with its changes. */
 interface Node {
-  /** Where the rest of it is on the disk; `undefined`: nowhere. */
+  /** The path of the underlying file; `undefined` for a new file. */
   readonly base: string | undefined;
   readonly pieces: Map<number, Uint8Array>;
   size: Offset;
-  /** Beyond it nothing of the disk's counts. */
+  /** The underlying file's content counts only up to this offset. */
   baseSize: Offset;
 }
 
@@ -26,7 +26,7 @@ export class OverlayFiles implements Files {
   readonly #below: Files;
   readonly #nodes = new Map<string, Node>();
   readonly #made = new Set<string>();
-  /** Files and directories of the disk that are gone. */
+  /** Paths that exist on disk and have been removed in the overlay. */
   readonly #gone = new Set<string>();
 
   constructor(below: Files) {
@@ -117,7 +117,7 @@ export class OverlayFiles implements Files {
 
   async syncDirectoryBeside(): Promise<void> {}
 
-  /** Whoever uses the files goes on doing so. */
+  /** Takes no real lock, so that a running server is not disturbed. */
   lock(): FileLock {
     return { release() {} };
   }

@@ -1,4 +1,4 @@
-/** What commands read of a server that does not run, and what they say when it cannot be read. */
+/** Reads a stopped server's state for commands, and reports why it cannot be read. */
 import { serve, type System } from "../compose/mod.ts";
 import { readStoppedServer, type StoppedServer } from "../compose/stopped_server.ts";
 import type { Options } from "../config/mod.ts";
@@ -9,11 +9,11 @@ import { StartFailed } from "../protocol/errors.ts";
 import { CommandFailed } from "./command.ts";
 
 export interface ReadServer extends StoppedServer {
-  /** What the server would warn of, or call an error. */
+  /** The warnings and errors that a start would log. */
   readonly warnings: readonly string[];
 }
 
-/** Answers when everything is closed again. Throws CommandFailed with what a start would be refused for. */
+/** Resolves after everything is closed. Throws CommandFailed with the reason that a start would fail for. */
 export async function readServer(
   options: Options,
   system: System,

@@ -1,19 +1,19 @@
-/** Options and words as somebody typed them, in any order. */
+/** Tells options from positional arguments, which may come in any order. */
 import { rowOfFlag } from "../config/mod.ts";
 
-/** Options by name without dashes; "flag": without a value. */
+/** Option kinds by name without dashes. A "flag" takes no value. */
 export type OptionKinds = Readonly<Record<string, "flag" | "value">>;
 
-/** Of every order for servers that run. */
+/** The options of every admin command. */
 export const ADMIN_OPTIONS: OptionKinds = { json: "flag", yes: "flag", wait: "value", without: "value" };
 
 export interface TypedOption {
   readonly name: string;
-  /** What stands behind an equals sign. */
+  /** The text after an equals sign. */
   readonly value: string | undefined;
 }
 
-/** `undefined`: it is a word. */
+/** Returns `undefined` for a positional argument. */
 export function optionIn(argument: string): TypedOption | undefined {
   if (!argument.startsWith("-") || argument === "-") return undefined;
   const [, name = "", value] = /^--?([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
@@ -21,14 +21,17 @@ export function optionIn(argument: string): TypedOption | undefined {
 }
 
 /**
- * Whether an option says where the servers are, as other programs for NATS call it. Alone, `-s` is the server's own option
- * for syslog, and a URL behind it would be taken for a word: a message to publish, say.
+ * Returns whether an option gives the server's address in the way of other NATS tools. `-s` alone is the server's
+ * syslog flag, and a URL after it would otherwise become an argument, such as a message to publish.
  */
 export function isPlace(name: string, next: string | undefined): boolean {
   return name === "server" || (name === "s" && /:\/\/|:\d+$/.test(next ?? ""));
 }
 
-/** An option of the command itself, or else of a server; `undefined`: of neither. `next`: what follows it. */
+/**
+ * Returns the kind of a command's option, or else of a server's; `undefined` if it is neither. `next`: the next
+ * argument.
+ */
 export function kindOf(name: string, own: OptionKinds, next: string | undefined): "flag" | "value" | undefined {
   if (Object.hasOwn(own, name)) return own[name];
   if (isPlace(name, next)) return "value";
@@ -36,7 +39,7 @@ export function kindOf(name: string, own: OptionKinds, next: string | undefined)
   return row && (row.kind === "bool" ? "flag" : "value");
 }
 
-/** Where the first word stands that is no option's value; -1: nowhere. */
+/** Returns the index of the first positional argument, or -1. */
 export function firstWord(args: readonly string[], own: OptionKinds): number {
   for (let at = 0; at < args.length; at++) {
     const option = optionIn(args[at]!);

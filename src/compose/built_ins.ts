@@ -1,10 +1,10 @@
-/** All built-in parts at once, for a program that chooses among them itself. A server loads only its own. */
+/** All built-in plugins at once, for library users. A server process loads only those that it needs. */
 import { loadParts } from "./parts.ts";
 import type { Registry } from "./registry.ts";
 
 const all = await loadParts();
 
-/** A registry with all built-in parts, to which others can be added. */
+/** Returns a registry with all built-in plugins, to which others can be added. */
 export function builtIns(): Registry {
   return all.copy();
 }

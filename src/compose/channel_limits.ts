@@ -1,15 +1,15 @@
-/** The configured channel limits, as the machine agrees on them and as the pages show them. */
+/** The configured channel limits, for the state machine and for the monitoring pages. */
 import type { Options } from "../config/mod.ts";
 import { type ResolvedLimits, resolveLimits, UNLIMITED } from "../protocol/limits.ts";
 import type { LimitsPage } from "../server/mod.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 
-/** With inheritance settled. */
+/** Returns the limits with inheritance resolved. */
 export function machineLimits({ streaming: { limits } }: Options): ResolvedLimits {
   return resolveLimits(configuredLimits(limits));
 }
 
-/** As the `storez` page lists them; names sorted. Before the store is open, a standby shows what was written. */
+/** Returns the limits for `storez`, sorted by name. A standby, whose store is not open, shows them unresolved. */
 export function limitsPage(options: Options, inherited: boolean): LimitsPage {
   const { limits } = options.streaming;
   const names = new Set(limits.channels.map(({ name }) => name));

@@ -1,11 +1,11 @@
-/** Every cluster option and what an operator can do wrong with it, before anything is written. */
+/** Every cluster option and its misuses, checked before anything is written. */
 import assert from "node:assert/strict";
 import { STORES } from "./parts.ts";
 import { checkStart, parseCommandLine } from "../config/mod.ts";
 import { builtIns } from "./built_ins.ts";
 import { checkOptions } from "../raft/mod.ts";
 
-/** What a command line with this file comes to: the text that ends it, or `starts` and the warnings. */
+/** Returns the error for a command line and file, or `starts` followed by the warnings. */
 function outcome(flags: string, file?: string): string {
   const args = flags === "" ? [] : flags.split(" ");
   const result = parseCommandLine(file === undefined ? args : ["-c", "file.conf", ...args], {
@@ -215,7 +215,7 @@ for (const [name, flags, file, text] of cases) {
   Deno.test(`cluster options: ${name}`, () => assert.equal(outcome(flags, file), text));
 }
 
-Deno.test("only the NATS part of such a file is clustered", () => {
+Deno.test("a NATS cluster block alone does not enable streaming clustering", () => {
   const clustered = (file: string) => {
     const result = parseCommandLine(
       ["-c", "file.conf"],
@@ -245,7 +245,7 @@ Deno.test("timeouts reach the journal as given, and the defaults are documented 
   assert.deepEqual(timeouts(block("")), [0, 0, 0, 0]);
 });
 
-Deno.test("a list of peers that names only the node itself is worth a warning, unless the node may begin alone", () => {
+Deno.test("a peer list with only the node itself is warned of, unless the node bootstraps", () => {
   const store = { recovered: false, nodeId: "" };
   const given = { clusterId: "test", nodeId: "d", peers: ["d"], store };
   const { warnings, peers } = checkOptions(given);
@@ -256,7 +256,7 @@ Deno.test("a list of peers that names only the node itself is worth a warning, u
   assert.deepEqual(checkOptions({ ...given, peers: [] }).warnings, []);
 });
 
-Deno.test("one peer that holds a comma is warned of, with the reference's text", () => {
+Deno.test("a peer that contains a comma is warned of, with the Go server's text", () => {
   const store = { recovered: false, nodeId: "" };
   const { warnings, peers } = checkOptions({ clusterId: "test", nodeId: "d", peers: ["a,b,c"], store });
   assert.deepEqual(warnings, [

@@ -1,6 +1,6 @@
 /**
- * A cluster's node that is started without its cluster, as operators do in an emergency: what its cluster's log holds and its
- * store does not, the newest messages, clients and subscriptions, is brought into the store first.
+ * Converts a cluster node's store for a standalone start, as in an emergency. The newest messages, and all clients and
+ * subscriptions, are only in the Raft log, so they are applied to the store first.
  */
 import type { Options } from "../config/mod.ts";
 import { silentLog } from "../ports/log.ts";
@@ -11,8 +11,8 @@ import type { Registry, StorePlugin, System } from "./registry.ts";
 import { readStoppedServer, type Serve, type StoppedServer } from "./stopped_server.ts";
 
 /**
- * `node`: of whom the options name the store; `parts`: what that is opened with. What is interrupted the next start does again. `serve` starts a server. Throws
- * StartFailed when the log cannot be had: without it, acknowledged messages might be lost.
+ * `node` is the store's server record, `parts` opens the store, and `serve` starts a server. The next start repeats an
+ * interrupted conversion. Throws StartFailed if the log is unreadable, because acknowledged messages could be lost.
  */
 export async function leaveCluster(
   options: Options,
@@ -28,7 +28,7 @@ export async function leaveCluster(
     found = await readNode(options, system, node, parts, serve);
   } catch (error) {
     if (!(error instanceof StartFailed || error instanceof StoreFailed)) throw error;
-    // The reference writes to the store before it acknowledges.
+    // The Go server writes to the store before it acknowledges.
     if (node.clusterIdentity === "") {
       return log.warn(`The log of this store's cluster cannot be read: ${error.message}`);
     }
@@ -49,7 +49,7 @@ export async function leaveCluster(
   );
 }
 
-/** Starts the node without any network, which brings its store to the end of its log, and ends it. */
+/** Starts the node without a network, which applies its whole log to the store, and stops it. */
 async function readNode(
   options: Options,
   { log, ...system }: System,
@@ -71,7 +71,7 @@ async function readNode(
   return found;
 }
 
-/** Clients and subscriptions of a node are in its log; those of a server alone are in its store. */
+/** Writes clients and subscriptions to the store, where a standalone server keeps them. */
 async function keepRecords(
   { state }: StoppedServer,
   options: Options,
@@ -101,7 +101,7 @@ async function keepRecords(
   }
 }
 
-/** Options of their own, as opening a store uses some up. Files that end too early were cut by then, if they were to be. */
+/** Copies the options, because opening a store erases the key. Torn files have already been truncated at this point. */
 function withStreaming({ streaming, ...rest }: Options, changes: Partial<Options["streaming"]>): Options {
   return {
     ...rest,

@@ -1,4 +1,4 @@
-/** How far a server's start has come, and whether it has ended: what its monitoring pages can show. */
+/** Tracks the progress of start-up and shutdown for the monitoring pages. */
 import type { Options } from "../config/mod.ts";
 import type { Store } from "../ports/store.ts";
 import type { Nanos } from "../protocol/units.ts";
@@ -9,7 +9,7 @@ export class Lifecycle {
   readonly serverId: string;
   readonly startTime: Nanos;
   readonly #options: Options;
-  /** Each is there as soon as the start has come so far. */
+  /** Each is set when start-up reaches it. */
   store: Store | undefined;
   nats: Nats | undefined;
   server: StreamingServer | undefined;
@@ -25,12 +25,12 @@ export class Lifecycle {
     this.startTime = startTime;
   }
 
-  /** The store is read, or this server stops. */
+  /** Called when the store has been read, or the server stops. */
   noteOpened(): void {
     this.#opened.resolve();
   }
 
-  /** Resolves once what the pages show is known, or never will be. */
+  /** Resolves when the pages have their data, or never will. */
   get readable(): Promise<void> | undefined {
     return this.server !== undefined || this.isStandby || this.hasFailed ? undefined : this.#opened.promise;
   }
@@ -40,7 +40,7 @@ export class Lifecycle {
     return this.#options.streaming.ftGroup !== "" && this.ft?.active !== true;
   }
 
-  /** As `/streaming/serverz` calls it. */
+  /** The state as `/streaming/serverz` names it. */
   get state(): string {
     if (this.hasFailed) return "FAILED";
     if (this.isStopping) return "SHUTDOWN";

@@ -1,9 +1,10 @@
 /**
- * What turns options into a running server. A new store, way to NATS or journal is a file in `plugins/` and a row in `parts.ts`.
- * Knows every part of a server by its plugin, and the server that they are put into.
- * Must not know the machine, nor what the process does beside its server: both come with {@link Host}.
+ * Turns options into a running server. A new store, NATS transport or journal is a file in `plugins/` and a row in
+ * `parts.ts`.
+ * Knows each component through its plugin, and the server that they are assembled into.
+ * Must not access the system or the process directly: both come with {@link Host}.
  *
- * Two files are entered by themselves, as they load more than a start needs: `built_ins.ts` and `stopped_server.ts`.
+ * `built_ins.ts` and `stopped_server.ts` are imported directly, because they load more than a start needs.
  */
 export { choiceOf, loadParts, STORES } from "./parts.ts";
 export { listenFailure, readTextFile } from "./plugins/texts.ts";

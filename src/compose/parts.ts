@@ -1,6 +1,6 @@
 /**
- * The exchangeable parts of a server: a row each, with what loads it. For a new one write a file in `plugins/` and a row here;
- * the command line, its help, and programs that use this one as a library take it from the row.
+ * The table of built-in plugins and their loaders. To add one, write a file in `plugins/` and a row here; the command
+ * line, its help and the library all use the row.
  */
 import type { Options, StoreType } from "../config/mod.ts";
 import { type Kinds, Registry } from "./registry.ts";
@@ -10,7 +10,7 @@ interface PartRow<K extends keyof Kinds> {
   readonly load: () => Promise<Kinds[K]>;
 }
 
-/** Types of store, and what they need. */
+/** The store types and their requirements. */
 export const STORES: readonly (PartRow<"store"> & StoreType)[] = [
   { name: "MEMORY", forgets: true, load: async () => (await import("./plugins/memory_store.ts")).memoryStore },
   { name: "FILE", needsFolder: true, load: async () => (await import("./plugins/file_store.ts")).fileStore },
@@ -31,7 +31,7 @@ const PARTS: { readonly [K in keyof Kinds]: readonly PartRow<K>[] } = {
   ],
 };
 
-/** The names of the parts that make up one server. */
+/** The names of the plugins that make up one server. */
 export interface Choice {
   readonly store: string;
   readonly encryption: string | undefined;
@@ -50,7 +50,7 @@ export function choiceOf({ streaming }: Options): Choice {
   };
 }
 
-/** Loads the chosen built-in parts, or all; names that are none are left to {@link Registry.get}. */
+/** Loads the chosen built-in plugins, or all of them. {@link Registry.get} reports unknown names. */
 export async function loadParts(choice?: Choice): Promise<Registry> {
   const registry = new Registry();
   const load = async <K extends keyof Kinds>(kind: K) => {

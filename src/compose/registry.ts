@@ -1,6 +1,5 @@
 /**
- * The kinds of parts that can be exchanged, and a list of what is there of each kind. A registry is a value: two servers
- * in one process may have different ones.
+ * The plugin interfaces, and a registry of plugins by kind. Two servers in one process can have different registries.
  */
 import type { Options } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -20,7 +19,7 @@ import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 
-/** The machine that a server runs on. */
+/** The system services that a server uses. */
 export interface System {
   readonly clock: Clock;
   readonly random: Random;
@@ -28,36 +27,33 @@ export interface System {
   readonly network: Network;
   readonly commands: Commands;
   readonly passwords: PasswordHasher;
-  /** What this process uses: resident bytes, processors, per cent of one processor. Absent: pages say zero. */
+  /** Returns resident bytes, the number of cores and CPU use in percent of one core. Absent: the pages show zero. */
   readonly usage?: () => {
     readonly memory: number;
     readonly memoryLimit?: number;
     readonly cores: number;
     readonly cpu: number;
   };
-  /** This machine's name, as others may know it; empty where it cannot be asked for. Absent: nobody looks for it. */
+  /** Returns the host name, or the empty string if it is unavailable. */
   readonly hostName?: () => string;
-  /** A variable of the environment. Absent: there is none. */
+  /** Reads an environment variable. Absent: no variables are set. */
   readonly environment?: (name: string) => string | undefined;
-  /** How long syncs of files took, in seconds. Absent: unknown. */
+  /** The durations of fsyncs in seconds. Absent: not measured. */
   readonly syncTimes?: Histogram;
-  /** Lines of the streaming part. */
+  /** The streaming server's log. */
   readonly log: Log;
-  /** Lines of the NATS part. */
+  /** The NATS server's log. */
   readonly natsLog: Log;
 }
 
 /** Makes a store from the options. Throws StartFailed or StoreFailed. */
 export interface StorePlugin {
   open(options: Options, system: System): Awaitable<Store>;
-  /**
-   * Looks whether a cluster's node left the store, and nobody has used it without the cluster since: answers its record.
-   * Absent where nodes have no such stores.
-   */
+  /** Returns the server record if a cluster node wrote this store last. Absent if the store cannot be clustered. */
   nodeOf?(options: Options, system: System): Awaitable<ServerInfo | undefined>;
-  /** What an operator does so that such a store is nobody's any more, as words behind "to". */
+  /** Returns the step that detaches the store from its node, as a phrase that follows "to". */
   disownment?(options: Options): string;
-  /** Whether every write takes long, whatever it holds: then what waits is written together. */
+  /** Whether every write has a high fixed latency, so that waiting writes should be batched. */
   readonly gathers?: boolean;
 }
 
@@ -76,7 +72,7 @@ export interface StoreOwner {
   readonly hasStreams: boolean;
 }
 
-/** NATS, wherever it is: gives connections to it. */
+/** The embedded or external NATS server, as a source of connections. */
 export interface Nats {
   /** Where clients connect, e.g. `nats://127.0.0.1:4222`. */
   readonly url: string;
@@ -88,7 +84,7 @@ export interface Nats {
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */
   connectUnlisted?(): MessageBus;
-  /** Why a streaming server cannot serve JetStream clients through this; `undefined`: it can. */
+  /** Why this server cannot serve JetStream here; `undefined` if it can. */
   readonly obstacleToJetStream?: string | undefined;
   /** The account that streaming is in; absent with an external server. */
   readonly account?: string;
@@ -97,19 +93,22 @@ export interface Nats {
    * configuration forbids that. Absent with an external server.
    */
   serveOwner?(owner: StoreOwner): Promise<void>;
-  /** `/varz` and its like; `undefined` for an unknown path. */
+  /** Returns a monitoring page such as `/varz`, or `undefined` for an unknown path. */
   page(path: string, query: URLSearchParams): NatsPage | undefined;
-  /** Answers tools that ask through NATS with these pages, by their paths without {@link page}'s common beginning. */
+  /** Sets the source of pages for system requests over NATS. Their paths omit `http_base_path`. */
   answerWith?(page: (path: string, query: URLSearchParams) => Awaitable<NatsPage | undefined>): void;
   /** Serves the system request that reloads the configuration. `reload` rejects with the reason for a refusal. */
   onReloadRequest?(reload: () => Promise<void>): void;
-  /** Has the log say where clients connect: called once the monitoring pages are there. Absent where nobody does. */
+  /** Logs the client addresses. Called once monitoring is up. Absent with an external server. */
   announce?(): void;
-  /** Clients that connect wait until this is called. Absent where others let them in. */
+  /** New clients wait for INFO until this is called. Absent with an external server. */
   greetClients?(): void;
-  /** Takes over what can be changed while running. */
+  /** Applies the options that can change at run time. */
   reload(options: Options): Awaitable<void>;
-  /** Takes no new clients, and sends the present ones to other servers; resolves when all are gone. Absent where it has none. */
+  /**
+   * Stops accepting clients and gradually closes the others; resolves when none is left. Absent with an external
+   * server.
+   */
   lameDuck?(): Promise<void>;
   close(): Promise<void>;
 }
@@ -118,41 +117,41 @@ export interface BusPlugin {
   start(options: Options, system: System): Promise<Nats>;
 }
 
-/** What a journal is made with. */
+/** The dependencies of a journal. */
 export interface JournalContext {
   readonly options: Options;
   readonly system: System;
   readonly nats: Nats;
-  /** A connection to NATS for what agrees with other nodes; `role` as in {@link Nats.connect}. */
+  /** Opens a NATS connection for replication; `role` as in {@link Nats.connect}. */
   readonly connect: (role: string) => Awaitable<MessageBus>;
-  /** What the store remembers of this server; `undefined` when it is new. */
+  /** The store's recovered state; `undefined` for a new store. */
   readonly recovered: RecoveredState | undefined;
   readonly nuid: Nuid;
-  /** What is written to the disk goes through this, when encryption at rest is on. */
+  /** Encrypts what the journal writes, if encryption at rest is enabled. */
   readonly seal: Seal | undefined;
   /** As {@link StorePlugin.gathers}. */
   readonly gathers: boolean;
-  /** The journal cannot go on; `code` is the exit code. */
+  /** Reports a fatal failure; `code` is the exit code. */
   readonly onFatal: (reason: string, code: number) => void;
 }
 
 export interface JournalPlugin {
   /** Throws StartFailed for options that cannot work; called before anything is opened. */
   check(options: Options): void;
-  /** The store as this journal wants it. */
+  /** Adapts the store to this journal. */
   wrap(store: Store): Store;
   open(context: JournalContext): Awaitable<Journal>;
 }
 
-/** Seals what a store keeps. */
+/** Encrypts what a store keeps. */
 export interface EncryptionPlugin {
   /** Throws StartFailed for a key or cipher that cannot be used; the key is gone from the options afterwards. */
   wrap(store: Store, options: Options, system: System): Store;
-  /** For what a journal keeps on the disk; to be asked for before {@link wrap}. */
+  /** Returns the seal for the journal's files. Must be called before {@link wrap}. */
   logSeal(options: Options, system: System): Seal;
 }
 
-/** What can be exchanged. */
+/** The kinds of plugins. */
 export interface Kinds {
   encryption: EncryptionPlugin;
   store: StorePlugin;
@@ -189,7 +188,7 @@ export class Registry {
     return [...this.#plugins[kind].keys()];
   }
 
-  /** Another registry with the same parts. */
+  /** Returns a new registry with the same plugins. */
   copy(): Registry {
     const copy = new Registry();
     const copyKind = <K extends keyof Kinds>(kind: K) => {
@@ -200,7 +199,7 @@ export class Registry {
   }
 }
 
-/** Stores are named in any letter case, as in the configuration. */
+/** Store names are case-insensitive, as in the configuration. */
 function nameOf(kind: keyof Kinds, name: string): string {
   return kind === "store" ? name.toUpperCase() : name;
 }

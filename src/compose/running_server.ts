@@ -1,4 +1,4 @@
-/** A server as its process sees it, and the process as the server sees it. */
+/** The interfaces between a running server and its host process. */
 import type { Options } from "../config/mod.ts";
 import type { Page } from "../protocol/json_page.ts";
 import type { Awaitable } from "../protocol/units.ts";
@@ -7,7 +7,7 @@ import type { Registry, System } from "./registry.ts";
 /** Where the monitoring pages are served. */
 export interface MonitorListener {
   readonly url: string;
-  /** Takes over a certificate that has changed. */
+  /** Switches to a changed certificate. */
   reload?(nats: Options["nats"]): Promise<void>;
   close(): Promise<void>;
 }
@@ -15,25 +15,25 @@ export interface MonitorListener {
 /** What the process that runs a server provides. */
 export interface Host {
   readonly system: System;
-  /** The parts to choose from; the built-in ones unless given. */
+  /** The available plugins; the built-in ones by default. */
   readonly registry?: Registry;
-  /** What the pages name where the reference names its Go version, e.g. `deno2.9.6`. */
+  /** The runtime's version, e.g. `deno2.9.6`, shown where the Go server shows its Go version. */
   readonly runtime: string;
   /** Where a nats-server without a `store_dir` would have left its streams. Absent: nobody looks there. */
   readonly defaultStoreDir?: string;
   /** Open file descriptors and their limit; zeros where unknown. */
   readonly openFiles: () => { open: number; max: number };
-  /** Opens the monitoring listener, once pages can be answered; `undefined` where none is wanted. */
+  /** Opens the monitoring listener once pages can be served. Resolves with `undefined` if monitoring is off. */
   readonly monitor: (
     page: (path: string, query: URLSearchParams, address?: string) => Awaitable<Page | undefined>,
   ) => Promise<MonitorListener | undefined>;
   /** Reads the configuration again, as on SIGHUP. Rejects with the reason for a refusal. Absent: nothing can. */
   readonly reload?: () => Promise<void>;
-  /** The server has failed and fallen silent; the process should end with `code`. */
+  /** The server has failed and stopped serving; the process should exit with `code`. */
   readonly onFatal: (reason: string, code: number) => void;
 }
 
-/** A server that runs. */
+/** A running server. */
 export interface RunningServer {
   /** Where NATS clients connect. */
   readonly url: string;
@@ -44,13 +44,15 @@ export interface RunningServer {
   /** Where the monitoring pages are; empty when they are not served. */
   readonly monitorUrl: string;
   readonly serverId: string;
-  /** A monitoring page; `undefined` for a path that is none. Streaming pages wait until the store is read. `address`: what
-   * was asked, as the client named it. */
+  /**
+   * Returns a monitoring page, or `undefined` for an unknown path. Streaming pages wait until the store has been read.
+   * `address`: the server's address as the client named it.
+   */
   page(path: string, query: URLSearchParams, address?: string): Awaitable<Page | undefined>;
-  /** Takes over options that can change while running. */
+  /** Applies the options that can change at run time. */
   reload(options: Options): Promise<void>;
-  /** Sends NATS clients to other servers, a few at a time, while it serves on; resolves when all are gone. */
+  /** Gradually closes NATS clients while it keeps serving; resolves when none is left. */
   lameDuck(): Promise<void>;
-  /** Stops in order. Idempotent. */
+  /** Shuts down gracefully. Idempotent. */
   stop(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * Options, parts and the server put together. A start opens the store, then NATS, then monitoring, and then the server
- * recovers; a stop ends the server with its store first and NATS last.
+ * Assembles a server from options and plugins. Start-up opens the store, then NATS, then monitoring, and then
+ * recovers. Shutdown closes the server and its store first, and NATS last.
  */
 import { BUILD, type Options, VERSION } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
@@ -53,7 +53,7 @@ export async function serve(options: Options, host: Host): Promise<RunningServer
   }
 }
 
-/** Official clients wait for a greeting for 2 to 20 s before they connect anew. */
+/** Official clients wait 2 to 20 s for INFO before they reconnect. */
 const GREETING_DELAY_MAX: Millis = 15_000;
 
 class Serving implements RunningServer {
@@ -62,9 +62,9 @@ class Serving implements RunningServer {
   readonly #host: Host;
   readonly #choice: Choice;
   readonly #registry: Registry;
-  /** Set in a cluster, where others take this server's place while its disk does not answer. */
+  /** Set in a cluster, where another node takes over while this one's disk is stalled. */
   readonly #part: StandingPart | undefined;
-  /** What the streaming part works with. */
+  /** The system services of the streaming server. */
   readonly #system: System;
   readonly #journal: JournalPlugin;
   readonly #store: StorePlugin;
@@ -73,11 +73,11 @@ class Serving implements RunningServer {
   readonly #monitoring: Monitoring;
   #monitor: Awaited<ReturnType<Host["monitor"]>>;
   #stopped: Promise<void> | undefined;
-  /** For what the journal writes, when encryption is on. */
+  /** Encrypts the journal's files, if encryption is enabled. */
   #seal: Seal | undefined;
   #partitions: Partitions | undefined;
   #stopWatching: (() => void) | undefined;
-  /** Clients are heard, or this server stops. */
+  /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
 
   constructor(options: Options, host: Host, choice: Choice, registry: Registry) {
@@ -130,7 +130,7 @@ class Serving implements RunningServer {
     this.#journal.check(this.#options);
     await this.#leaveCluster();
     const store = this.#lifecycle.store = await this.#openStore();
-    // The membership is set up anew on this node's disk; nobody is talked to.
+    // A forced membership change rewrites this node's disk and contacts nobody.
     const isForced = streaming.cluster.forceMembers.length > 0;
     if (isForced && !streaming.cluster.clustered) {
       throw new StartFailed("cluster_force_members is for clustered nodes");
@@ -147,7 +147,7 @@ class Serving implements RunningServer {
     else await this.#standBy(bus, store, nats);
   }
 
-  /** Brings a store that a cluster's node has left to the end of that node's log. */
+  /** If a cluster node wrote this store last, applies the rest of its Raft log to it. */
   async #leaveCluster(): Promise<void> {
     const { cluster, ftGroup, partitioning } = this.#options.streaming;
     if (cluster.clustered || ftGroup !== "" || partitioning) return;
@@ -157,7 +157,7 @@ class Serving implements RunningServer {
     await leaveCluster(this.#options, this.#host.system, node, this.#registry, serve);
   }
 
-  /** Takes the store for this process alone, reads it and serves. */
+  /** Locks the store, recovers it and serves. */
   async #serve(bus: MessageBus, store: Store, nats: Nats): Promise<void> {
     if (this.#lifecycle.ft === undefined && !await store.tryLock()) {
       throw new StartFailed(
@@ -197,13 +197,13 @@ class Serving implements RunningServer {
   }
 
   /**
-   * JetStream's clients take it for a failure when nobody answers, but connect as often as it takes: they are greeted when
-   * streams can be asked for. Others need not wait for that for long.
+   * JetStream clients retry connections but treat a missing responder as an error, so INFO waits until the API is
+   * ready. The wait is limited for the sake of other clients.
    */
   async #greetClients(nats: Nats): Promise<void> {
     const { clock } = this.#host.system;
     const { nats: { jetstream }, streaming: { ftGroup } } = this.#options;
-    // A standby may wait for the store for ever.
+    // A standby may wait for the store indefinitely.
     if (jetstream && ftGroup === "") {
       const cancel = clock.wakeAt(clock.now() + GREETING_DELAY_MAX, () => nats.greetClients?.());
       await this.#served.promise;
@@ -212,7 +212,7 @@ class Serving implements RunningServer {
     nats.greetClients?.();
   }
 
-  /** Resolves at once: the start goes on when this server holds the store's lock. */
+  /** Resolves at once. Start-up continues when this server gets the store's lock. */
   async #standBy(bus: MessageBus, store: Store, nats: Nats): Promise<void> {
     const { clusterId, ftGroup: group } = this.#options.streaming;
     const { clock, random, log } = this.#host.system;
@@ -298,7 +298,7 @@ class Serving implements RunningServer {
     await this.#lifecycle.nats?.close();
   }
 
-  /** Connects the streaming part with NATS. */
+  /** Opens a NATS connection for the streaming server. */
   async #connect(nats: Nats, role: string): Promise<MessageBus> {
     const bus = await nats.connect(role);
     return this.#part?.connected(bus) ?? bus;

@@ -1,4 +1,4 @@
-/** States of a server and what its pages say meanwhile, in virtual time. */
+/** The states of a server and its monitoring pages during start-up, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../tests/support/memory_bus.ts";
 import { RecordingLog } from "../../tests/support/recording_log.ts";
@@ -20,9 +20,9 @@ class World {
   readonly log = new RecordingLog();
   readonly options: Options = effectiveOptions(defaultOptions(), () => undefined);
   readonly fatal: string[] = [];
-  /** What reading the store answers, once it is resolved. */
+  /** The result of the store's recovery. */
   readonly stored = Promise.withResolvers<RecoveredState | undefined>();
-  /** Why the database cannot be reached, and what its disk has left. */
+  /** Why the database is unreachable, and the free space on its disk. */
   away = "";
   free = 1e12;
   monitor: Parameters<Parameters<typeof serve>[1]["monitor"]>[0] | undefined;
@@ -107,14 +107,14 @@ Deno.test("streaming pages wait until the store is read", async () => {
   assert.equal(await world.page("/streaming/serverz", "state"), "SHUTDOWN");
 });
 
-Deno.test("clients are greeted when JetStream can answer them, others after a while at the latest", async () => {
+Deno.test("clients get INFO when JetStream is ready, or after a timeout", async () => {
   const greetedAt = async (jetstream: boolean, readAt: number) => {
     const world = new World(({ nats }) => Object.assign(nats, { jetstream }));
     world.clock.wakeAt(readAt, () => world.stored.resolve(undefined));
     const started = world.start();
     await world.clock.until(() => world.isGreeting, 60_000, "the greeting");
     const at = world.clock.now();
-    // Parts that are loaded when they are first needed take real time.
+    // Lazy imports take real time.
     while (world.server === undefined) await world.clock.advance(1);
     await started;
     await world.server!.stop();
@@ -132,7 +132,7 @@ function faultTolerant({ streaming }: Options): void {
   streaming.ftGroup = "ft";
 }
 
-Deno.test("a standby answers at once and says so; then it is the active one", async () => {
+Deno.test("a standby serves its pages at once, and later becomes active", async () => {
   const world = new World(faultTolerant);
   world.stored.resolve(undefined);
   await world.start();
@@ -147,7 +147,7 @@ Deno.test("a standby answers at once and says so; then it is the active one", as
   await world.server!.stop();
 });
 
-Deno.test("a store of another cluster id is seen at activation, which leaves the server failed", async () => {
+Deno.test("a store with another cluster ID fails the server at activation", async () => {
   const world = new World(faultTolerant);
   const info = serverInfo("another", "_STAN.discover", "");
   world.stored.resolve({ info, clients: [], channels: new Map() });
@@ -172,7 +172,7 @@ Deno.test("a standby that is stopped has not read the store", async () => {
   assert.ok(!world.log.lines.some((line) => line.includes("Recovering")));
 });
 
-Deno.test("a store that takes nothing is told by every page, though no client publishes", async () => {
+Deno.test("every page reports an unwritable store, although no client publishes", async () => {
   const world = new World(({ streaming }) => Object.assign(streaming, { store: "FILE", dir: "data" }));
   world.stored.resolve(undefined);
   const started = world.start();

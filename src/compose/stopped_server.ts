@@ -1,4 +1,4 @@
-/** Reads what a server that does not run holds, with the server's own options and code, and without any network. */
+/** Reads a stopped server's state with its own options and recovery code, without any network. */
 import type { Options } from "../config/mod.ts";
 import { choiceOf, loadParts } from "./parts.ts";
 import { noNats } from "./plugins/no_nats.ts";
@@ -8,13 +8,13 @@ import type { Host, RunningServer } from "./running_server.ts";
 
 export type { StoppedServer };
 
-/** What starts a server. */
+/** The function that starts a server. */
 export type Serve = (options: Options, host: Host) => Promise<RunningServer>;
 
 /**
- * Starts the server far enough that it has read all, and ends it again. `use` is called while all is still open. `parts`: its
- * store and encryption; the built-in ones unless given. `undefined`: it could not be read to the end, and the system's log
- * says why. Rejects as `serve` does.
+ * Starts the server until it has recovered, calls `use` while everything is open, and stops it. `parts` provides the
+ * store and encryption; the built-in ones by default. Returns `undefined` if recovery did not finish; the log says
+ * why. Rejects as `serve` does.
  */
 export async function readStoppedServer(
   options: Options,

@@ -1,4 +1,4 @@
-/** Connections to NATS as one of its users, whose password NATS checks, and whose permissions hold. */
+/** Connects to NATS as a given user, so that NATS checks the password and enforces the permissions. */
 import type { Options } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import { StartFailed } from "../protocol/errors.ts";
@@ -9,13 +9,13 @@ export interface UserLogin {
   readonly password: string;
 }
 
-/** `undefined`: NATS does not let this user in. Rejects with StartFailed when there is no connection. */
+/** Returns `undefined` if NATS refuses the user. Rejects with StartFailed if NATS is unreachable. */
 export async function connectAsUser(
   options: Options,
   { user, password }: UserLogin,
   system: System,
 ): Promise<MessageBus | undefined> {
-  // Without these the server's own login would take their place.
+  // Empty credentials would fall back to the server's own login.
   if (user === "" || password === "") return undefined;
   const { connectBeside } = await import("./plugins/external_nats.ts");
   const { nats, streaming } = options;

@@ -1,4 +1,4 @@
-/** What programs import from this library stays: the type check of this file shows that the types are there. */
+/** The library's exports never disappear. Type-checking this file covers the exported types. */
 import assert from "node:assert/strict";
 import type {
   BusPlugin,
@@ -33,7 +33,7 @@ Deno.test("the library exports all that its first release did", () => {
   assert.equal(types, undefined);
 });
 
-Deno.test("built-in parts are there at once, and every registry is its own", () => {
+Deno.test("built-in plugins are available synchronously, and registries are independent", () => {
   const registry = library.builtIns().add("store", "mine", library.builtIns().get("store", "memory"));
   assert.deepEqual(registry.list("store"), ["MEMORY", "FILE", "SQL", "MINE"]);
   assert.deepEqual(library.builtIns().list("store"), ["MEMORY", "FILE", "SQL"]);

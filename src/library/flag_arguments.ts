@@ -1,8 +1,8 @@
-/** Options of the library → arguments of the command line, so that both are read and checked by the same code. */
+/** Converts library options to command-line arguments, so that the same code parses and checks both. */
 import { type OptionRow, rowOfFlag } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
 
-/** Flags that ask a process for something else than a running server. */
+/** Flags that do something other than run a server. */
 export const COMMAND_FLAGS: readonly string[] = [
   ...["sl", "signal"],
   ...["h", "help", "help_tls"],
@@ -10,13 +10,13 @@ export const COMMAND_FLAGS: readonly string[] = [
   "cluster_force_members",
 ];
 
-/** Ports where 0 stands for any free one, as everywhere in JavaScript; the command line writes -1. */
+/** For these ports 0 means any free port, as is usual in JavaScript. The command line uses -1. */
 const PORTS = ["p", "port", "m", "http_port", "ms", "https_port"];
 
 const DURATION = /^[+-]?(?:0|(?:[\d.]+(?:ns|us|µs|μs|ms|s|m|h))+)$/;
 const SIZE = /^-?\d+(?:[kmgtpe]b?)?$/i;
 
-/** Throws {@link StartFailed} for a name that is no flag and a value of another type, and says what to give instead. */
+/** Throws {@link StartFailed}, with a remedy, for an unknown name or a value of the wrong type. */
 export function argumentsOf(flags: object): string[] {
   return Object.entries(flags).flatMap(([name, value]: [string, unknown]) => {
     if (value === undefined) return [];
@@ -33,7 +33,7 @@ export function argumentsOf(flags: object): string[] {
   });
 }
 
-/** What an option takes, where `value` is something else. */
+/** Returns the expected type if `value` has another one. */
 function wantedInstead({ kind }: OptionRow, value: unknown): string | undefined {
   const isText = typeof value === "string";
   switch (kind) {

@@ -1,4 +1,4 @@
-/** What a program can do about a refusal whose line, as the command line writes it, does not say so. */
+/** Remedies, in the library's terms, for start-up errors whose text has none. */
 import type { Options } from "../config/mod.ts";
 
 const remedies: readonly [refusal: RegExp, remedy: (options: Options) => string][] = [
@@ -25,7 +25,7 @@ const remedies: readonly [refusal: RegExp, remedy: (options: Options) => string]
   [/address already in use/, () => "give another port, or 0 for a free one"],
 ];
 
-/** The refusal with what helps, where that is known. */
+/** Appends the remedy, if one is known. */
 export function withRemedy(refusal: string, options: Options): string {
   const found = remedies.find(([pattern]) => pattern.test(refusal));
   return found === undefined ? refusal : `${refusal}: ${found[1](options)}`;

@@ -19,17 +19,17 @@ import { argumentsOf } from "./flag_arguments.ts";
 import { withRemedy } from "./remedies.ts";
 import type { ServerFlags } from "./server_flags.ts";
 
-/** What no flag can say. */
+/** Settings that have no flag. */
 export interface ServerExtras {
-  /** Stores and other parts to choose from: `builtIns().add("store", "MINE", plugin)` for `{ store: "mine" }`. */
+  /** The available plugins: `builtIns().add("store", "MINE", plugin)` for `{ store: "mine" }`. */
   readonly plugins?: Registry;
-  /** Takes the log lines. Without it there are none, unless `log`, `syslog` or `remote_syslog` say where they go. */
+  /** Receives the log. Without it nothing is logged, unless `log`, `syslog` or `remote_syslog` is set. */
   readonly logger?: Log;
 }
 
 /** A server in this program. */
 export interface StreamingServer extends AsyncDisposable {
-  /** Where clients connect, with the port that was picked; with external NATS servers, theirs. */
+  /** The client URL, with the actual port. With external NATS servers, their URLs. */
   readonly url: string;
   /** Where other NATS servers connect; empty when they cannot. */
   readonly routeUrl: string;
@@ -37,15 +37,15 @@ export interface StreamingServer extends AsyncDisposable {
   readonly monitorUrl: string;
   readonly serverId: string;
   /**
-   * Resolves when the server was stopped. Rejects with {@link ServerFailed} when it cannot go on and has stopped by itself:
-   * a program that does not handle that ends there.
+   * Resolves when the server has been stopped. Rejects with {@link ServerFailed} if it has stopped after a fatal
+   * error; unhandled, that ends the program.
    */
   readonly ended: Promise<void>;
   /** Resolves when everything is stored and closed. Idempotent. */
   stop(): Promise<void>;
 }
 
-/** A running server could not go on, e.g. because another one took its store. */
+/** A running server has failed, e.g. because another one took over its store. */
 export class ServerFailed extends Error {
   override readonly name = "ServerFailed";
   constructor(message: string, readonly code: number) {
@@ -78,7 +78,7 @@ export async function startServer(flags: ServerFlags = {}, extras: ServerExtras 
     return new InProgram(server, failure.promise, close);
   } catch (error) {
     const undone = starting.then((server) => server.stop(), () => {}).finally(close);
-    // A start that has failed for good may never come to its end.
+    // After a fatal error the start may never settle.
     if (error instanceof ServerFailed) undone.catch(() => {});
     else await undone;
     if (!(error instanceof StartFailed)) throw error;
@@ -100,7 +100,7 @@ class InProgram implements StreamingServer {
   }
 
   get url(): string {
-    // What listens on every address is dialed at this machine's own.
+    // A wildcard listen address is dialed as the loopback address.
     return this.#server.url.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//127.0.0.1:");
   }
 
@@ -126,7 +126,7 @@ class InProgram implements StreamingServer {
   }
 }
 
-/** Read and checked as the command line is. */
+/** Parses and checks the flags as the command line does. */
 function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; warnings: readonly string[] } {
   const stores = storeTypes(registry);
   const parsed = parseCommandLine(argumentsOf(flags), { read: readText, env: environment, stores });
@@ -144,7 +144,7 @@ function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; 
   return { options, warnings: [...parsed.warnings, ...stderr.split("\n").filter((line) => line !== "")] };
 }
 
-/** A program may bring types of its own, of which nothing else is known. */
+/** A program may add store types, of which only the name is known. */
 function storeTypes(registry: Registry): StoreType[] {
   return registry.list("store").map((name) => STORES.find((each) => each.name === name) ?? { name });
 }

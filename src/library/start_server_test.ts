@@ -1,4 +1,4 @@
-/** Servers that a program starts for itself: what it gives, what it gets, and that nothing stays behind. */
+/** Embedded servers: their options, their interface, and that they leak nothing. */
 import assert from "node:assert/strict";
 import { builtIns, Registry, ServerFailed, startServer, type StorePlugin } from "../../mod.ts";
 import { eventually } from "../../tests/support/deadline.ts";
@@ -12,7 +12,7 @@ const here = { addr: "127.0.0.1", port: 0 } as const;
 /** The client library keeps timers of its own for a while. */
 const withClient = { sanitizeOps: false, sanitizeResources: false };
 
-/** Publishes, and reads all that was published by anybody. */
+/** Publishes one message and reads the whole channel. */
 async function exchange(url: string, text: string, options: { clusterId?: string } = {}): Promise<string[]> {
   const client = await StanClient.connect(url, `client-${text}`, options);
   await client.publish("foo", text);
@@ -43,7 +43,7 @@ Deno.test("a server uses an external NATS server", withClient, async () => {
   assert.deepEqual(await exchange(server.url, "1", { clusterId: "mine" }), ["1"]);
 });
 
-Deno.test("a store of the program's own is chosen by its name", withClient, async () => {
+Deno.test("a custom store is selected by its name", withClient, async () => {
   const plugins = builtIns();
   const memory = plugins.get("store", "MEMORY");
   const opened: string[] = [];
@@ -61,7 +61,7 @@ Deno.test("a store of the program's own is chosen by its name", withClient, asyn
   await server.stop();
 });
 
-/** Compiled code grows for a while; a server that is held by something takes more than that. */
+/** Compiled code grows for a while. A leaked server would take more than this. */
 const GROWTH_MAX = 5_000_000;
 
 // The test runner itself finds timers and sockets that are left open.
@@ -86,7 +86,7 @@ Deno.test(`after ${rounds(20, 1_000)} starts and stops nothing is left`, async (
   await Deno.remove(dir, { recursive: true });
 });
 
-Deno.test("what cannot be is refused with its value and what to give instead, and nothing stays open", async () => {
+Deno.test("invalid options are refused with their value and a remedy, and nothing stays open", async () => {
   await using other = await startServer(here);
   const port = Number(new URL(other.url).port);
   const dir = await Deno.makeTempDir();
@@ -128,7 +128,7 @@ Deno.test("what cannot be is refused with its value and what to give instead, an
   await Deno.remove(dir, { recursive: true });
 });
 
-Deno.test("a server that cannot go on stops and tells", async () => {
+Deno.test("a fatal error stops the server and rejects `ended`", async () => {
   const plugins = builtIns();
   const solo = plugins.get("journal", "solo");
   let fail = (_reason: string, _code: number): void => assert.fail("no journal was opened");
@@ -148,6 +148,6 @@ Deno.test("a server that cannot go on stops and tells", async () => {
   await server.stop();
 });
 
-Deno.test("a registry without parts says which one is missing", async () => {
+Deno.test("an empty registry names the missing plugin", async () => {
   await assert.rejects(startServer(here, { plugins: new Registry() }), /^StartFailed: unsupported store type: MEMORY/);
 });

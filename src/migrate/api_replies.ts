@@ -1,4 +1,4 @@
-/** Requests to JetStream's interface, whose refusals become CopyFailed. */
+/** Turns errors of the JetStream API into CopyFailed. */
 import { CopyFailed } from "./copy_failed.ts";
 import { type ApiError, JetStreamApiError } from "./library.ts";
 
@@ -8,19 +8,19 @@ import { type ApiError, JetStreamApiError } from "./library.ts";
  */
 const PASSING = new Set([
   10004, // incomplete results
-  10005, // no server for a new stream, as one is away
+  10005, // no server for a new stream, as one is offline
   10007, // not assigned to this server
   10008, // JetStream is temporarily unavailable
   10009, // this server does not lead
-  10023, // insufficient resources: a disk is full, or too much is under way
+  10023, // insufficient resources: a disk is full, or too much is in flight
   10035, // account not found: the server is starting
   10039, // not enabled for the account: the same
   10041, // the servers do not agree
   10075, // no server to move a stream to
   10076, // JetStream is not enabled: the server is starting
   10077, // the stream cannot write
-  10118, // the stream's server is away
-  10119, // the consumer's server is away
+  10118, // the stream's server is offline
+  10119, // the consumer's server is offline
   10124, // the stream is being moved
   10130, // an interrupted restoration has the stream's name
   10167, // too many requests
@@ -41,7 +41,7 @@ export async function answerOf<T>(ask: () => Promise<T>, absent?: number): Promi
   }
 }
 
-/** Messages as they come; what breaks them off becomes CopyFailed. */
+/** Yields messages, and turns an error that ends them into CopyFailed. */
 export async function* answersOf<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
   try {
     yield* messages;
@@ -50,7 +50,7 @@ export async function* answersOf<T>(messages: AsyncIterable<T>): AsyncGenerator<
   }
 }
 
-/** What was refused will be again, with the exception of what passes; who does not answer may the next time. */
+/** A refusal is permanent unless its code is transient. A missing reply is transient. */
 export function failureOf(cause: unknown): CopyFailed {
   if (cause instanceof JetStreamApiError) return refusalOf(cause.apiError(), cause);
   const { name, message: text } = cause instanceof Error ? cause : new Error(String(cause));

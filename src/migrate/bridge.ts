@@ -1,6 +1,6 @@
 /**
- * Brings what applications publish to JetStream already back into the channel, so that it reaches everybody: subscribers that
- * have not moved yet, and by the copy those that have. A stream of its own takes it meanwhile.
+ * Forwards messages that applications already publish to JetStream into the channel. They then reach unmigrated
+ * subscribers directly, and migrated ones through the copy. A separate stream buffers them.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -31,7 +31,7 @@ export class Bridge {
     this.#stream = `${plan.stream}_early`;
   }
 
-  /** Has applications publish to JetStream from now on. Rejects with CopyFailed where their subject is taken. */
+  /** Starts accepting publishes. Rejects with CopyFailed if another stream has the subject. */
   async build(): Promise<void> {
     const { streams } = this.#target.manager;
     const config: Partial<StreamConfig> & { name: string } = {
@@ -39,7 +39,7 @@ export class Bridge {
       description: `What was published early for channel ${JSON.stringify(this.#plan.channel)}`,
       subjects: [this.#plan.channel],
       num_replicas: this.#plan.replicas,
-      // What is in the channel is not needed here any more.
+      // A forwarded message is no longer needed here.
       retention: "workqueue" as StreamConfig["retention"],
     };
     if (await this.#left() === undefined) await answerOf(() => streams.add(config));
@@ -47,13 +47,16 @@ export class Bridge {
     await this.#addConsumer();
   }
 
-  /** Does nothing where it is there. */
+  /** Idempotent. */
   async #addConsumer(): Promise<void> {
     const consumer = { durable_name: CONSUMER, ack_policy: AckPolicy.Explicit, max_ack_pending: AT_ONCE };
     await answerOf(() => this.#target.manager.consumers.add(this.#stream, consumer));
   }
 
-  /** What a process had under way when it ended would come again half a minute later: a new consumer gives it at once. */
+  /**
+   * Recreates the consumer, so that a dead process's in-flight messages are redelivered now and not after the ack
+   * wait.
+   */
   async #takeOver(): Promise<void> {
     const { consumers } = this.#target.manager;
     const present = await answerOf(() => consumers.info(this.#stream, CONSUMER), CONSUMER_NOT_FOUND);
@@ -64,7 +67,7 @@ export class Bridge {
     await this.#addConsumer();
   }
 
-  /** Carries messages over, for good, or with `untilEmpty` until none is left. Tells what is in the way. */
+  /** Forwards messages indefinitely, or with `untilEmpty` until none is left. Reports what blocks it. */
   async carry(publish: Publish, clock: Clock, untilEmpty: boolean, warn: (text: string) => void): Promise<void> {
     let told = "";
     for (;;) {
@@ -84,7 +87,7 @@ export class Bridge {
     const consumer = await answerOf(() => this.#target.manager.jetstream().consumers.get(this.#stream, CONSUMER));
     const messages = await answerOf(() =>
       untilEmpty
-        // Another process may take them all.
+        // Another process may consume them all.
         ? consumer.fetch({ max_messages: AT_ONCE, expires: FETCH_TIMEOUT })
         : consumer.consume({ max_messages: AT_ONCE, abort_on_missing_resource: true })
     );
@@ -109,7 +112,7 @@ export class Bridge {
     return await this.#left() !== undefined;
   }
 
-  /** Takes nothing more; `false`: there is no bridge. */
+  /** Stops accepting publishes. Returns `false` if there is no bridge. */
   async close(): Promise<boolean> {
     if (await this.#left() === undefined) return false;
     const { streams } = this.#target.manager;
@@ -131,11 +134,11 @@ export class Bridge {
     return (await this.#target.info(this.#stream))?.state.messages;
   }
 
-  /** It comes again where this fails: to the channel at least once. */
+  /** A failure causes a redelivery, so forwarding is at-least-once. */
   async #carryOne(message: JsMsg, publish: Publish): Promise<void> {
     try {
       await publish(message.data);
-      // An acknowledgement would do the same, with a right that not every user has.
+      // An ack would do the same, but needs a permission that not every user has.
       await this.#target.removeMessage(this.#stream, message.seq);
     } catch (error) {
       message.nak();

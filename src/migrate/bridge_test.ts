@@ -5,7 +5,7 @@ import { CopyFailed } from "./copy_failed.ts";
 import type { StreamPlan } from "./plan.ts";
 import type { Target } from "./target.ts";
 
-Deno.test("a bridge that was interrupted when it had only its stream is built to its end", async () => {
+Deno.test("a bridge that was interrupted after creating its stream is completed", async () => {
   const done: string[] = [];
   const manager = {
     streams: { update: async (name: string) => void done.push(`update ${name}`) },
@@ -16,7 +16,7 @@ Deno.test("a bridge that was interrupted when it had only its stream is built to
   assert.deepEqual(done, ["update foo_early", "consumer of foo_early"]);
 });
 
-Deno.test("a bridge goes on when its servers are away for a while, whatever it was doing", async () => {
+Deno.test("a bridge survives a temporary outage of its servers at any step", async () => {
   const clock = new VirtualClock();
   const published: string[] = [];
   const told: string[] = [];

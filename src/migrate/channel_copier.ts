@@ -1,6 +1,6 @@
 /**
- * Copies one channel into its stream. It keeps no position: the stream takes message n only behind n-1, so after any trouble
- * it is asked how far it is, and the copy goes on there.
+ * Copies one channel to its stream. It stores no position: the stream accepts message n only after n-1, so after any
+ * failure the copy resumes from the stream's last sequence.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
@@ -20,19 +20,19 @@ export interface CopierDependencies {
   readonly target: Target;
   readonly clock: Clock;
   readonly pace: Pace;
-  /** Is told how many messages are copied besides those before. */
+  /** Called with the number of newly copied messages. */
   readonly copied: (count: number) => void;
-  /** Is told what keeps a channel from being copied for longer than a moment. */
+  /** Called with the reason when the copy is blocked for a while. */
   readonly warn: (text: string) => void;
 }
 
 const FIRST_PAUSE: Millis = 100;
 const LONGEST_PAUSE: Millis = 5_000;
-/** How long nothing may go on before the operator is told. */
+/** How long the copy may be blocked before the operator is warned. */
 const TIMEOUT: Millis = 3_000;
-/** How often it is tried to restore a stream before its messages are published. */
+/** The number of restore attempts before the copy falls back to publishing. */
 const RESTORATIONS = 3;
-/** The same while it does not even begin: what an interrupted copy has begun keeps the name for 5 seconds. */
+/** The number of attempts to begin a restore. An interrupted one blocks the stream's name for 5 seconds. */
 const BEGINNINGS = 10;
 
 interface InFlight {
@@ -44,10 +44,10 @@ export class ChannelCopier {
   readonly plan: StreamPlan;
   readonly #parts: CopierDependencies;
   #under: InFlight | undefined;
-  /** How far its history is. */
+  /** The last sequence that the restore has sent. */
   #restored: Sequence = 0;
   #restorations = 0;
-  /** What is in the way, once the operator knows. */
+  /** The last reported reason. */
   #told = "";
 
   constructor(plan: StreamPlan, parts: CopierDependencies) {
@@ -55,19 +55,19 @@ export class ChannelCopier {
     this.#parts = parts;
   }
 
-  /** The newest message that the stream has for certain; `undefined` where that is not known. */
+  /** The last sequence that the stream is known to have; `undefined` if unknown. */
   get last(): Sequence | undefined {
     return this.#under?.publishing.stored;
   }
 
-  /** How far it is, for people. */
+  /** The position for progress reports. */
   get position(): Sequence {
     return this.last ?? this.#restored;
   }
 
   /**
-   * Copies up to the channel's last message as it is in `channel`. Rejects with CopyFailed, `again` when nothing has gone on for
-   * a while, which is told once as long as it is so.
+   * Copies up to the last sequence of `channel`. Rejects with CopyFailed; the code `again` means no progress for a
+   * while, which is reported once.
    */
   async copy(channel: ChannelView): Promise<void> {
     const { clock, target, warn } = this.#parts;
@@ -108,7 +108,7 @@ export class ChannelCopier {
 
   async #begin(known: ChannelView): Promise<InFlight> {
     const { source, target, clock, copied } = this.#parts;
-    // Another copy may have gone further than this one knows of.
+    // Another copy may be ahead of what this one knows.
     const channel = await source.look(known);
     const isNew = await target.info(this.plan.stream) === undefined;
     if (isNew && channel.msgs > 0 && this.#restorations < BEGINNINGS) await this.#restore(channel);
@@ -120,11 +120,11 @@ export class ChannelCopier {
     return { destination, publishing: new Publishing(target.connection, clock, state.last_seq, copied) };
   }
 
-  /** With its times. Where that is not possible the messages are published, like those that come later. */
+  /** Restores the history with its timestamps. If that fails the messages are published instead. */
   async #restore(channel: ChannelView): Promise<void> {
     const { plan } = this;
     const { copied, warn } = this.#parts;
-    // Streams in memory come back empty.
+    // nats-server restores a memory stream without its messages.
     if (plan.storage === "memory") return;
     this.#restorations++;
     let count = 0;
@@ -145,7 +145,7 @@ export class ChannelCopier {
     }
   }
 
-  /** Somebody else may have published to the stream: then its numbers are not the channel's any more. */
+  /** Detects that another client has published to the stream, so that its sequences differ from the channel's. */
   async #compareEnd(channel: ChannelView, { stream, gapSubject }: Destination, last: Sequence): Promise<void> {
     const { source, target } = this.#parts;
     if (last > channel.last_seq) {
@@ -182,7 +182,7 @@ export class ChannelCopier {
     let reading = publishing.next <= channel.last_seq ? source.read(channel, publishing.next) : undefined;
     while (reading !== undefined) {
       const row: Row = await reading;
-      // The next ones come while these are on their way.
+      // The next batch is read while this one is in flight.
       reading = row.next <= channel.last_seq ? source.read(channel, row.next) : undefined;
       reading?.catch(() => {});
       for (const { sequence, data } of row.messages) {
@@ -195,7 +195,7 @@ export class ChannelCopier {
     if (gaps > 0) await target.removeGaps(destination);
   }
 
-  /** `undefined`: the next message may go at once. */
+  /** Returns `undefined` if the next message can be sent at once. */
   #ready(publishing: Publishing): Promise<void> | undefined {
     const { pace, clock } = this.#parts;
     const now = clock.now();

@@ -1,4 +1,4 @@
-/** Messages as a channel keeps them, out of a row of copied ones. */
+/** Decodes a batch of a channel's stored messages. */
 import { COPIED_HEAD } from "../protocol/administration.ts";
 import { bytes as data, int64, message } from "../protocol/schema.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
@@ -9,16 +9,16 @@ export interface ChannelMessage {
   readonly timestamp: Nanos;
 }
 
-/** A row of a channel's messages without a gap; below `next` there are no others. */
+/** Consecutive messages of a channel. No other message exists below `next`. */
 export interface Row {
   readonly messages: readonly ChannelMessage[];
   readonly next: Sequence;
 }
 
-/** Of a stored message what a stream takes; the rest is passed over. */
+/** The fields of a stored message that a stream needs. */
 const Stored = message({ data: data(4), timestamp: int64(5) });
 
-/** `first`: the sequence of the first. Throws RangeError or Malformed where the bytes are no copied messages. */
+/** `first`: the first message's sequence. Throws RangeError or Malformed for an invalid batch. */
 export function messagesIn(bytes: Uint8Array, first: Sequence): ChannelMessage[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const messages: ChannelMessage[] = [];

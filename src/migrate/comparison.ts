@@ -14,15 +14,15 @@ import type { StreamPlan } from "./plan.ts";
 export interface Comparison {
   readonly channel: string;
   readonly stream: string;
-  /** What both have, by the channel's sequences. */
+  /** The range that both have, in the channel's sequences. */
   readonly first: Sequence;
   readonly last: Sequence;
   readonly messages: number;
-  /** Over sequences and contents of these. */
+  /** A hash of the sequences and payloads in that range. */
   readonly hash: string;
-  /** Messages of the channel, those that came meanwhile included, that are not in the stream yet. */
+  /** The number of the channel's messages, including new ones, that the stream lacks. */
   readonly waiting: number;
-  /** What is wrong; `undefined`: all of it is the same. */
+  /** The mismatch; `undefined` if there is none. */
   readonly difference: string | undefined;
 }
 
@@ -30,14 +30,14 @@ export interface ComparisonDependencies {
   readonly source: Source;
   readonly target: Target;
   readonly clock: Clock;
-  /** Until then a copy that is under way may bring what is missing. */
+  /** A running copy may catch up until this time. */
   readonly deadline: Millis;
 }
 
-/** How often it is looked whether the copy has come as far. */
+/** The interval at which the stream's progress is polled. */
 const ROUND: Millis = 100;
 
-/** `channel`: as it was when the comparison began; more may have been published since. Rejects with CopyFailed. */
+/** `channel`: its state when the comparison began; later messages are not compared. Rejects with CopyFailed. */
 export async function compare(
   plan: StreamPlan,
   channel: ChannelView,
@@ -77,7 +77,7 @@ export async function compare(
   return { ...about, first, last: last_seq, messages, hash: hash.digest("hex").slice(0, 16), waiting, difference };
 }
 
-/** What the stream has once it ends with `last`, or when patience is over. */
+/** Returns the stream's state once it has reached `last`, or at the deadline. */
 async function stateAt(
   { stream }: StreamPlan,
   last: Sequence,
@@ -90,7 +90,7 @@ async function stateAt(
   }
 }
 
-/** Messages that the channel has before the stream's first one. Those that are too old for both are no loss. */
+/** Finds messages of the channel before the stream's first one. Those that have expired in both are not a loss. */
 async function lossBefore(
   first: Sequence,
   last: Sequence,

@@ -1,4 +1,4 @@
-/** What a comparison finds missing, and what it waits for or leaves alone. */
+/** What a comparison reports as missing, waits for, or ignores. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
@@ -13,10 +13,10 @@ const TIMEOUT = 1_000;
 interface Scene {
   /** First and last message. */
   readonly channel: readonly [number, number];
-  /** The same of the stream, by time. */
+  /** The stream's first and last message at a given time. */
   readonly stream: (now: number) => readonly [number, number];
   readonly maxAge?: number;
-  /** Of the channel's messages, in milliseconds. */
+  /** The age of each of the channel's messages, in milliseconds. */
   readonly age?: (sequence: number) => number;
 }
 
@@ -56,12 +56,12 @@ Deno.test("messages that the stream does not have are a difference, wherever the
   assert.equal(await differenceIn({ channel, stream: () => [1, 0] }), "messages 1 to 10 are not copied yet");
 });
 
-Deno.test("a copy that is under way is waited for", async () => {
+Deno.test("a running copy is waited for", async () => {
   const stream = (now: number) => [1, now < TIMEOUT / 2 ? 7 : 10] as const;
   assert.equal(await differenceIn({ channel: [1, 10], stream }), undefined);
 });
 
-Deno.test("what is too old for both is not missing where only the stream has dropped it", async () => {
+Deno.test("expired messages are not missing although only the stream has removed them yet", async () => {
   const old: Scene = { channel: [1, 10], stream: () => [4, 10], maxAge: 5_000 };
   assert.equal(await differenceIn({ ...old, age: (sequence) => sequence < 4 ? 6_000 : 0 }), undefined);
   assert.equal(

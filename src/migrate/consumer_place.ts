@@ -1,18 +1,18 @@
-/** Where a durable stands, as JetStream keeps it. */
+/** Maps a durable's position to a consumer's. */
 import type { Millis, Sequence } from "../protocol/units.ts";
 import type { ConsumerPlan } from "./plan.ts";
 
-/** What a durable was sent, and what of that it has not acknowledged, ascending. */
+/** A durable's last delivered sequence and its unacknowledged sequences, ascending. */
 export interface Place {
   readonly lastSent: Sequence;
   readonly pending: readonly Sequence[];
 }
 
 const NANOS_PER_MILLI = 1_000_000;
-/** A consumer that has everything it needs says so, as it takes several steps to make it. */
+/** The description of a finished consumer. Creating one takes several steps. */
 const READY = "Durable of NATS Streaming";
 const UNREADY = "Durable of NATS Streaming, on its way: do not use it yet";
-/** While messages are acknowledged one by one that were before. */
+/** The ack wait while already acknowledged messages are acknowledged again. */
 const WAIT_MEANWHILE: Millis = 3_600_000;
 
 export interface Settings {
@@ -26,7 +26,7 @@ export function isReady(description: string | undefined): boolean {
   return description === READY;
 }
 
-/** Where a consumer has to begin: what is older is done with. `first`: the stream's first message. */
+/** Returns the consumer's start sequence: everything earlier is acknowledged. `first`: the stream's first sequence. */
 export function startOf({ lastSent, pending }: Place, first: Sequence): Sequence {
   return pending.find((sequence) => sequence >= first) ?? lastSent + 1;
 }

@@ -1,18 +1,15 @@
-/**
- * How far a copy is: which messages are on their way, and whether more may be sent. A stream stores message n only behind
- * n-1; so the highest number that it has confirmed tells that all below are stored as well.
- */
+/** The send window of a copy. A stream stores message n only after n-1, so an ack also covers all lower sequences. */
 import type { Sequence } from "../protocol/units.ts";
 
 const MOST_MESSAGES = 512;
 const MOST_BYTES = 1024 * 1024;
 
 export class CopyWindow {
-  /** The newest message that is stored for certain. */
+  /** The highest acknowledged sequence. */
   stored: Sequence;
-  /** The newest one sent. */
+  /** The highest sent sequence. */
   #sent: Sequence;
-  /** Sizes of what is under `stored + 1` to `#sent`; `undefined` for what takes the place of a missing message. */
+  /** The sizes of the messages from `stored + 1` to `#sent`; `undefined` for a gap filler. */
   readonly #sizes: (number | undefined)[] = [];
   #bytes = 0;
 
@@ -33,14 +30,14 @@ export class CopyWindow {
     return this.isEmpty || (this.#sizes.length < MOST_MESSAGES && this.#bytes < MOST_BYTES);
   }
 
-  /** The next message is on its way, or what takes its place: that has no size. */
+  /** Records that the next message was sent. A gap filler has no size. */
   sent(size: number | undefined): void {
     this.#sent++;
     this.#sizes.push(size);
     this.#bytes += size ?? 0;
   }
 
-  /** The stream has stored up to `sequence`, which was sent; answers how many messages that are besides those known before. */
+  /** Records an ack up to `sequence`, and returns the number of newly acknowledged messages. */
   confirm(sequence: Sequence): number {
     let count = 0;
     for (; this.stored < Math.min(sequence, this.#sent); this.stored++) {

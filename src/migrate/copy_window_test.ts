@@ -1,11 +1,11 @@
-/** What a copy has under way, its pace, and what it makes of answers. */
+/** A copy's send window, its rate limit, and its handling of replies. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { CopyWindow } from "./copy_window.ts";
 import { Pace } from "./pace.ts";
 import { verdictOn } from "./publish_answer.ts";
 
-Deno.test("a confirmation stands for all messages before it, and the window stays within its limits", () => {
+Deno.test("an ack covers all earlier messages, and the window stays within its limits", () => {
   fc.assert(fc.property(fc.nat(1_000), fc.array(fc.tuple(fc.nat(5_000), fc.nat(20))), (last, steps) => {
     const window = new CopyWindow(last);
     let next = last + 1;
@@ -24,13 +24,13 @@ Deno.test("a confirmation stands for all messages before it, and the window stay
   }));
 });
 
-Deno.test("what takes the place of missing messages is no message", () => {
+Deno.test("gap fillers do not count as messages", () => {
   const window = new CopyWindow(0);
   for (const size of [10, undefined, undefined, 20]) window.sent(size);
   assert.equal(window.confirm(4), 2);
 });
 
-Deno.test("one message goes, however large; a second waits for it", () => {
+Deno.test("one message of any size may be sent, and a second one waits for it", () => {
   const window = new CopyWindow(0);
   window.sent(8_000_000);
   assert.equal(window.hasCapacity, false);
@@ -38,7 +38,7 @@ Deno.test("one message goes, however large; a second waits for it", () => {
   assert.equal(window.hasCapacity, true);
 });
 
-Deno.test("a pace is kept, and short pauses are made up for", () => {
+Deno.test("the rate limit holds, and short pauses are made up for", () => {
   const pace = new Pace(1_000);
   let now = 0;
   for (let i = 0; i < 10_000; i++) {
@@ -50,7 +50,7 @@ Deno.test("a pace is kept, and short pauses are made up for", () => {
   assert.equal(new Pace(0).waitAt(5), 0);
 });
 
-Deno.test("answers say whether to go on, to look again or to stop", () => {
+Deno.test("a reply says whether to continue, to resynchronize or to stop", () => {
   const verdict = (answer: unknown, status = 0) => {
     const { kind } = verdictOn(
       new TextEncoder().encode(typeof answer === "string" ? answer : JSON.stringify(answer)),

@@ -1,4 +1,4 @@
-/** Copies channels into streams: what they hold, and then what is published, as it comes. */
+/** Copies channels to streams: first their existing messages, then new ones as they arrive. */
 import { sleep } from "../ports/clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
@@ -8,11 +8,11 @@ import type { StreamPlan } from "./plan.ts";
 import { Progress } from "./progress.ts";
 
 export interface CopyingDependencies extends Omit<CopierDependencies, "copied" | "warn"> {
-  /** What to copy of the channels that there are. */
+  /** Returns the plan for the existing channels. */
   readonly planned: (channels: readonly ChannelView[]) => readonly StreamPlan[];
-  /** Whether to go on with what is published, until the process ends. */
+  /** Whether to follow new messages until the process ends. */
   readonly follows: boolean;
-  /** How it goes, and what is in the way. */
+  /** Reports progress and problems. */
   readonly tell: (text: string) => void;
 }
 
@@ -27,12 +27,12 @@ interface Behind {
   readonly channel: ChannelView;
 }
 
-/** Channels that are copied at a time. */
+/** The number of channels that are copied concurrently. */
 const AT_ONCE = 4;
-/** How often it is asked for news. */
+/** The polling interval for new messages. */
 const ROUND: Millis = 200;
 const REPORT: Millis = 5_000;
-/** When a channel that makes trouble is tried again: the others go on meanwhile. */
+/** The delay before a failing channel is retried. The others continue meanwhile. */
 const RETRY: Millis = 2_000;
 
 export class Copying {
@@ -52,7 +52,7 @@ export class Copying {
     this.#progress = new Progress(parts.clock.now());
   }
 
-  /** Ends, where it follows, once nothing can be copied. Rejects with CopyFailed. */
+  /** When following, ends only if no channel can be copied any more. Rejects with CopyFailed. */
   async run(): Promise<Copied> {
     const { source, clock, follows, tell } = this.#parts;
     let channels = await source.channels();
@@ -86,7 +86,7 @@ export class Copying {
     for (const copier of this.#copiers.values()) copier.close();
   }
 
-  /** Asks until somebody answers. */
+  /** Retries until a server replies. */
   async #channels(): Promise<readonly ChannelView[]> {
     for (let isTold = false;; isTold = true) {
       try {
@@ -99,7 +99,7 @@ export class Copying {
     }
   }
 
-  /** Channels with messages that their streams do not have, and that nobody copies at this moment. */
+  /** Returns the channels that are ahead of their streams and not being copied. */
   #behindIn(channels: readonly ChannelView[]): Behind[] {
     const { planned, tell, clock } = this.#parts;
     const byName = new Map(channels.map((channel) => [channel.name, channel]));

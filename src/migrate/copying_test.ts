@@ -4,7 +4,7 @@ import { CopyFailed } from "./copy_failed.ts";
 import { Copying, type CopyingDependencies } from "./copying.ts";
 import { Pace } from "./pace.ts";
 
-Deno.test("streaming servers that say at once that nobody leads are asked again after a pause", async () => {
+Deno.test('a prompt "no leader" reply is retried after a pause', async () => {
   const clock = new VirtualClock();
   const asked: number[] = [];
   const source = {

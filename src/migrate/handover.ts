@@ -17,9 +17,9 @@ const AT_ONCE = 5_000;
 const ROOM_MEANWHILE = 20_000;
 const FETCH_TIMEOUT: Millis = 10_000;
 const PAUSE: Millis = 50;
-/** How often it is looked whether all acknowledgements have arrived. */
+/** The interval at which the consumer is polled for outstanding acks. */
 const LOOKS = 600;
-/** The shortest time after which messages come again that an application had. */
+/** The minimum delay before an application's pending messages are redelivered. */
 const SHORT_WAIT: Millis = 1_000;
 const NANOS_PER_MILLI = 1_000_000;
 
@@ -36,13 +36,13 @@ export class Handover {
     this.#plan = plan;
   }
 
-  /** `undefined`: there is none that is ready for use. */
+  /** Returns `undefined` unless a finished consumer exists. */
   async find(): Promise<ConsumerInfo | undefined> {
     const info = await this.#info();
     return isReady(info?.config.description) ? info : undefined;
   }
 
-  /** Rejects with CopyFailed where JetStream would not take the consumer, with so many messages not acknowledged. */
+  /** Rejects with CopyFailed if JetStream would refuse a consumer with this many pending messages. */
   async rehearse(unacknowledged: number): Promise<void> {
     if (await this.find() !== undefined) return;
     await this.remove();
@@ -57,7 +57,7 @@ export class Handover {
     }
   }
 
-  /** The stream has to have everything up to `place.lastSent`. One that was begun and not finished is made anew. */
+  /** The stream must have every message up to `place.lastSent`. An unfinished consumer is recreated. */
   async make(place: Place): Promise<void> {
     if (await this.find() !== undefined) return;
     await this.remove();
@@ -71,7 +71,7 @@ export class Handover {
     const waiting = await this.#acknowledge(count, new Set(place.pending));
     const { description, ...settings } = finalSettings(this.#plan);
     await answerOf(() => consumers.update(stream, this.#plan.consumer, settings));
-    // They come first now, and at once.
+    // The pending messages are now redelivered first, without delay.
     for (const message of waiting) message.nak();
     await answerOf(() => this.#target.connection.flush());
     await answerOf(() => consumers.update(stream, this.#plan.consumer, { description }));
@@ -97,7 +97,7 @@ export class Handover {
     );
   }
 
-  /** With as much room as the servers allow: the more there is, the sooner it is where it belongs. */
+  /** Uses the highest `max_ack_pending` that the servers allow, which positions the consumer fastest. */
   async #addMeanwhile(start: Sequence, unacknowledged: number): Promise<void> {
     const { maxPending } = this.#plan;
     try {
@@ -113,7 +113,7 @@ export class Handover {
     await answerOf(() => consumers.delete(this.#stream.stream, this.#plan.consumer), CONSUMER_NOT_FOUND);
   }
 
-  /** Where the consumer stands, which nobody may use any more. Rejects with CopyFailed where somebody does. */
+  /** Returns the consumer's position. Rejects with CopyFailed if an application still uses it. */
   async place(info: ConsumerInfo): Promise<Place> {
     if (info.num_waiting > 0 || info.push_bound === true) {
       throw new CopyFailed("impossible", `an application uses consumer ${this.#plan.consumer}: stop it first`);
@@ -124,7 +124,7 @@ export class Handover {
     const { stream } = this.#stream;
     const { consumer: name } = this.#plan;
     const { consumers } = this.#target.manager;
-    // With no room for others only those come that were delivered before.
+    // With `max_ack_pending` reached, only pending messages are redelivered.
     const settings = { ack_wait: SHORT_WAIT * NANOS_PER_MILLI, max_ack_pending: 1, headers_only: true };
     await answerOf(() => consumers.update(stream, name, settings));
     const consumer = await answerOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
@@ -153,7 +153,7 @@ export class Handover {
     return count;
   }
 
-  /** Has `count` messages delivered, and acknowledges those that are not pending; answers the others. */
+  /** Fetches `count` messages, acknowledges those that are not pending, and returns the others. */
   async #acknowledge(count: number, pending: ReadonlySet<Sequence>): Promise<readonly JsMsg[]> {
     const { stream } = this.#stream;
     const { consumer: name } = this.#plan;
@@ -177,7 +177,7 @@ export class Handover {
     return waiting;
   }
 
-  /** Acknowledgements get no answer: they have arrived when only the others are missing. */
+  /** Acks get no reply. They have all arrived when only the pending messages are unacknowledged. */
   async #isSettled(pending: number): Promise<void> {
     for (let looks = 0; looks < LOOKS; looks++) {
       if ((await this.#info())?.num_ack_pending === pending) return;

@@ -1,4 +1,4 @@
-/** Brings what a channel holds into a new stream in one go, with its sequences and times, as if from a backup. */
+/** Restores a channel's existing messages into a new stream, as from a backup, with their sequences and timestamps. */
 import { type Cancel, type Clock, sleep } from "../ports/clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
@@ -15,20 +15,20 @@ export interface HistoryDependencies {
   readonly target: Target;
   readonly clock: Clock;
   readonly pace: Pace;
-  /** Is told how far it is, and how many messages that are besides those before. */
+  /** Called with the last sequence sent and the number of new messages. */
   readonly reached: (sequence: Sequence, count: number) => void;
 }
 
-/** Pieces on their way, and the size of one. */
+/** The number of chunks in flight, and the size of one. */
 const AT_ONCE = 16;
 const PIECE_BYTES = 128 * 1024;
-/** What is kept back, and how often a byte of it is sent: even the little that an archive begins with lasts longer than a file. */
+/** The bytes held back as a keep-alive, and the interval between them. Even an archive's header outlasts one file. */
 const REST_BYTES = 1024;
 const SIGN_OF_LIFE: Millis = 1_000;
-/** How long messages are gathered for one file at most. */
+/** The maximum time spent on collecting one file's messages. */
 const LONGEST_FILE: Millis = 60_000;
 
-/** Rejects with CopyFailed; then this has made no stream. */
+/** Rejects with CopyFailed, in which case no stream was created. */
 export async function restoreHistory(
   plan: StreamPlan,
   channel: ChannelView,
@@ -60,7 +60,7 @@ export async function restoreHistory(
   }
   const { messages, first_seq, last_seq } = await restoration.end();
   const isWhole = messages === sent.count && first_seq === sent.first && last_seq === sent.last;
-  // Limits may have cut the oldest at once.
+  // Limits may have removed the oldest messages immediately.
   if (isWhole || (last_seq === sent.last && first_seq > sent.first && messages > 0)) return;
   await target.remove(plan);
   throw new CopyFailed("impossible", `of ${sent.count} messages the stream has ${messages}`);
@@ -75,7 +75,7 @@ async function* messagesOf(
     const row = await reading;
     const isLast = row.next > channel.last_seq;
     if (!isLast) reading = source.read(channel, row.next);
-    // It fails where it is waited for.
+    // The failure is handled where the promise is awaited.
     reading.catch(() => {});
     for (const message of row.messages) {
       const now = clock.now();
@@ -90,8 +90,8 @@ async function* messagesOf(
 }
 
 /**
- * Pieces of an archive, some of them on their way at a time. A server gives up when nothing comes for 5 seconds, and a file can
- * be sent only when it is complete: the end of what was sent last is kept back, and sent bit by bit meanwhile.
+ * Sends an archive in pipelined chunks. The server aborts after 5 seconds of silence, and a file can be sent only when
+ * it is complete, so the tail of the previous one is held back and trickled out meanwhile.
  */
 class Sending {
   readonly #restoration: Restoration;
@@ -110,14 +110,14 @@ class Sending {
   async send(bytes: Uint8Array): Promise<void> {
     await this.#sendAll(this.#rest);
     const end = Math.max(0, bytes.length - REST_BYTES);
-    // While these are on their way nothing else may follow.
+    // No keep-alive byte may be sent while these chunks are in flight.
     this.#rest = new Uint8Array(0);
     await this.#sendAll(bytes.subarray(0, end));
     this.#rest = bytes.subarray(end);
     this.#keepAlive();
   }
 
-  /** Everything has arrived. */
+  /** Resolves when every chunk is acknowledged. */
   async settled(): Promise<void> {
     this.close();
     await this.#sendAll(this.#rest);
@@ -138,7 +138,7 @@ class Sending {
 
   #sendOne(piece: Uint8Array): void {
     const sent = this.#restoration.send(piece);
-    // It fails where it is waited for.
+    // The failure is handled where the promise is awaited.
     sent.catch(() => {});
     this.#open.push(sent);
   }

@@ -1,4 +1,4 @@
-/** A channel's history arrives whole and in order, and no server has to wait long for the next piece. */
+/** A channel's history arrives complete and in order, without a pause that the server would time out on. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { sleep } from "../ports/clock.ts";
@@ -10,7 +10,7 @@ import type { StreamPlan } from "./plan.ts";
 import type { Source } from "./source.ts";
 import type { Target } from "./target.ts";
 
-/** When a NATS server takes who sends an archive for gone. */
+/** nats-server aborts a restore after this much silence. */
 const GIVES_UP: Millis = 5_000;
 
 for (const length of [500_000, 10]) {

@@ -1,6 +1,6 @@
 /**
- * `@nats-io/jetstream` for the files of this folder, and what it takes from the core that it stands on. The versions stand
- * here and not in the import map, which is not read when the server is run from a web address.
+ * Re-exports `@nats-io/jetstream` and the parts of its core that this folder uses. The versions are here because the
+ * import map is not read when the server runs from a URL.
  */
 export {
   AckPolicy,

@@ -1,7 +1,7 @@
 /**
- * Takes channels, durables and queue groups to JetStream while everything runs.
- * Knows `@nats-io/jetstream`, the words of operators' orders, and the ports.
- * Must not know how the streaming servers are reached, nor anything of them besides their answers.
+ * Migrates channels, durables and queue groups to another JetStream server without downtime.
+ * Knows `@nats-io/jetstream`, the admin protocol and the ports.
+ * Must not know how the streaming servers are reached, or anything about them besides their replies.
  */
 export { messagesIn, type Row } from "./channel_message.ts";
 export { Bridge } from "./bridge.ts";

@@ -1,10 +1,10 @@
-/** What channels, durables and queue groups become in JetStream, and what it cannot keep. */
+/** Maps channels to streams and durables to consumers, and lists what JetStream cannot preserve. */
 import { parseDuration } from "../config/language/mod.ts";
 import type { ChannelView, SubscriptionView } from "../protocol/administration.ts";
 import { type Millis, millisFromNanos } from "../protocol/units.ts";
 import { Names } from "../protocol/jetstream/mod.ts";
 
-/** Limits are 0 where there is none. */
+/** A limit of 0 is unlimited. */
 export interface StreamPlan {
   readonly channel: string;
   readonly stream: string;
@@ -17,21 +17,21 @@ export interface StreamPlan {
   readonly consumers: readonly ConsumerPlan[];
 }
 
-/** What a durable, or a durable queue group, becomes. */
+/** The consumer for a durable or a durable queue group. */
 export interface ConsumerPlan {
   /** As commands name it: the durable's name, or `<durable>:<group>`. */
   readonly subscription: string;
-  /** Of a durable; empty for a group. */
+  /** The durable's client ID; empty for a group. */
   readonly client: string;
   readonly consumer: string;
   readonly ackWait: Millis;
-  /** Messages in flight, of all who use it together. */
+  /** The maximum number of messages in flight, summed over all members. */
   readonly maxPending: number;
 }
 
 export interface Plan {
   readonly streams: readonly StreamPlan[];
-  /** What JetStream does not keep, a sentence each. */
+  /** One sentence for each thing that JetStream does not preserve. */
   readonly losses: readonly string[];
 }
 
@@ -44,12 +44,12 @@ export interface Wanted {
   readonly subscriptions?: readonly SubscriptionView[];
 }
 
-/** What a message takes in a stream besides what it takes in a channel. */
+/** The extra bytes that a stream accounts for each message. */
 const EXTRA_BYTES = 150;
-/** Consumers besides those that were subscriptions: whoever looks into a stream makes one for a moment. */
+/** Headroom for the temporary consumers that tools create to browse a stream. */
 const EXTRA_CONSUMERS = 10;
 
-/** Plans channels as they come: names that were given stay. */
+/** Plans channels incrementally. An assigned name never changes. */
 export class Planner {
   readonly #names = new Names();
   readonly #wishes: PlanWishes;
@@ -58,7 +58,7 @@ export class Planner {
     this.#wishes = wishes;
   }
 
-  /** `channels`: all there are, as names depend on the others; `wanted`: which of them are to go. */
+  /** `channels`: all channels, because names must not collide. `wanted`: those to migrate. */
   plan(channels: readonly ChannelView[], { wanted = () => true, subscriptions = [] }: Wanted = {}): Plan {
     const possible = channels.filter(({ name }) => obstacleTo(name) === undefined);
     this.#names.add(possible.map(({ name }) => name));
@@ -90,7 +90,7 @@ export class Planner {
   }
 }
 
-/** All members of a group share one. */
+/** All members of a group share one consumer. */
 function consumersOf(durables: readonly SubscriptionView[]): ConsumerPlan[] {
   const places = Map.groupBy(durables, placeOf);
   const names = new Names();
@@ -111,7 +111,7 @@ function placeOf({ client_id, durable_name, queue_name }: SubscriptionView): str
   return queue_name === "" ? `${client_id}_${durable_name}` : queue_name.replace(":", "_");
 }
 
-/** Why a channel's name cannot be a subject of a stream; `undefined`: it can. */
+/** Returns why a channel's name cannot be a stream's subject, or `undefined` if it can. */
 export function obstacleTo(channel: string): string | undefined {
   if (/\s/.test(channel)) return "its name has blanks";
   if (/^\$(JS|SYS)(\.|$)/.test(channel)) return "its name is reserved by NATS";

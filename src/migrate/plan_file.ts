@@ -1,4 +1,4 @@
-/** A plan as a file that people edit, in the language of the configuration. */
+/** Writes and reads a plan as an editable file in the configuration language. */
 import {
   ConfigError,
   type ConfigIo,
@@ -51,7 +51,7 @@ function lineOf({ subscription, client, consumer, ackWait, maxPending }: Consume
   return `{ ${whose}subscription: ${quoted(subscription)}, consumer: ${quoted(consumer)}, ${limits} }`;
 }
 
-/** Throws CopyFailed, which names the place. */
+/** Throws CopyFailed with the position of the mistake. */
 export function readPlan(path: string, io: ConfigIo): readonly StreamPlan[] {
   try {
     const fields = new Fields(parseFile(path, io), path);
@@ -109,7 +109,7 @@ function checkNames(streams: readonly StreamPlan[], path: string): void {
   }
 }
 
-/** The values of one map, each of which has to be asked for. */
+/** Reads the fields of one map, and tracks which were read. */
 class Fields {
   readonly #map: ConfigMap;
   readonly #place: string;
@@ -154,12 +154,12 @@ class Fields {
       const duration = parseDuration(String(node.value));
       if (duration >= 0n) return millisFromNanos(duration);
     } catch {
-      // Told below.
+      // The error is reported below.
     }
     return wrong(name, node, 'a duration, e.g. "24h"');
   }
 
-  /** Throws where something stands there that nobody asked for. */
+  /** Throws if a field was not read, which means that it is unknown. */
   end(): void {
     for (const entry of this.#map.entries.values()) {
       if (!this.#asked.has(entry.key)) {

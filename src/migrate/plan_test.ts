@@ -1,4 +1,4 @@
-/** A plan is read back from its file as it was, and what is wrong in a file is said with its place. */
+/** A plan survives a round trip through its file, and mistakes are reported with their position. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { ChannelView } from "../protocol/administration.ts";
@@ -16,7 +16,7 @@ function read(text: string) {
   return readPlan("plan.conf", { read: () => text, env: () => undefined });
 }
 
-Deno.test("a plan's file says what the plan says", () => {
+Deno.test("a plan's file contains the whole plan", () => {
   const views = fc.uniqueArray(
     fc.record({ name: fc.string({ unit: "binary", minLength: 1 }), max_msgs: fc.nat(), hours: fc.nat(5_000) }),
     { selector: ({ name }) => name },
@@ -28,7 +28,7 @@ Deno.test("a plan's file says what the plan says", () => {
   }));
 });
 
-Deno.test("limits go along, with room for what a stream adds to each message", () => {
+Deno.test("limits carry over, with headroom for a stream's overhead per message", () => {
   const limited = channel("a", { max_msgs: 10, max_bytes: 1_000, max_age: "24h0m0s", max_subs: 5 });
   const [stream] = new Planner({ replicas: 1 }).plan([limited]).streams;
   assert.deepEqual(stream, {
@@ -37,17 +37,17 @@ Deno.test("limits go along, with room for what a stream adds to each message", (
   });
 });
 
-Deno.test("what cannot go is said", () => {
+Deno.test("what cannot be migrated is listed", () => {
   const channels = [channel("a b"), channel("$SYS.x"), channel("c", { max_inactivity: "1h0m0s" })];
   const { streams, losses } = new Planner({ replicas: 1 }).plan(channels);
   assert.deepEqual(streams.map((stream) => stream.channel), ["c"]);
   const text = losses.join("\n");
-  for (const part of ['"a b" cannot be a stream', '"$SYS.x" cannot be', "removes itself"]) {
+  for (const part of ['"a b" cannot be a stream', '"$SYS.x" cannot be', "not deleted when inactive"]) {
     assert.ok(text.includes(part));
   }
 });
 
-Deno.test("a wrong file is refused with place and reason", () => {
+Deno.test("an invalid file is refused with position and reason", () => {
   const good = planText(new Planner({ replicas: 1 }).plan([channel("a")]));
   const wrong: [string, RegExp][] = [
     [good.replace("storage: file", "storage: tape"), /plan\.conf:\d+:\d+: storage should be file or memory/],

@@ -1,4 +1,4 @@
-/** How far a copy is, in words: how many messages, how fast, and how long the rest takes. */
+/** Formats a copy's progress: count, throughput and remaining time. */
 import { goDuration } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
 
@@ -11,9 +11,9 @@ export class Progress {
     this.#toldAt = now;
   }
 
-  /** `left`: how many there are yet. */
+  /** `left`: the number of remaining messages. */
   line(now: Millis, left: number): string {
-    // What has to be copied again does not count.
+    // Messages that are copied again do not count.
     const count = Math.max(0, this.copied - this.#told);
     const rate = Math.round(count * 1_000 / Math.max(1, now - this.#toldAt));
     this.#told = this.copied;

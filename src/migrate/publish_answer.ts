@@ -1,15 +1,15 @@
-/** What JetStream answers to a message that is to get a certain number. */
+/** Classifies JetStream's reply to a publish with an expected sequence. */
 import type { Sequence } from "../protocol/units.ts";
 
 export type Verdict =
-  /** It has this number. */
+  /** The message is stored under this sequence. */
   | { readonly kind: "stored"; readonly sequence: Sequence }
-  /** It is not stored, and neither is any behind it: find out how far the stream is, and go on from there. */
+  /** Neither this message nor a later one is stored. Resume from the stream's last sequence. */
   | { readonly kind: "again"; readonly reason: string }
-  /** Trying again does not help. */
+  /** A retry cannot succeed. */
   | { readonly kind: "impossible"; readonly reason: string };
 
-/** Codes of refusals that repeating does not change. */
+/** The error codes of permanent refusals. */
 const IMPOSSIBLE = new Set([
   10054, // larger than the stream takes
   10060, // another stream was expected
@@ -19,7 +19,7 @@ const IMPOSSIBLE = new Set([
 
 const WRONG_LAST = 10071;
 
-/** `status`: of an answer without a body, 503 when nobody listens. */
+/** `status`: the status of a reply without a body; 503 means no responders. */
 export function verdictOn(body: Uint8Array, status: number): Verdict {
   if (status === 503) return { kind: "again", reason: "the stream's NATS server is unavailable, or needs a restart" };
   let answer: { seq?: unknown; error?: { err_code?: number; description?: string } };

@@ -1,4 +1,4 @@
-/** Messages on their way into one stream, each with the number that it is to get. Ends with the first that is not taken. */
+/** Publishes to one stream with expected sequences and a send window. The first refusal ends it. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import { CopyFailed } from "./copy_failed.ts";
@@ -7,7 +7,7 @@ import { createInbox, headers, type Msg, type NatsConnection } from "./library.t
 import { verdictOn } from "./publish_answer.ts";
 import { EXPECTED } from "./target.ts";
 
-/** Lost answers show by time passing only. */
+/** Only a timeout reveals a lost reply. */
 const SILENCE: Millis = 2_000;
 
 interface Waiting {
@@ -28,7 +28,7 @@ export class Publishing {
   #heard: Millis;
   #cancel: Cancel | undefined;
 
-  /** `last`: what the stream ends with. `stored`: is told how many messages are stored besides those before. */
+  /** `last`: the stream's last sequence. `stored`: called with the number of newly stored messages. */
   constructor(connection: NatsConnection, clock: Clock, last: Sequence, stored: (count: number) => void) {
     this.#onStored = stored;
     this.#connection = connection;
@@ -45,17 +45,17 @@ export class Publishing {
     return this.#window.next;
   }
 
-  /** All up to this one is stored. */
+  /** Every message up to this sequence is stored. */
   get stored(): Sequence {
     return this.#window.stored;
   }
 
-  /** Whether the next message need not wait. */
+  /** Whether the window allows another message. */
   get hasCapacity(): boolean {
     return this.#failure === undefined && this.#window.hasCapacity;
   }
 
-  /** Resolves when there is room; rejects with CopyFailed. */
+  /** Resolves when the window allows another message; rejects with CopyFailed. */
   room(): Promise<void> {
     return this.#until(() => this.#window.hasCapacity);
   }
@@ -65,7 +65,7 @@ export class Publishing {
     return this.#until(() => this.#window.isEmpty);
   }
 
-  /** Without `data`: what takes the place of a missing message. */
+  /** Without `data`, publishes a gap filler. */
   publish(subject: string, data?: Uint8Array): void {
     const { next } = this.#window;
     const header = headers();
@@ -115,12 +115,12 @@ export class Publishing {
   }
 
   #fail(code: CopyFailed["code"], reason: string): void {
-    // The first tells why; those behind it are refused for its sake.
+    // The first failure is the cause; later messages are refused because of it.
     this.#failure ??= new CopyFailed(code, reason);
     this.#look();
   }
 
-  /** Looks from time to time whether answers come, as long as some are missing. */
+  /** Checks periodically for progress while replies are outstanding. */
   #watch(): void {
     this.#cancel ??= this.#clock.wakeAt(this.#heard + SILENCE, () => {
       this.#cancel = undefined;

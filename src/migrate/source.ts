@@ -1,14 +1,14 @@
-/** What is read of the streaming servers. */
+/** The interface to the source servers. */
 import type { ChannelView } from "../protocol/administration.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Row } from "./channel_message.ts";
 
-/** All of it rejects with CopyFailed. */
+/** Every method rejects with CopyFailed. */
 export interface Source {
   readonly clusterId: string;
   channels(): Promise<readonly ChannelView[]>;
-  /** The channel as it is now. */
+  /** Returns the channel's current state. */
   look(channel: ChannelView): Promise<ChannelView>;
-  /** The first messages from `from` on, up to the last one that `channel` names, and not of another that took its name since. */
+  /** Reads a batch from `from` on, up to the last sequence of `channel`, and only from that incarnation. */
   read(channel: ChannelView, from: Sequence): Promise<Row>;
 }

@@ -1,4 +1,4 @@
-/** The NATS servers with JetStream: streams for copies, asked for over its interface. */
+/** The target of a migration, accessed through the JetStream API. */
 import type { Millis, Sequence } from "../protocol/units.ts";
 import { answerOf, answersOf, failureOf, refusalOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
@@ -14,39 +14,39 @@ import type { StreamPlan } from "./plan.ts";
 
 type Named = Pick<StreamPlan, "stream" | "channel">;
 
-/** Where the messages of one channel go. */
+/** The subjects that one channel is copied to. */
 export interface Destination {
   readonly stream: string;
   /** Stored under the channel's name. */
   readonly subject: string;
-  /** For empty messages that take the place of missing ones, until they are purged. */
+  /** The subject of the empty gap fillers, which are purged later. */
   readonly gapSubject: string;
 }
 
-/** A message as a stream has it. */
+/** A message as the stream stores it. */
 export interface StoredMessage {
   readonly subject: string;
   readonly data: Uint8Array;
-  /** The number that it was published for; `undefined`: for none in particular. */
+  /** The expected sequence that it was published with, if any. */
   readonly expected: Sequence | undefined;
 }
 
-/** A stream that is being taken back from an archive. */
+/** A stream restore in progress. */
 export interface Restoration {
   readonly config: object;
   send(piece: Uint8Array): Promise<void>;
-  /** Answers what the stream has then. */
+  /** Finishes the restore and returns the stream's state. */
   end(): Promise<StreamInfo["state"]>;
 }
 
-/** Each takes as long as an answer may. */
+/** Each attempt can take a full request timeout. */
 const OPENING_TRIES = 5;
 const API_TIMEOUT: Millis = 5_000;
 const PIECE_TIMEOUT: Millis = 30_000;
-/** A server reads all of it again. */
+/** The server reads the whole archive again at the end. */
 const RESTORE_TIMEOUT: Millis = 300_000;
 
-/** A message that is read in passing. */
+/** A message that is valid only during the iteration. */
 export interface ReadMessage {
   readonly sequence: Sequence;
   readonly data: Uint8Array;
@@ -65,10 +65,10 @@ const NANOS_PER_MILLI = 1_000_000;
 export class Target {
   readonly connection: NatsConnection;
   readonly manager: JetStreamManager;
-  /** By subject. */
+  /** Permission errors by subject. */
   readonly #denials = new Map<string, string>();
 
-  /** Rejects with CopyFailed where there is no JetStream. */
+  /** Rejects with CopyFailed if the server has no JetStream. */
   static async open(connection: NatsConnection): Promise<Target> {
     const manager = await answerOf(() => jetstreamManager(connection, { checkAPI: false }));
     for (let tries = 1;; tries++) {
@@ -77,7 +77,7 @@ export class Target {
         return new Target(connection, manager);
       } catch (cause) {
         const { code, message } = failureOf(cause);
-        // A cluster that has just been started is silent for a while; where there is no JetStream that is told at once.
+        // A cluster that has just started is silent for a while, whereas a server without JetStream fails at once.
         const maySpeak = code === "again" && (cause as Error).name !== "JetStreamNotEnabled";
         if (maySpeak && tries < OPENING_TRIES) continue;
         throw new CopyFailed("impossible", `there is no JetStream at ${connection.getServer()}: ${message}`, { cause });
@@ -91,7 +91,7 @@ export class Target {
     void this.#listen();
   }
 
-  /** What NATS said when it did not let a message through to this subject; it does not answer the message. */
+  /** Returns the permission error for a publish to this subject. NATS sends no reply to a denied message. */
   denialOf(subject: string): string | undefined {
     return this.#denials.get(subject);
   }
@@ -104,7 +104,7 @@ export class Target {
     }
   }
 
-  /** Makes the stream of a channel whose first message is `first`, unless it is there. Rejects with CopyFailed. */
+  /** Creates the stream for a channel that starts at `first`, unless it exists. Rejects with CopyFailed. */
   async prepare(plan: StreamPlan, clusterId: string, first: Sequence): Promise<Destination> {
     const found = await this.info(plan.stream) ?? await this.#create(plan, clusterId, first);
     if (found.config.description !== describe(plan, clusterId)) {
@@ -125,21 +125,21 @@ export class Target {
     return { stream: plan.stream, subject: subjects.includes(copied) ? copied : plan.channel, gapSubject };
   }
 
-  /** Has the stream take what is published under the channel's name, and still what is copied. */
+  /** Adds the channel's name to the stream's subjects, while the copy continues. */
   async admitPublishers({ stream, channel }: Named): Promise<void> {
     const subjects = [...new Set([copySubject(channel), gapSubjectOf(stream), channel])];
     const present = (await this.info(stream))?.config.subjects ?? [];
-    // Before 2.10 it does from the beginning.
+    // Before 2.10 the stream has that subject from the start.
     if (present.includes(copySubject(channel))) await answerOf(() => this.manager.streams.update(stream, { subjects }));
   }
 
-  /** Has the stream take nothing else any more than what is published under the channel's name. */
+  /** Leaves the channel's name as the stream's only subject. */
   async endCopy({ stream, channel }: Named): Promise<void> {
     const config = { subjects: [channel], subject_transform: undefined } as unknown as Partial<StreamConfig>;
     await answerOf(() => this.manager.streams.update(stream, config));
   }
 
-  /** Whether others may publish to the stream: not yet, beside a copy, or alone. */
+  /** Returns whether applications can publish to the stream: not yet, beside the copy, or alone. */
   async openness({ stream, channel }: Named): Promise<"closed" | "opening" | "open"> {
     const subjects = (await this.info(stream))?.config.subjects ?? [];
     if (!subjects.includes(channel)) return "closed";
@@ -147,7 +147,7 @@ export class Target {
     return subjects.includes(copySubject(channel)) ? "opening" : "closed";
   }
 
-  /** The last message that a consumer has delivered, and how many are not acknowledged; `undefined`: there is none. */
+  /** Returns a consumer's last delivered sequence and its ack-pending count; `undefined` if it does not exist. */
   async placeOf(
     stream: string,
     consumer: string,
@@ -170,17 +170,17 @@ export class Target {
     return { subject, data, expected: expected === "" ? undefined : Number(expected) + 1 };
   }
 
-  /** Removes a message, unless it is gone already. Consumers that it was delivered to need not acknowledge it any more. */
+  /** Deletes a message if it still exists. That also removes it from consumers' pending sets. */
   async removeMessage(stream: string, sequence: Sequence): Promise<void> {
     try {
       await answerOf(() => this.manager.streams.deleteMessage(stream, sequence, false));
     } catch (error) {
-      // There are several refusals for it.
+      // Several error codes mean that the message is already gone.
       if ((error as CopyFailed).code === "again" || await this.message(stream, sequence) !== undefined) throw error;
     }
   }
 
-  /** What the stream has of the channel between these two. */
+  /** Yields the stream's messages of the channel between the two sequences. */
   async *messages(named: Named, first: Sequence, last: Sequence): AsyncGenerator<ReadMessage> {
     const { stream, channel } = named;
     const { consumers } = this.manager.jetstream();
@@ -206,7 +206,7 @@ export class Target {
     }
   }
 
-  /** Slower, but it takes no consumer. */
+  /** Slower, but needs no consumer. */
   async *#messagesOneByOne({ stream, channel }: Named, first: Sequence, last: Sequence): AsyncGenerator<ReadMessage> {
     const { streams } = this.manager;
     for (let next = first; next <= last;) {
@@ -218,12 +218,12 @@ export class Target {
     }
   }
 
-  /** Removes what took the place of missing messages; the numbers stay. */
+  /** Purges the gap fillers. Their sequences stay in use. */
   async removeGaps({ stream, gapSubject }: Destination): Promise<void> {
     const { streams } = this.manager;
     const { state } = await answerOf(() => streams.info(stream, { subjects_filter: gapSubject }));
     if (!state.subjects?.[gapSubject]) return;
-    // Before 2.10 a purge sends all consumers of the stream to its end, whatever subject it is for.
+    // Before 2.10 a purge moves all consumers to the end of the stream, whatever its subject filter.
     if (this.isSince2_10 || state.consumer_count === 0) {
       await answerOf(() => streams.purge(stream, { filter: gapSubject }));
       return;
@@ -240,12 +240,12 @@ export class Target {
   async #create(plan: StreamPlan, clusterId: string, first: Sequence): Promise<StreamInfo> {
     const config = { ...this.#configOf(plan, clusterId), ...(this.isSince2_10 ? { first_seq: first } : {}) };
     const made = await answerOf(() => this.manager.streams.add(config), NAME_IN_USE);
-    // A moment ago there was none.
+    // The stream did not exist a moment ago.
     if (made === undefined) throw new CopyFailed("again", `the name of stream ${plan.stream} is not free yet`);
     return made;
   }
 
-  /** Where subjects can be rewritten applications cannot publish to the stream yet. */
+  /** With subject transforms the stream gets a private subject, so that applications cannot publish to it yet. */
   #configOf(plan: StreamPlan, clusterId: string): Partial<StreamConfig> & { name: string } {
     const { channel, stream, storage, replicas, maxMessages, maxBytes, maxAge, maxConsumers } = plan;
     const copied = copySubject(channel);
@@ -265,7 +265,7 @@ export class Target {
     };
   }
 
-  /** Rejects with CopyFailed where NATS does not let this user publish to `subject`, where nobody may listen. */
+  /** Rejects with CopyFailed if NATS denies a publish to `subject`. The subject needs no subscriber. */
   async checkRightTo(subject: string): Promise<void> {
     try {
       await this.connection.request(subject, "", { timeout: API_TIMEOUT });
@@ -275,9 +275,9 @@ export class Target {
     }
   }
 
-  /** Asks for a stream to be taken back from an archive. */
+  /** Starts a stream restore. */
   async beginRestoration(plan: StreamPlan, clusterId: string): Promise<Restoration> {
-    // A restoration that is begun and not sent blocks the stream's name for a while.
+    // A restore that is started but never sent blocks the stream's name for a while.
     await this.checkRightTo(`$JS.SNAPSHOT.RESTORE.${plan.stream}.right`);
     const config = this.#configOf(plan, clusterId);
     const api = `$JS.API.STREAM.RESTORE.${plan.stream}`;
@@ -315,7 +315,7 @@ export class Target {
     return checked<T>(answer.json());
   }
 
-  /** From then on streams begin at any number and rewrite subjects. */
+  /** From 2.10 on, streams can start at any sequence and transform subjects. */
   get isSince2_10(): boolean {
     const [major = 0, minor = 0] = (this.connection.info?.version ?? "").split(".").map(Number);
     return major > 2 || (major === 2 && minor >= 10);
@@ -326,7 +326,7 @@ function describe({ channel }: Named, clusterId: string): string {
   return `Copy of channel ${JSON.stringify(channel)} of the streaming cluster ${clusterId}`;
 }
 
-/** Throws CopyFailed with a refusal. */
+/** Throws CopyFailed if the reply is an error. */
 function checked<T>(answer: unknown): T {
   const { error } = answer as { error?: ApiError };
   if (error === undefined) return answer as T;

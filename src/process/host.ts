@@ -1,4 +1,4 @@
-/** What a server gets from the process that it runs in: the machine, the log, the monitoring listener. */
+/** Builds what a server needs from its process: system services, the log and the monitoring listener. */
 import type { Options } from "../config/mod.ts";
 import type { Files } from "../ports/files.ts";
 import { type Log, silentLog } from "../ports/log.ts";
@@ -61,7 +61,7 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
   };
 }
 
-/** The machine for what is no running server: without a log. */
+/** Returns the system services for a command, without a log. */
 export function systemWith(files: Files): System {
   return {
     clock: systemClock(),

@@ -1,4 +1,4 @@
-/** Options → where the log goes: a file, else a remote syslog, else the local one, else the terminal. */
+/** Selects the log's destination: a file, else a remote syslog, else the local syslog, else the terminal. */
 import { type Options, syslogTarget } from "../config/mod.ts";
 import {
   fileSink,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { parseCommandLine } from "../config/mod.ts";
 import { openServerLog } from "./logging.ts";
 
-Deno.test("lines to a syslog bear the name that this server is given", async () => {
+Deno.test("syslog lines carry the configured name", async () => {
   const daemon = Deno.listenDatagram({ hostname: "127.0.0.1", port: 0, transport: "udp" });
   const { port } = daemon.addr as Deno.NetAddr;
   const line = async (...args: string[]) => {

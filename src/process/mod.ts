@@ -1,7 +1,7 @@
 /**
- * One server as one process: its log, monitoring listener, signals, files and exit code.
- * Knows the machine through src/system/, the options, and how a server is started.
- * Must not know what the server does: only that it starts, answers pages, reloads and stops.
+ * Runs one server as a process: log, monitoring listener, signals, files and exit code.
+ * Knows the system through src/system/, the options, and how to start a server.
+ * Must not know what the server does, only that it starts, serves pages, reloads and stops.
  */
 export { openServerLog } from "./logging.ts";
 export { ProcessFiles } from "./process_files.ts";

@@ -16,16 +16,16 @@ export interface MonitorContext {
   readonly clock: Clock;
   readonly files: Files;
   readonly log: Log;
-  /** Whether the NATS server is in this process: only then the line about the listener is logged. */
+  /** Whether the NATS server is embedded. The listener's address is logged only then. */
   readonly embedded: boolean;
-  /** Makes what lets users sign in on the status page; absent: nobody can. */
+  /** Creates the sign-in handler of the status page. Absent: sign-in is disabled. */
   readonly login?: ((isSecure: boolean) => PageLogin) | undefined;
 }
 
 /** An open monitoring listener. */
 export interface Monitor {
   readonly url: string;
-  /** Takes over a certificate that has changed. Rejects with StartFailed, and serves on with the one before. */
+  /** Switches to a changed certificate. Rejects with StartFailed, and keeps the previous one then. */
   reload(nats: NatsOptions): Promise<void>;
   close(): Promise<void>;
 }
@@ -64,7 +64,7 @@ export async function startMonitor(
         const now = before && tlsFiles(changed, files);
         if (before?.certificate === now?.certificate && before?.key === now?.key) return;
         const { address } = server;
-        // The runtime's web server keeps the certificate that it began with: another one takes its port.
+        // The runtime's web server cannot change its certificate, so a new one takes over the port.
         await server.close();
         tls = now;
         try {
@@ -90,7 +90,7 @@ export async function startMonitor(
   }
 }
 
-/** What to dial for an address that means every one of this machine's. */
+/** Returns a dialable host for a wildcard address. */
 function shownHost(host: string): string {
   return isAnyHost(host) ? "127.0.0.1" : host;
 }
@@ -105,7 +105,7 @@ function tlsFiles(nats: NatsOptions, files: Files): { certificate: string; key: 
   };
 }
 
-/** The answer to one request: a page, a redirect to the cleaned path, or 404. */
+/** Responds with a page, a redirect to the cleaned path, or 404. */
 export async function respond(
   { path, query, address, agent }: HttpRequest,
   pages: Pages<SharedPage>,
@@ -117,7 +117,7 @@ export async function respond(
     const headers = { "Location": location, "Content-Type": "text/html; charset=utf-8" };
     return { status: 301, headers, body: `<a href="${attribute(location)}">Moved Permanently</a>.\n\n` };
   }
-  // Kubernetes is often told to restart what is not well here, which mends neither a full disk nor a lost majority.
+  // Kubernetes liveness probes often use this path, but a restart fixes neither a full disk nor a lost quorum.
   if (agent?.startsWith("kube-probe/") === true) query.set("live", "1");
   return await pages(path, query, address) ?? {
     status: 404,
@@ -130,7 +130,7 @@ function attribute(text: string): string {
   return text.replace(/[<>&"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** Without empty and dot segments; a final slash stays. */
+/** Removes empty and dot segments, and keeps a trailing slash. */
 function cleanPath(path: string): string {
   const kept: string[] = [];
   for (const segment of path.split("/")) {

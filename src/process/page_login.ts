@@ -1,5 +1,5 @@
 /**
- * Signing in on the status page, and what is possible then: looking at messages, and a few orders. NATS checks the password, and
+ * Sign-in for the status page, which allows browsing messages and a few admin commands. NATS checks the password and
  * the user's permissions.
  */
 import type { Options } from "../config/mod.ts";
@@ -19,11 +19,11 @@ import { UserCommands } from "./user_commands.ts";
 
 const COOKIE = "nss_session";
 const BODY_MAX = 16 * 1024;
-/** Passwords that are being checked at a time; each wrong one takes its time. */
+/** The maximum number of concurrent password checks. Each failed one is delayed. */
 const CHECKS_MAX = 4;
 const AFTER_WRONG: Millis = 1_000;
 const GUARD_MEMORY: Millis = 600_000;
-/** All that the page asks for; NATS users may do more with other programs. */
+/** The admin commands that the page uses. Other tools may use more. */
 const OFFERED: ReadonlySet<Order> = new Set<Order>([
   ...["channel.info", "channel.messages", "channel.purge", "channel.requeue", "sub.reset", "client.evict"] as const,
 ]);
@@ -32,9 +32,9 @@ const LOOKS: ReadonlySet<Order> = new Set<Order>(["channel.info", "channel.messa
 interface LoginDependencies {
   readonly options: Options;
   readonly system: System;
-  /** Whether the page comes over TLS. */
+  /** Whether the page is served over TLS. */
   readonly isSecure: boolean;
-  /** Where the NATS server in this process listens, which may have picked its port. */
+  /** Returns the embedded NATS server's actual port. */
   readonly port: () => Promise<number>;
 }
 
@@ -42,7 +42,7 @@ export class PageLogin {
   readonly #parts: LoginDependencies;
   readonly #sessions: PageSessions;
   #checks = 0;
-  /** Until when it need not be tried again whether NATS refuses wrong passwords: otherwise it would let anybody in. */
+  /** Until this time NATS is known to refuse wrong passwords. A server without users would admit anybody. */
   #guardedUntil: Millis = 0;
 
   constructor(parts: LoginDependencies) {
@@ -54,7 +54,7 @@ export class PageLogin {
     this.#sessions.close();
   }
 
-  /** Answers what has to do with signing in; `undefined`: another page is asked for. */
+  /** Handles the sign-in endpoints. Returns `undefined` for any other path. */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined {
     if (!/^\/streaming\/(login|logout|session|order)$/.test(request.path)) return undefined;
     return this.#answer(request);
@@ -152,12 +152,12 @@ export class PageLogin {
   }
 }
 
-/** What another site has a browser send is refused, and so is what comes from no page at all. */
+/** Refuses cross-site requests, and requests without an origin. */
 function refusalOf({ method, header, address = "" }: HttpRequest): HttpResponse | undefined {
   if (method !== "POST") return failure(405, "only POST is allowed");
   const origin = header?.("Origin") ?? "";
   const site = header?.("Sec-Fetch-Site") ?? null;
-  // Browsers say so themselves, but not over plain HTTP to another machine. Behind a proxy the host may be another one.
+  // Browsers send Sec-Fetch-Site except over plain HTTP to a remote host. Behind a proxy the Host header may differ.
   const isSame = site === null
     ? URL.canParse(origin) && URL.canParse(address) && new URL(origin).host === new URL(address).host
     : site === "same-origin";

@@ -1,4 +1,4 @@
-/** Who has signed in on the status page: each for a limited time, and not too many. */
+/** The sessions of the status page, limited in number and lifetime. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { hexOf } from "../protocol/bytes.ts";
@@ -15,9 +15,9 @@ interface Kept extends PageSession {
   usedAt: Millis;
 }
 
-/** Seconds that a session lasts at most. */
+/** The maximum lifetime of a session in seconds. */
 export const SESSION_SECONDS = 8 * 3_600;
-/** Without use it ends sooner. */
+/** An idle session ends after this long. */
 const IDLE_MAX: Millis = 30 * 60_000;
 const SESSIONS_MAX = 50;
 const SWEEP: Millis = 60_000;
@@ -26,7 +26,7 @@ const ID_BYTES = 32;
 export class PageSessions {
   readonly #clock: Clock;
   readonly #random: Random;
-  /** In the order in which they began. */
+  /** Oldest first. */
   readonly #sessions = new Map<string, Kept>();
   #sweep: Cancel | undefined;
 
@@ -35,7 +35,7 @@ export class PageSessions {
     this.#random = random;
   }
 
-  /** Answers the id by which the browser is known from now on. The oldest session makes room. */
+  /** Returns the new session's ID. At the limit the oldest session is evicted. */
   begin(session: PageSession): string {
     const id = new Uint8Array(ID_BYTES);
     this.#random.fill(id);

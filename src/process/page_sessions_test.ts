@@ -17,7 +17,7 @@ function sessions() {
   return { clock, closed, kept, begin };
 }
 
-Deno.test("a session ends without use, after its time at the latest, and its connection with it", async () => {
+Deno.test("a session and its connection end when it is idle, or at its maximum lifetime", async () => {
   const { clock, closed, kept, begin } = sessions();
   const [used, idle] = [begin("used"), begin("idle")];
   assert.notEqual(used, idle);
@@ -30,7 +30,7 @@ Deno.test("a session ends without use, after its time at the latest, and its con
   assert.deepEqual([kept.find(used), closed], [undefined, ["idle", "used"]]);
 });
 
-Deno.test("of too many sessions the oldest ends", () => {
+Deno.test("at the session limit the oldest one is evicted", () => {
   const { closed, kept, begin } = sessions();
   const ids = Array.from({ length: 52 }, (_, i) => begin(`${i}`));
   assert.deepEqual(closed, ["0", "1"]);

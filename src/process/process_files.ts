@@ -1,4 +1,4 @@
-/** The pid file and the ports file; as with the reference there are none with an external NATS server. */
+/** The pid file and the ports file. As in the Go server, neither is written with an external NATS server. */
 import { openErrorText, type Options } from "../config/mod.ts";
 import type { Log } from "../ports/log.ts";
 import { StartFailed } from "../protocol/errors.ts";
@@ -20,16 +20,16 @@ export class ProcessFiles {
   }
 
   /**
-   * Writes the pid file: once the port is this server's, so that a second one that is started by mistake leaves the file
-   * alone, and before it waits for others. Throws StartFailed: an operator who asked for the file could not stop the server
-   * without it.
+   * Writes the pid file. This happens after the port is bound, so that a second server started by mistake leaves the
+   * file alone, and before waiting for peers. Throws StartFailed, because an operator needs the file to stop the
+   * server.
    */
   listening(): void {
     const problem = this.#writePid();
     if (problem !== undefined) throw new StartFailed(problem, 1, { isWholeLine: true });
   }
 
-  /** Writes the ports file. One that cannot be written is logged and nothing more. */
+  /** Writes the ports file. A failure is only logged. */
   started(server: RunningServer): void {
     const { nats, streaming } = this.#options;
     if (streaming.natsServer !== "" || nats.portsFileDir === "") return;
@@ -45,7 +45,7 @@ export class ProcessFiles {
     else this.#log.error(`Error writing ports file (${path}): ${problem}`);
   }
 
-  /** Takes over changed options. */
+  /** Applies changed options. */
   reloaded(options: Options, server: RunningServer): void {
     const before = this.#options.nats;
     this.#options = options;
@@ -58,13 +58,13 @@ export class ProcessFiles {
     this.started(server);
   }
 
-  /** The ports file goes with the process; the pid file stays. */
+  /** Removes the ports file. The pid file stays. */
   stopped(): void {
     if (this.#portsFile !== undefined) removeFile(this.#portsFile);
     this.#portsFile = undefined;
   }
 
-  /** What went wrong. */
+  /** Returns the error text, if any. */
   #writePid(): string | undefined {
     const { nats: { pidFile }, streaming } = this.#options;
     if (streaming.natsServer !== "" || pidFile === "") return undefined;
@@ -82,7 +82,7 @@ function attempt(path: string, write: () => void): string | undefined {
   }
 }
 
-/** The URL at each of this machine's addresses, where `host` stands for all of them. */
+/** Returns the URL for each local address if `host` is a wildcard. */
 function everyUrl(url: string, host: string): readonly string[] {
   const [, scheme, port] = /^(\w+):\/\/.*:(\d+)$/.exec(url) ?? [];
   if (!isAnyHost(host) || port === undefined) return [url];

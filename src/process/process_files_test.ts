@@ -4,7 +4,7 @@ import { silentLog } from "../ports/log.ts";
 import type { RunningServer } from "../compose/serve.ts";
 import { ProcessFiles } from "./process_files.ts";
 
-Deno.test("the ports file names every address of the machine where the server listens on all", async () => {
+Deno.test("the ports file lists every local address for a wildcard listener", async () => {
   const folder = await Deno.makeTempDir();
   const options = defaultOptions();
   Object.assign(options.nats, { portsFileDir: folder, host: "0.0.0.0", httpHost: "127.0.0.1" });

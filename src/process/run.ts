@@ -1,4 +1,4 @@
-/** One server as one process: its log, its signals, its exit code. */
+/** Runs one server as a process, with its log, signals and exit code. */
 import {
   BUILD,
   checkFiles,
@@ -45,13 +45,13 @@ export const ExitCode = { interrupted: 0, failed: 1, terminated: 143 } as const;
 /** What a process is asked to run. */
 export interface ProcessRequest {
   readonly options: Options;
-  /** About the configuration; logged. */
+  /** Configuration warnings to log. */
   readonly warnings: readonly string[];
-  /** Reads the options anew and compares them with those in use. */
+  /** Reads the options again and compares them with those in use. */
   readonly reread: (inUse: Options) => ReloadResult;
 }
 
-/** Runs a server until a signal or a failure ends it; answers the exit code. */
+/** Runs a server until a signal or a failure ends it, and returns the exit code. */
 export async function runProcess({ options, warnings, reread }: ProcessRequest): Promise<number> {
   nameProcess();
   const log = await openServerLog(options).catch((error: unknown) => logUnavailable(error));
@@ -114,10 +114,10 @@ function natsServerDirectory({ nats }: Options): string {
   }
 }
 
-/** Fewer open files than this are used up by a thousand clients and the files of their channels. */
+/** A thousand clients and the files of their channels can exhaust a lower limit. */
 const FEW_FILES = 4_096;
 
-/** `limit`: how many there can be; 0: unknown. */
+/** `limit`: the open file limit; 0 if unknown. */
 function warnOfFewFiles(limit: number, log: Log): void {
   if (limit === 0 || limit >= FEW_FILES) return;
   log.warn(
@@ -126,7 +126,7 @@ function warnOfFewFiles(limit: number, log: Log): void {
   );
 }
 
-/** The line names its own part of the server already. */
+/** The line already has its component's prefix. */
 async function refuse({ line, hint }: StartRefusal, options: Options, log: ServerLog): Promise<number> {
   const { clusterId } = options.streaming;
   const serverId = new Nuid(systemRandom()).next();
@@ -139,7 +139,7 @@ async function refuse({ line, hint }: StartRefusal, options: Options, log: Serve
   return ExitCode.failed;
 }
 
-/** Without a log its failure goes to the terminal, with the time but no fraction. */
+/** Prints a failure to open the log to the terminal, with a timestamp in whole seconds. */
 function logUnavailable(error: unknown): undefined {
   printError(`${timeOfDay(false).slice(0, SECONDS_LENGTH)} ${textOf(error)}\n`);
 }
@@ -147,7 +147,7 @@ function logUnavailable(error: unknown): undefined {
 /** The length of `2026/11/22 09:46:19`. */
 const SECONDS_LENGTH = 19;
 
-/** Logs why the server did not start; an error of no known kind is thrown on. */
+/** Logs why the server did not start. Rethrows an unexpected error. */
 function failedToStart(error: unknown, log: ServerLog): number {
   if (error instanceof StartFailed) {
     if (error.isWholeLine) log.nats.fatal(error.message);

@@ -1,24 +1,24 @@
 /**
- * Makes each page once for all who wait for it, and leaves the server time between costly ones: many who ask for large
- * pages at once must not keep clients waiting. No page is older than a request that it answers.
+ * Renders each page once for all concurrent requests, and pauses after expensive ones, so that monitoring cannot
+ * starve clients. A page is never older than the request that it is served to.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Page } from "../protocol/json_page.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 
-/** Finds the page for a path, or answers that there is none. */
+/** Returns the page for a path, or `undefined`. */
 export type Pages<Answer = Page> = (
   path: string,
   query: URLSearchParams,
   address?: string,
 ) => Awaitable<Answer | undefined>;
 
-/** With the body as it is sent. */
+/** A page with its body encoded. */
 export type SharedPage = Omit<Page, "body"> & { readonly body: Uint8Array | "" };
 
-/** What takes longer is followed by a pause. */
+/** A page that takes longer is followed by a pause. */
 const CHEAP: Millis = 5;
-/** A page takes so much of the time at most: one part in five. */
+/** The pause as a multiple of the rendering time, which limits a page to a 20 % duty cycle. */
 const PAUSES = 4;
 const PAUSE_MAX: Millis = 1_000;
 
@@ -27,9 +27,9 @@ const encoder = new TextEncoder();
 export class SharedPages {
   readonly #pages: Pages;
   readonly #clock: Clock;
-  /** Not begun yet, by what was asked. */
+  /** Pages whose rendering has not started, by request. */
   readonly #waiting = new Map<string, Promise<SharedPage | undefined>>();
-  /** When the next one may begin; resolves when the present one is made. */
+  /** The time at which the next rendering may start, or a promise while one is running. */
   readonly #paused = new Map<string, Millis | Promise<Millis>>();
 
   constructor(pages: Pages, clock: Clock) {

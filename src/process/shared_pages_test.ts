@@ -5,7 +5,7 @@ import { SharedPages } from "./shared_pages.ts";
 
 class World {
   readonly clock = new VirtualClock();
-  /** What was made, and when. */
+  /** The pages rendered, with their times. */
   readonly made: string[] = [];
   cost = 100;
   readonly shared = new SharedPages(async (path, query) => {
@@ -20,11 +20,11 @@ class World {
   }
 }
 
-Deno.test("many who ask at once get one page, which is made after the last of them asked", async () => {
+Deno.test("concurrent requests share one page, rendered after the last of them", async () => {
   const world = new World();
   const first = Array.from({ length: 300 }, () => world.ask("/metrics"));
   await world.clock.advance(50);
-  // The page is being made: what has happened since is not on it.
+  // The page is already being rendered, so it cannot show later changes.
   const second = Array.from({ length: 300 }, () => world.ask("/metrics"));
   await world.clock.advance(50);
   assert.deepEqual(new Set(await Promise.all(first)), new Set(["1"]));
@@ -34,7 +34,7 @@ Deno.test("many who ask at once get one page, which is made after the last of th
   assert.deepEqual(world.made, ["/metrics? 0", "/metrics? 500"]);
 });
 
-Deno.test("other pages, and cheap ones, wait for none", async () => {
+Deno.test("other pages, and cheap pages, do not wait", async () => {
   const world = new World();
   const answers = [world.ask("/metrics"), world.ask("/metrics", "limit=1"), world.ask("/none")];
   await world.clock.advance(100);
@@ -48,7 +48,7 @@ Deno.test("other pages, and cheap ones, wait for none", async () => {
   assert.deepEqual(world.made.slice(3), ["/healthz? 100", "/healthz? 101", "/healthz? 102"]);
 });
 
-Deno.test("a page that fails does so for all who wait, and is tried again for the next", async () => {
+Deno.test("a failing page fails every waiting request, and is retried for the next", async () => {
   const clock = new VirtualClock();
   let calls = 0;
   const shared = new SharedPages(() => {

@@ -1,11 +1,11 @@
-/** `-sl`: signals a server that runs. */
+/** `-sl`: signals a running server. */
 import type { SignalRequest } from "../config/mod.ts";
 import { processesNamed, sendSignal } from "../system/mod.ts";
 
-/** The name that a running server goes by. */
+/** The process name of a running server. */
 const PROGRAM = "nats-streaming-server";
 
-/** Sends the signal; answers why not, in the words of the reference. */
+/** Sends the signal. Returns the Go server's error text on failure. */
 export function signalServer({ signal, pid }: SignalRequest): string | undefined {
   if (pid !== undefined) return send(pid, signal);
   let running: number[];

@@ -1,4 +1,6 @@
-/** Orders that a user of the status page gives: over a NATS connection of that user, so that its permissions decide. */
+/**
+ * Sends admin commands for a user of the status page, over that user's NATS connection, so that its permissions apply.
+ */
 import type { Clock } from "../ports/clock.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
@@ -7,13 +9,13 @@ import { joined } from "../protocol/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
 
-/** What a server answered, all parts of it. */
+/** All parts of a server's reply. */
 export interface CommandReply {
   readonly what: Readonly<Record<string, unknown>> & Partial<AnswerHead>;
   readonly bytes: Uint8Array;
 }
 
-/** Whoever leads meanwhile answers; a cluster finds a leader sooner. */
+/** Longer than a leader election takes. */
 const TIMEOUT: Millis = 8_000;
 const AGAIN: Millis = 1_000;
 const LINE_END = 0x0a;
@@ -24,7 +26,7 @@ export class UserCommands {
   readonly #clock: Clock;
   readonly #nuid: Nuid;
   readonly #clusterId: string;
-  /** Called when NATS refuses what this user publishes. */
+  /** Called when NATS denies this user's publish. */
   #denied = () => {};
 
   constructor(
@@ -46,12 +48,12 @@ export class UserCommands {
     return this.#bus.close();
   }
 
-  /** What NATS complains of comes to the log. */
+  /** Receives the connection's error lines. */
   complained(line: string): void {
     if (/permissions violation/i.test(line)) this.#denied();
   }
 
-  /** "denied": this user may not; `undefined`: nobody answers. */
+  /** Returns "denied" for a permission violation, and `undefined` if no server replies. */
   async ask(command: Order, request: object): Promise<CommandReply | "denied" | undefined> {
     const subject = encoder.encode(adminSubject(this.#clusterId, command));
     const payload = encoder.encode(JSON.stringify(request));

@@ -1,4 +1,4 @@
-/** Hands orders in over NATS and waits for the answers: of the one server that an order is for, or of all there are. */
+/** Sends admin commands over NATS and waits for the reply of one server, or of all servers. */
 import type { Options } from "../../config/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -14,10 +14,10 @@ import { ScatterGather } from "./scatter_gather.ts";
 import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 
 const PAUSE: Millis = 250;
-/** No server could be asked, or none answered. */
+/** The exit code if no server was reachable or none replied. */
 export const NO_ANSWER = 2;
 
-/** By why there is no connection to NATS: another try meets the same. */
+/** Remedies for connection errors that a retry would not fix. */
 const REMEDIES = new Map<unknown, string>([
   ["BAD_URL", "write it as nats://host:4222"],
   ["AUTHORIZATION", "give credentials with -user and -pass, or the server's file with -c"],
@@ -28,21 +28,21 @@ const REMEDIES = new Map<unknown, string>([
 const LINE_END = 0x0a;
 const encoder = new TextEncoder();
 
-/** One server's whole answer. */
+/** One server's complete reply. */
 export type Answer<T> = AnswerHead & T;
 
 export interface AdminClientOptions {
   readonly options: Options;
   readonly system: System;
-  /** How long to ask again while no server answers. */
+  /** How long to retry while no server replies. */
   readonly wait: Millis;
-  /** Whether to wait for a NATS server, too: an operator who mistypes its address wants to know at once. */
+  /** Whether to retry an unreachable NATS server too. Off by default, so that a mistyped address fails at once. */
   readonly waitsForNats: boolean;
-  /** Servers that are left out where several have to answer. */
+  /** Servers to skip when all must reply. */
   readonly without: readonly string[];
 }
 
-/** What the servers say that are there, and who is not. */
+/** The replies of the reachable servers, and the servers that are missing. */
 export interface Present<T> {
   readonly answers: readonly Answer<T>[];
   readonly missing: readonly ChannelServer[];
@@ -52,9 +52,9 @@ function codeOf({ cause }: StartFailed): unknown {
   return (cause as { code?: unknown }).code;
 }
 
-/** What a command ends with that has found no NATS server. */
+/** Returns the error of a command that could not connect to NATS. */
 export function notConnected(error: StartFailed, options: Options, system: System): CommandFailed {
-  // Without a cause it is about the options.
+  // An error without a cause comes from the options.
   if (error.cause === undefined) return new CommandFailed(error.message);
   const remedy = REMEDIES.get(codeOf(error));
   if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_ANSWER);
@@ -108,24 +108,24 @@ export class AdminClient {
     return this.#bus.close();
   }
 
-  /** Answers what the one server says that the order is for. Rejects with CommandFailed, also with its refusal. */
+  /** Returns the reply of the one responsible server. Rejects with CommandFailed, also if the server refuses. */
   async ask<T extends object>(command: Order, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).answers);
   }
 
-  /** As {@link ask}, where whoever is asked may have to leave the answer to the next one. */
+  /** Like {@link ask}, but retries quickly: the server may step down and leave the reply to its successor. */
   async askSuccessor<T extends object>(command: Order, request: object): Promise<Answer<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
   }
 
-  /** How many bytes a request takes besides its object. */
+  /** Returns how many payload bytes fit into a request after its JSON object. */
   room(request: object): number {
     return this.#bus.maxPayload - payloadOf(request).length - 1;
   }
 
   /**
-   * Answers what all servers say that have a part in it, with partitioning several; `channels`: names and patterns that it
-   * is about, where not all. Rejects with CommandFailed also when one is missing.
+   * Returns the replies of all servers involved; with partitioning there are several. `channels` restricts them by
+   * names and patterns. Rejects with CommandFailed if a server is missing.
    */
   async askAll<T extends object>(
     command: Order,
@@ -141,7 +141,7 @@ export class AdminClient {
     throw new CommandFailed(text, false, NO_ANSWER);
   }
 
-  /** As {@link askAll}, where what some of them say is of use, too. */
+  /** Like {@link askAll}, but accepts a partial result. */
   async askPresent<T extends object>(command: Order, request: object): Promise<Present<T>> {
     const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "those there" });
     return { answers: answers.filter(({ error }) => error === undefined), missing };
@@ -178,7 +178,7 @@ export class AdminClient {
   }
 }
 
-/** The first answer that is no refusal. Throws CommandFailed with the refusal where there is none. */
+/** Returns the first reply that is not a refusal. Throws CommandFailed if all are. */
 function accepted<T extends object>(answers: readonly Answer<T>[]): Answer<T> {
   const found = answers.find(({ error, gone }) => error === undefined && gone !== true) ??
     answers.find(({ error }) => error === undefined);
@@ -186,12 +186,12 @@ function accepted<T extends object>(answers: readonly Answer<T>[]): Answer<T> {
   return found;
 }
 
-/** Servers name what would help as a request has it. */
+/** Rewrites a remedy from the request's syntax to the command line's. */
 function asTyped(refusal: string): string {
   return refusal.replace(/(?:order it with|append) " ?force"/, "add --force");
 }
 
-/** `bytes` stand on a line of their own. */
+/** `bytes` follow the JSON object after a newline. */
 function payloadOf(request: object, bytes?: Uint8Array): Uint8Array {
   const head = encoder.encode(JSON.stringify(request));
   if (bytes === undefined) return head;

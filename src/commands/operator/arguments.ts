@@ -1,13 +1,11 @@
-/**
- * What an operator typed: words, the command's own options with two dashes, and the options of the server that is meant.
- */
+/** Parses a command's arguments: positional words, its own options, and the options that select the server. */
 import { ConfigError, type Options, optionsOfServers } from "../../config/mod.ts";
 import { CommandFailed, type CommandIo } from "../command.ts";
 import { isPlace, kindOf, optionIn, type OptionKinds } from "../typed_options.ts";
 
 export interface Arguments {
   readonly words: readonly string[];
-  /** By name without dashes; of a flag the empty text. */
+  /** Values by option name without dashes. A flag has the empty string. */
   readonly given: ReadonlyMap<string, string>;
   readonly options: Options;
 }
@@ -48,18 +46,18 @@ export function parseArguments(args: readonly string[], own: OptionKinds, io: Co
   return { words, given, options: serverOptions(ofServer, io) };
 }
 
-/** Text that only begins with a dash is none. */
+/** A value that merely starts with a dash is not an option. */
 function isOption(text: string, own: OptionKinds): boolean {
   const option = optionIn(text);
   return option !== undefined && kindOf(option.name, own, undefined) !== undefined;
 }
 
-/** `host:4222` will do where other programs take it. */
+/** Accepts `host:4222` without a scheme, as other NATS tools do. */
 function urlsOf(places: string): string {
   return places.split(",").map((place) => place.includes("://") ? place : `nats://${place.trim()}`).join();
 }
 
-/** What the servers' own options say of where they are, and with which credentials to connect. */
+/** Derives the server's address and credentials from server options. */
 function serverOptions(args: readonly string[], io: CommandIo): Options {
   try {
     return optionsOfServers(args, { read: io.read, env: io.environment });

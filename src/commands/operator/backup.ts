@@ -1,4 +1,4 @@
-/** `backup`: copies channels of servers that run to a file, as everything stands at one moment. */
+/** `backup`: writes a point-in-time copy of a running server's channels to a file. */
 import { sleep } from "../../ports/clock.ts";
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
 import { formatBytes } from "../../protocol/measures.ts";
@@ -11,15 +11,15 @@ import { type Invocation, singleCommand } from "./operator_command.ts";
 import { Progress } from "./progress.ts";
 import { shown } from "./table.ts";
 
-/** Servers are busy with a backup for so much of the time. */
+/** The duty cycle of a throttled backup. */
 const BUSY_SHARE = 0.05;
-/** While so many bytes are on the way publishers have to wait for them. */
+/** A reply of this size delays publishers while it is in flight. */
 const FULL_PIECE = 256 * 1024;
-/** Shorter pauses are put together. */
+/** Shorter pauses are accumulated. */
 const PAUSE_MIN: Millis = 5;
-/** The exit code where something is missing in the backup. */
+/** The exit code if the backup lacks messages. */
 const INCOMPLETE = 3;
-/** Lost messages that are written at a time. */
+/** The number of placeholders for lost messages in one record. */
 const LOST_AT_ONCE = 100_000;
 
 export const backup = singleCommand({
@@ -76,7 +76,7 @@ class Copying {
   readonly #writer: BackupWriter;
   readonly #progress: Progress;
   #channels = 0;
-  /** Messages that are not there any more, though no operator and no limit removed them. */
+  /** The number of messages that are missing although no operator or limit removed them. */
   lost = 0;
   #pause: Millis = 0;
 
@@ -87,7 +87,7 @@ class Copying {
     this.#progress = new Progress(call, counts.reduce((sum, count) => sum + count, 0));
   }
 
-  /** Answers what there was to copy. */
+  /** Returns the totals of what was copied. */
   async run(items: readonly (CopiedChannel | CopiedSubscription)[]): Promise<object> {
     const { clock, admin: { clusterId } } = this.#call;
     const time = new Date(Number(clock.wall() / 1_000_000n)).toISOString();
@@ -135,7 +135,7 @@ class Copying {
     this.#channels++;
   }
 
-  /** Lets servers do other things, after they were busy for so long. */
+  /** Pauses in proportion to the time that the server was busy. */
   async #spare(busy: Millis): Promise<void> {
     this.#pause += busy * (1 / BUSY_SHARE - 1);
     if (this.#pause < PAUSE_MIN) return;
@@ -144,7 +144,7 @@ class Copying {
     await sleep(this.#call.clock, pause);
   }
 
-  /** Lost messages, which were not removed on purpose, leave their numbers. */
+  /** Writes placeholders for lost messages, so that their sequences stay in use. */
   #fill(channel: string, from: Sequence, to: Sequence): void {
     if (from >= to) return;
     this.lost += to - from;

@@ -1,4 +1,4 @@
-/** What is in a backup: read as a whole, and found sound, before anything is done with it. */
+/** Reads and validates a whole backup before anything is restored from it. */
 import type { CopiedChannel, CopiedSubscription } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { readBackup } from "./backup_file.ts";
@@ -7,15 +7,15 @@ import { measure } from "./copied_messages.ts";
 export interface BackedUpChannel {
   readonly name: string;
   readonly last: Sequence;
-  /** What is before this one was removed while the backup was made, or earlier; above `last` where nothing is left. */
+  /** Earlier messages were removed before or during the backup. Greater than `last` if the channel is empty. */
   readonly first: Sequence;
   readonly subscriptions: readonly CopiedSubscription[];
   readonly stream: CopiedChannel["stream"];
-  /** Bytes of the largest message with its length. */
+  /** The size of the largest message, including its length prefix. */
   readonly largest: number;
 }
 
-/** Throws CommandFailed where the backup is damaged. */
+/** Throws CommandFailed if the backup is corrupt. */
 export function contentsOf(read: (into: Uint8Array) => number): readonly BackedUpChannel[] {
   const channels: Reading[] = [];
   for (const record of readBackup(read)) {

@@ -19,12 +19,12 @@ const TITLE_LENGTH = TITLE.length + 2;
 const HEAD = 9;
 const SEQUENCE = 8;
 const KINDS = ["head", "channel", "subscription", "messages", "removed", "end"] as const;
-/** No record is larger. */
+/** The maximum size of a record. */
 const CONTENT_MAX = 256 * 1024 * 1024;
 
 export interface BackupHead {
   readonly cluster_id: string;
-  /** When everything stood so, RFC 3339. */
+  /** The time of the snapshot, in RFC 3339. */
   readonly time: string;
 }
 
@@ -38,7 +38,9 @@ export interface CopiedMessages {
   readonly bytes: Uint8Array;
 }
 
-/** Subscriptions and messages are of the channel before them; `removed`: that is not part of the backup after all. */
+/**
+ * Subscriptions and messages belong to the preceding channel record. `removed` withdraws that channel from the backup.
+ */
 export type BackupRecord =
   | { readonly kind: "head"; readonly value: BackupHead }
   | { readonly kind: "channel"; readonly value: CopiedChannel }
@@ -90,7 +92,7 @@ function sumAfter(sum: number, head: Uint8Array, content: Uint8Array): number {
   return crc32(content, crc32(head.subarray(0, 5), sum));
 }
 
-/** `read` fills its argument as far as there is something, and answers how far. Throws CommandFailed where the backup is damaged. */
+/** `read` fills its argument and returns the number of bytes. Throws CommandFailed if the backup is corrupt. */
 export function* readBackup(read: (into: Uint8Array) => number): Generator<BackupRecord> {
   let at = 0;
   const fill = (into: Uint8Array): number => {

@@ -1,4 +1,4 @@
-/** `channel`: what channels there are, and removing them or some of their messages. */
+/** `channel`: lists and inspects channels, and deletes channels or messages. */
 import type { ChannelView } from "../../protocol/administration.ts";
 import { jsonOf } from "../../protocol/message_json.ts";
 import { formatBytes } from "../../protocol/measures.ts";
@@ -123,7 +123,7 @@ const verbs = [ls, info, messages, purge, requeue, rm];
 
 export const channel = operatorCommand("channel", "Manage the channels of a running server", verbs);
 
-/** What the channel is at present: orders are for this one, not for another that takes its name. */
+/** Fetches the channel's current incarnation, so that a command cannot hit a later channel of the same name. */
 async function look(call: Invocation, more: object = {}): Promise<{ channel: ChannelView; sequence_at?: Sequence }> {
   return await call.admin.ask("channel.info", { channel: call.words[0], ...more });
 }
@@ -135,7 +135,7 @@ function ageOf(call: Invocation): { readonly age?: number } {
   return age === undefined ? {} : { age };
 }
 
-/** The first sequence that is to stay. */
+/** Returns the first sequence to retain. */
 function endOf(call: Invocation, { name, last_seq }: ChannelView): Sequence {
   const text = call.option("up-to");
   if (text === undefined) return last_seq + 1;

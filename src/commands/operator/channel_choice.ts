@@ -1,4 +1,4 @@
-/** Which channels an operator means, by names and patterns with commas between them. */
+/** Selects channels by comma-separated names and patterns. */
 import { matches } from "../../protocol/subjects.ts";
 import { CommandFailed } from "../command.ts";
 import { shown } from "./table.ts";
@@ -14,7 +14,7 @@ export function isChosen(name: string, choice: ChannelChoice): boolean {
   return choice === undefined || choice.some((pattern) => matches(pattern, name));
 }
 
-/** Throws CommandFailed where a name or pattern means none of `names`. */
+/** Throws CommandFailed if a name or pattern matches none of `names`. */
 export function checkChoice(choice: ChannelChoice, names: readonly string[]): void {
   const idle = choice?.filter((pattern) => !names.some((name) => matches(pattern, name))) ?? [];
   if (choice?.length === 0) throw new CommandFailed("--channels needs names or patterns", true);

@@ -1,4 +1,4 @@
-/** Messages that are looked at where they are: nobody subscribes, and nobody is asked for an ack. */
+/** Reads messages through an admin command, without a subscription or acks. */
 import type { ChannelView } from "../../protocol/administration.ts";
 import { hexOf } from "../../protocol/bytes.ts";
 import { MsgWithHeaders } from "../../protocol/client_messages.ts";
@@ -9,10 +9,10 @@ import { CommandFailed } from "../command.ts";
 import type { Invocation } from "./operator_command.ts";
 import { shown, table } from "./table.ts";
 
-/** Characters of a message in a table. */
+/** The number of payload characters in a table row. */
 const PREVIEW = 60;
 
-/** So many messages from a sequence on, or as many as there are. Rejects with CommandFailed. */
+/** Reads up to `count` messages from a sequence on. Rejects with CommandFailed. */
 export async function readMessages(
   { admin }: Invocation,
   { name: channel, incarnation, last_seq }: ChannelView,
@@ -42,9 +42,9 @@ export function messageTable(messages: readonly MsgWithHeaders[]): string {
   return table(["SEQUENCE", "TIME", "BYTES", ...hasLetters ? ["DEAD LETTER OF"] : [], "DATA"], rows);
 }
 
-/** The beginning of the text; of other data, in hexadecimal digits. */
+/** Returns the start of a payload as text, or in hexadecimal if it is not UTF-8. */
 function preview(data: Uint8Array): string {
-  // No character takes more than four bytes, and the last one may be cut.
+  // A character has at most four bytes, and the last one may be cut off.
   const begin = data.subarray(0, 4 * (PREVIEW + 1));
   let text: string;
   try {

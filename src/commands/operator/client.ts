@@ -1,4 +1,4 @@
-/** `client`: who is connected, and closing a connection. */
+/** `client`: lists and evicts STAN clients. */
 import type { ClientView } from "../../protocol/administration.ts";
 import { operatorCommand, type Verb } from "./operator_command.ts";
 import { shown, table } from "./table.ts";
@@ -11,7 +11,7 @@ const ls: Verb = {
   async run(call) {
     const answers = await call.askPresent<{ clients: ClientView[] }>("client.ls", {});
     const clients = new Map<string, ClientView>();
-    // With partitioning every server knows all clients, and of their subscriptions its own.
+    // With partitioning each server knows every client, but counts only its own subscriptions.
     for (const client of answers.flatMap((answer) => answer.clients)) {
       const subs_count = client.subs_count + (clients.get(client.id)?.subs_count ?? 0);
       clients.set(client.id, { ...client, subs_count });

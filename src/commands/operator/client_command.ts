@@ -1,4 +1,4 @@
-/** Commands that are clients of a streaming server, as applications are: they need no permission but a client's. */
+/** The frame of commands that act as ordinary STAN clients, and so need no admin permissions. */
 import type { System } from "../../compose/mod.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
@@ -21,9 +21,9 @@ const CLIENT_OPTIONS = [
 interface ClientCommand extends Omit<Command, "run" | "verbs" | "options"> {
   /** Besides {@link COMMON}. */
   readonly options: OptionKinds;
-  /** How many words may follow. */
+  /** The allowed number of positional arguments. */
   readonly words: readonly [least: number, most: number];
-  /** Answers the exit code. Rejects with CommandFailed. */
+  /** Returns the exit code. Rejects with CommandFailed. */
   run(line: Arguments, io: CommandIo): Promise<number>;
 }
 
@@ -58,7 +58,7 @@ export function clientCommand({ options, words: [least, most], run, ...command }
   };
 }
 
-/** The client id that it connects with: two of them at a time are two clients. */
+/** Returns the client ID. A generated one is unique, so that commands can run concurrently. */
 export function clientIdOf(given: ReadonlyMap<string, string>, name: string, { random }: System): string {
   return given.get("client") ?? `${name}-${new Nuid(random).next()}`;
 }

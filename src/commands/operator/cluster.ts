@@ -1,9 +1,9 @@
-/** `cluster`: its nodes, and which of them leads. */
+/** `cluster`: shows and changes membership and leadership. */
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
 
-/** What the leader says; more than is named here is for programs. */
+/** The part of the leader's reply that the table uses. `--json` prints all of it. */
 interface ClusterView {
   readonly leader: string;
   readonly term: number;

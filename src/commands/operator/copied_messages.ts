@@ -1,13 +1,13 @@
-/** Rows of copied messages, each behind its length. */
+/** Batches of length-prefixed messages. */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { endOfMessage } from "../../protocol/copied_messages.ts";
 
-/** So many messages without anything. */
+/** Returns a batch of `count` empty messages. */
 export function emptyMessages(count: number): Uint8Array {
   return new Uint8Array(count * COPIED_HEAD);
 }
 
-/** What is in a row of messages. */
+/** Returns the statistics of a batch. */
 export function measure(bytes: Uint8Array): { readonly count: number; readonly largest: number } {
   let count = 0;
   let largest = 0;
@@ -19,7 +19,7 @@ export function measure(bytes: Uint8Array): { readonly count: number; readonly l
   return { count, largest };
 }
 
-/** Rows of at most `size` bytes, or of one message, and how many are in each. */
+/** Splits a batch into batches of at most `size` bytes, or of one message, and counts the messages in each. */
 export function* rowsOf(
   bytes: Uint8Array,
   size: number,

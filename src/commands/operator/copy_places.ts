@@ -1,4 +1,4 @@
-/** Where copies are written to and read from: files, or the standard streams. */
+/** The destinations and sources of backups: files or the standard streams. */
 import { parentFolder } from "../../config/mod.ts";
 import { FileFailed, type FileLock, type Files, type OpenFile } from "../../ports/files.ts";
 import { Nuid } from "../../protocol/nuid.ts";
@@ -6,13 +6,13 @@ import { CommandFailed, type CommandIo } from "../command.ts";
 
 export interface Target {
   write(bytes: Uint8Array): void;
-  /** Everything is written: it is on the disk when this returns. */
+  /** Completes the backup. A file is durable when this returns. */
   finish(): void;
-  /** Nothing of it is to stay. */
+  /** Discards what was written. */
   abandon(): void;
 }
 
-/** A new file, which has its name when it is whole. */
+/** A new file, which gets its final name only when it is complete. */
 class FileTarget implements Target {
   readonly #files: Files;
   readonly #path: string;
@@ -27,14 +27,14 @@ class FileTarget implements Target {
     this.#files = files;
     this.#path = path;
     this.#unfinished = `${path}.unfinished`;
-    // A lock alone would make it readable for all users of the machine.
+    // Taking the lock first would create the file readable for all users.
     files.open(this.#unfinished, { mode: "create", permissions: 0o600 }).close();
     const lock = files.lock(this.#unfinished);
     if (lock === undefined) {
       throw new FileFailed("exists", path, `another backup is being written to ${this.#unfinished}`);
     }
     this.#lock = lock;
-    // What one that was killed has left goes.
+    // This truncates what a killed backup has left.
     this.#file = files.open(this.#unfinished, { mode: "empty" });
   }
 
@@ -58,13 +58,13 @@ class FileTarget implements Target {
   }
 }
 
-/** `-`: standard output, where a copy without its end is told from a whole one. Throws FileFailed where the file exists. */
+/** `-` is standard output, where the end record marks a complete backup. Throws FileFailed if the file exists. */
 export function targetOf(path: string, io: CommandIo): Target {
   if (path !== "-") return new FileTarget(io.files, path);
   return { write: (bytes) => streaming("write to standard output", () => io.write(bytes)), finish() {}, abandon() {} };
 }
 
-/** Somebody else is at the other end. Throws CommandFailed. */
+/** Turns an error on a pipe into CommandFailed. */
 function streaming<T>(what: string, act: () => T): T {
   try {
     return act();
@@ -73,17 +73,14 @@ function streaming<T>(what: string, act: () => T): T {
   }
 }
 
-/** A copy that can be read more than once. */
+/** A backup that can be read more than once. */
 export interface Source {
-  /** From its beginning on: answers how much was read, 0 at the end. */
+  /** Returns a reader from the start of the backup. It returns the number of bytes read; 0 at the end. */
   reader(): (into: Uint8Array) => number;
   close(): void;
 }
 
-/**
- * `-`: standard input, of which a file is made that goes with the end of the program, however that comes. Throws
- * FileFailed.
- */
+/** `-` is standard input, spooled to a temporary file that disappears however the process ends. Throws FileFailed. */
 export function sourceOf(path: string, io: CommandIo): Source {
   if (path !== "-") return sourceIn(io.files.open(path, { mode: "read" }), () => {});
   const folder = io.environment("TMPDIR") ?? io.environment("TEMP") ?? "/tmp";
@@ -104,7 +101,9 @@ export function sourceOf(path: string, io: CommandIo): Source {
   }
 }
 
-/** At once, where an open file needs no name; else when the answer is called. */
+/**
+ * Unlinks the file now if the system allows that for an open file, and otherwise when the returned function is called.
+ */
 function removal(files: Files, path: string): () => void {
   try {
     files.remove(path);

@@ -3,7 +3,7 @@ import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import type { CommandIo } from "../command.ts";
 import { targetOf } from "./copy_places.ts";
 
-Deno.test("a backup that is finished has its name after a power loss too", () => {
+Deno.test("a finished backup keeps its name after a power loss", () => {
   const files = new MemoryFiles();
   files.makeDirectory("safe");
   files.syncDirectory("");
@@ -15,7 +15,7 @@ Deno.test("a backup that is finished has its name after a power loss too", () =>
   }
 });
 
-Deno.test("two backups at a time do not write into one file", () => {
+Deno.test("two concurrent backups do not write to the same file", () => {
   const files = new MemoryFiles();
   const io = { files } as unknown as CommandIo;
   const first = targetOf("backup", io);
@@ -25,7 +25,7 @@ Deno.test("two backups at a time do not write into one file", () => {
   assert.equal(files.open("backup", { mode: "read" }).size(), 2);
 });
 
-Deno.test("a backup that was killed is not in the way of the next one", () => {
+Deno.test("a killed backup does not block the next one", () => {
   const files = new MemoryFiles();
   targetOf("backup", { files } as unknown as CommandIo).write(new Uint8Array(100));
   const left = files.afterKill();

@@ -1,4 +1,4 @@
-/** `jetstream`: taking channels to JetStream while everything runs. What does it is loaded when it is asked for. */
+/** `jetstream`: migrates channels to another JetStream server without downtime. The implementation is loaded lazily. */
 import type { ConsumerPlan, StreamPlan, Target } from "../../migrate/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { ChannelView, CopiedSubscription, SubscriptionView } from "../../protocol/administration.ts";
@@ -78,7 +78,7 @@ const copy: Verb = {
   },
 };
 
-/** Channels with messages that an order about all of them does not reach. Whoever has a plan has left out what it does not name. */
+/** Returns the non-empty channels that a command for all channels cannot copy. A plan omits channels on purpose. */
 function leftBehind(
   call: Invocation,
   { obstacleTo }: JetStreamModule,
@@ -91,7 +91,7 @@ function leftBehind(
   });
 }
 
-/** How long a copy that is under way may take for what had been published when the comparison began. */
+/** How long `verify` waits for a running copy to catch up. */
 const TIMEOUT: Millis = 3_000;
 
 const verify: Verb = {
@@ -139,14 +139,14 @@ interface ComparedPlace {
   readonly channel: string;
   readonly subscription: string;
   readonly consumer: string;
-  /** The last message that the durable was sent here, and the last one that the consumer has delivered. */
+  /** The last sequence delivered to the durable here, and the last one delivered by its consumer. */
   readonly left_at: number;
   readonly delivered: number;
   readonly unacknowledged: number;
   readonly difference: string | undefined;
 }
 
-/** Where durables that have moved stood here, and where their consumers are. */
+/** Compares the positions of moved durables with those of their consumers. */
 async function comparePlaces(call: Invocation, target: Target, channels: readonly string[]): Promise<ComparedPlace[]> {
   const { subscriptions } = await listAll(call);
   const moved = subscriptions.filter(({ channel, moved_to }) => moved_to !== "" && channels.includes(channel));
@@ -205,7 +205,7 @@ const open: Verb = {
     await withTarget(call, jetstream, async (target) => {
       const openness = await target.openness(stream!);
       if (openness === "closed") await openStream(call, jetstream, target, stream!);
-      // Somebody may have published since this was interrupted.
+      // A client may have published since the interruption.
       if (openness === "opening") await target.endCopy(stream!);
       await checkAllCopied(call, target, stream!);
       call.tell({ open: stream!.stream }, `stream ${stream!.stream} takes what is published to ${shown(name)}`);
@@ -213,7 +213,7 @@ const open: Verb = {
   },
 };
 
-/** Publishers of the channel may have come back at the last moment. */
+/** Detects messages that were published to the channel at the last moment. */
 async function checkAllCopied(call: Invocation, target: Target, { channel: name, stream }: StreamPlan): Promise<void> {
   const { channel } = await call.admin.ask<Pick<Look, "channel">>("channel.info", { channel: name });
   const last = (await target.info(stream))?.state.last_seq ?? 0;
@@ -222,7 +222,7 @@ async function checkAllCopied(call: Invocation, target: Target, { channel: name,
   throw new CommandFailed(`stream ${stream} is open, and ${left} of channel ${shown(name)} came too late for it`);
 }
 
-/** How long nothing may have been published before a channel counts as left. */
+/** A channel counts as having no publishers after this long without a message. */
 const QUIET: Millis = 2_000;
 
 async function openStream(
@@ -237,7 +237,7 @@ async function openStream(
     await copier.copy(channel);
     return channel.last_seq;
   };
-  // Who publishes to JetStream already has to try again until the stream is open.
+  // Clients that already publish to JetStream must retry until the stream is open.
   const rebuild = await endBridge(call, jetstream, target, stream);
   let isOpen = false;
   try {
@@ -249,7 +249,7 @@ async function openStream(
     call.confirm(`Open stream ${stream.stream} to publishers, and copy nothing more?`);
     await target.admitPublishers(stream);
     isOpen = true;
-    // What came meanwhile; an application that publishes to the stream already makes this fail.
+    // This copies late messages. It fails if an application already publishes to the stream.
     await copyAll();
     await target.endCopy(stream);
   } finally {
@@ -286,7 +286,7 @@ async function moveThere({ call, jetstream, target, channel, subscriptions }: Mo
   const copier = copierFor(call, jetstream, target, stream);
   const copy = async () => copier.copy((await admin.ask<Pick<Look, "channel">>("channel.info", seen(channel))).channel);
   try {
-    // Most of it before clients are refused, and whatever may be in the way.
+    // The bulk of the copy, and any failure, must come before clients are refused.
     await copy();
     const handover = new jetstream.Handover(target, clock, stream, consumer);
     await handover.rehearse(subscriptions.reduce((sum, { pending_count }) => sum + pending_count, 0));
@@ -326,7 +326,7 @@ async function moveBack({ call, jetstream, target, channel, subscriptions }: Mov
   call.tell(request, `${whose} is served here again, behind message ${request.last_sent}`);
 }
 
-/** The way back was interrupted before its last step. */
+/** Finishes a `--back` that was interrupted before its last step. */
 async function removeLeftOver({ call, jetstream, target, channel, subscriptions }: Moving): Promise<void> {
   const whose = `${nameOf(subscriptions)} of channel ${shown(channel.name)}`;
   const { stream, consumer } = await plannedFor(call, jetstream, subscriptions);
@@ -336,7 +336,7 @@ async function removeLeftOver({ call, jetstream, target, channel, subscriptions 
   call.tell({ removed: consumer.consumer }, `${whose} is served here; consumer ${consumer.consumer} is removed`);
 }
 
-/** Where it stood when it moved. Throws CommandFailed. */
+/** Marks the subscription as moved and returns its position. Throws CommandFailed. */
 async function moved(call: Invocation, of: Look, how: object): Promise<CopiedSubscription> {
   const request = { ...requestFor(of), ...how };
   const answer = await call.admin.ask<{ subscription: CopiedSubscription }>("sub.move", request);
@@ -348,7 +348,7 @@ function requestFor({ channel, subscriptions }: Look): object {
   return { ...seen(channel), ids: subscriptions.map(({ id }) => id) };
 }
 
-/** What the plan makes of a subscription. Throws CommandFailed. */
+/** Returns the planned stream and consumer of a subscription. Throws CommandFailed. */
 async function plannedFor(
   call: Invocation,
   jetstream: JetStreamModule,

@@ -1,4 +1,4 @@
-/** `jetstream bridge`: applications publish to JetStream before everybody else has gone there. */
+/** `jetstream bridge`: lets publishers move to JetStream before the subscribers do. */
 import type { Bridge, StreamPlan, Target } from "../../migrate/mod.ts";
 import { CommandFailed } from "../command.ts";
 import { NotPermitted } from "./permission_errors.ts";
@@ -43,7 +43,7 @@ export const bridge: Verb = {
   },
 };
 
-/** Takes a bridge down, once all that came over it is in the channel; answers how to build it again. */
+/** Drains the bridge into the channel and removes it. Returns a function that rebuilds it. */
 export async function endBridge(
   call: Invocation,
   jetstream: JetStreamModule,
@@ -55,7 +55,7 @@ export async function endBridge(
   try {
     await carry(call, jetstream, stream, built, true);
   } catch (error) {
-    // Publishers are not left without an answer.
+    // Without the bridge, publishers would get no reply.
     await built.build();
     throw error;
   }
@@ -70,7 +70,7 @@ async function carry(
   built: Bridge,
   untilEmpty: boolean,
 ): Promise<void> {
-  // The bridge itself may be there still when it is ended.
+  // The running bridge may still be connected while this drains it, so the client IDs differ.
   const clientId = `jetstream-${untilEmpty ? "open" : "bridge"}-${stream.stream}`.replaceAll(/[^\w-]/g, "_");
   const system = call.io.systemWith(call.io.files);
   let publisher: Promise<StreamingPublisher> | undefined;
@@ -81,7 +81,7 @@ async function carry(
       await (await used).publish(stream.channel, data);
     } catch (error) {
       if (!(error instanceof CommandFailed)) throw error;
-      // Perhaps the servers do not know this client any more.
+      // The server may have closed this client.
       if (publisher === used) publisher = undefined;
       used.then((each) => each.close(), () => {});
       const code = error instanceof NotPermitted ? "impossible" : "again";

@@ -1,4 +1,4 @@
-/** What the command `jetstream` works between: the streaming servers, the servers with JetStream, and the plan. */
+/** The inputs of the `jetstream` command: the source servers, the target servers and the plan. */
 import type { Options } from "../../config/mod.ts";
 import type { Source, StreamPlan, Target } from "../../migrate/mod.ts";
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
@@ -9,10 +9,10 @@ import { type AdminClient, NO_ANSWER } from "./admin_client.ts";
 import { parseArguments } from "./arguments.ts";
 import { shown } from "./table.ts";
 
-/** Loaded when it is needed. */
+/** The lazily loaded implementation. */
 export type JetStreamModule = typeof import("../../migrate/mod.ts");
 
-/** Where JetStream is, for every verb that needs it. */
+/** The options that select the target. */
 export const TO = { "to": "value", "to-config": "value" } as const;
 export const TO_USAGE = "[--to <url>]";
 
@@ -34,7 +34,7 @@ export async function listAll({ admin }: Invocation): Promise<Around> {
   };
 }
 
-/** Whether the order is about a channel: it names some, or is about all. Throws CommandFailed when one is not there. */
+/** Returns a filter for the named channels, or for all if none is named. Throws CommandFailed for an unknown name. */
 export function wantedOf({ words }: Invocation, channels: readonly ChannelView[]): (channel: string) => boolean {
   const missing = words.find((word) => !channels.some(({ name }) => name === word));
   if (missing !== undefined) throw new CommandFailed(`there is no channel ${shown(missing)}`);
@@ -45,7 +45,7 @@ export function plannerOf({ Planner }: JetStreamModule, call: Invocation): Insta
   return new Planner({ replicas: wholeOf(call, "replicas", 1) });
 }
 
-/** What the plan's file says, or what `plan` would; channels that come later are planned as they do. */
+/** Returns the plan from the file, or else a planner that also covers channels created later. */
 export function plannedOf(
   jetstream: JetStreamModule,
   call: Invocation,
@@ -60,7 +60,7 @@ export function plannedOf(
   return () => streams;
 }
 
-/** As {@link plannedOf}, for the channels that the order names. */
+/** Like {@link plannedOf}, restricted to the named channels. */
 export function chosenOf(
   jetstream: JetStreamModule,
   call: Invocation,
@@ -86,7 +86,7 @@ export function wholeOf(call: Invocation, name: string, otherwise: number): numb
   return Number(text);
 }
 
-/** Connects to the servers with JetStream, and has what is refused there told. */
+/** Connects to the target, and turns its refusals into CommandFailed. */
 export async function withTarget(
   call: Invocation,
   jetstream: JetStreamModule,
@@ -112,7 +112,7 @@ export async function withTarget(
   }
 }
 
-/** Without a word about it JetStream is where the streaming servers are. */
+/** By default the target is the streaming servers' own NATS server. */
 function targetOptions(call: Invocation): Options {
   const url = call.option("to");
   const config = call.option("to-config");

@@ -1,7 +1,7 @@
 /**
- * Commands for servers that run: an operator's orders, handed in over NATS, and messages as any client sends and gets them.
- * Knows the words of orders, and how servers connect to NATS.
- * Must not know how orders are carried out.
+ * Commands for running servers: admin commands sent over NATS, and ordinary publishing and subscribing.
+ * Knows the admin protocol, and how servers connect to NATS.
+ * Must not know how admin commands are executed.
  */
 export { backup } from "./backup.ts";
 export { channel } from "./channel.ts";

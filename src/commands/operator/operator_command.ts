@@ -1,4 +1,4 @@
-/** Commands for running servers: a noun with verbs, e.g. `channel purge`, which share their options and how they ask. */
+/** The frame of admin commands: a noun with verbs, e.g. `channel purge`, with common options and retries. */
 import { type Options, parseDuration } from "../../config/mod.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Order } from "../../protocol/administration.ts";
@@ -13,19 +13,19 @@ import { shown } from "./table.ts";
 
 export interface Verb {
   readonly name: string;
-  /** What follows the verb, as help shows it. */
+  /** The argument synopsis for the help text. */
   readonly usage: string;
   /** One sentence, without a full stop. */
   readonly summary: string;
   /** Besides {@link ADMIN_OPTIONS}. */
   readonly options?: OptionKinds;
-  /** How many words may follow. */
+  /** The allowed number of positional arguments. */
   readonly words: readonly [least: number, most: number];
   /** Rejects with CommandFailed. */
   run(call: Invocation): Promise<void>;
 }
 
-/** Longer than a cluster takes to find another leader. */
+/** Longer than a leader election takes. */
 const WAIT = "20s";
 const HELP = ["-h", "-help", "--help"];
 
@@ -43,7 +43,7 @@ const SERVER_OPTIONS = [
   "Exit code: 0 on success, 1 if the command was refused, 2 if a server did not reply.",
 ];
 
-/** An order as it was typed, and what it works with. */
+/** One invocation of a command: its arguments, its connection and its I/O. */
 export class Invocation {
   readonly words: readonly string[];
   readonly admin: AdminClient;
@@ -59,51 +59,51 @@ export class Invocation {
     this.#line = line;
   }
 
-  /** The value of an own option; of a flag the empty text; `undefined`: not given. */
+  /** Returns an option's value, the empty string for a flag, or `undefined` if it was not given. */
   option(name: string): string | undefined {
     return this.#line.given.get(name);
   }
 
-  /** A duration's seconds, begun ones count. Throws CommandFailed. */
+  /** Returns a duration option in seconds, rounded up. Throws CommandFailed. */
   seconds(name: string): number | undefined {
     const text = this.option(name);
     return text === undefined ? undefined : Math.ceil(durationOf(text) / 1_000);
   }
 
-  /** What all servers say that are there; tells which are not. */
+  /** Returns the replies of the reachable servers, and reports the others. */
   async askPresent<T extends object>(name: Order, request: object): Promise<readonly Answer<T>[]> {
     const { answers, missing } = await this.admin.askPresent<T>(name, request);
     for (const server of missing) this.report(`incomplete: ${absenceOf(server)}\n`);
     return answers;
   }
 
-  /** Tells how it goes on, or what came of it, where that is not what the command is for. */
+  /** Writes progress or a remark to standard error. */
   report(text: string): void {
     this.io.printError(text);
   }
 
-  /** Where a copy is written to. Throws FileFailed where it exists. */
+  /** Opens the destination of a backup. Throws FileFailed if the file exists. */
   target(path: string): Target {
     return targetOf(path, this.io);
   }
 
-  /** Where a copy is read from. Throws FileFailed. */
+  /** Opens the source of a restore. Throws FileFailed. */
   source(path: string): Source {
     return sourceOf(path, this.io);
   }
 
-  /** Rejects with CommandFailed when somebody ends this program, which goes on for that once. */
+  /** Rejects with CommandFailed on the first interrupt signal. */
   async interruption(): Promise<never> {
     await this.io.interrupted();
     throw interruption();
   }
 
-  /** Prints `what` for programs, otherwise the text. */
+  /** Prints `what` with `--json`, and otherwise the text. */
   tell(what: unknown, text: string): void {
     this.io.print(this.option("json") === undefined ? `${text}\n` : `${JSON.stringify(what, undefined, 2)}\n`);
   }
 
-  /** Before something is destroyed. Throws CommandFailed where it is not to be. */
+  /** Asks before a destructive step. Throws CommandFailed unless the operator confirms. */
   confirm(question: string): void {
     if (this.option("yes") !== undefined) return;
     const isConfirmed = this.io.confirm(question);
@@ -114,7 +114,7 @@ export class Invocation {
   }
 }
 
-/** As shells count it. */
+/** The conventional exit code after SIGINT. */
 const INTERRUPTED = 130;
 
 export function interruption(): CommandFailed {
@@ -127,13 +127,13 @@ export function durationOf(text: string): Millis {
   try {
     duration = Number(parseDuration(text)) / 1e6;
   } catch {
-    // Refused as a negative one is.
+    // A malformed duration is refused like a negative one.
   }
   if (duration < 0) throw new CommandFailed(`${JSON.stringify(text)} is not a duration, e.g. 90s or 24h`, true);
   return duration;
 }
 
-/** How many are wanted. Throws CommandFailed. */
+/** Parses a number of messages. Throws CommandFailed. */
 export function countOf(text: string): number {
   if (!isPositive(text)) throw new CommandFailed(`${JSON.stringify(text)} is not a positive number of messages`, true);
   return Number(text);
@@ -149,7 +149,7 @@ function isPositive(text: string): boolean {
   return /^[1-9]\d{0,14}$/.test(text);
 }
 
-/** A command that does one thing. */
+/** Returns a command without verbs. */
 export function singleCommand(verb: Verb & { readonly details: readonly string[] }): Command {
   const { name, usage, summary, details } = verb;
   return {
@@ -191,7 +191,7 @@ export function operatorCommand(name: string, summary: string, verbs: readonly V
   };
 }
 
-/** What other programs call the same. */
+/** Verbs that other tools use for the same action. */
 const SYNONYMS: readonly (readonly string[])[] = [["ls", "list"], ["rm", "remove", "delete"], ["info", "show"]];
 
 function verbNamed(word: string, verbs: readonly Verb[]): Verb | undefined {
@@ -203,7 +203,7 @@ function linesOf(name: string, { name: verb, usage, summary }: Verb): string[] {
   return [`  ${name} ${verb}${usage === "" ? "" : ` ${usage}`}`, `      ${summary}`];
 }
 
-/** A wrong call is told how it would be right, without all of the help. */
+/** Runs a verb. A usage error shows the synopsis instead of the whole help. */
 async function execute(name: string, verb: Verb, args: readonly string[], io: CommandIo): Promise<void> {
   try {
     await ask(verb, args, io);

@@ -1,4 +1,4 @@
-/** What NATS says is wrong: it does not answer what it does not let through, but complains on the connection. */
+/** Detects permission violations. NATS does not reply to a denied request; it sends an error on the connection. */
 import { type Log, silentLog } from "../../ports/log.ts";
 import type { Answer, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -6,16 +6,16 @@ import { CommandFailed } from "../command.ts";
 
 const DENIAL = /permissions violation for (publish|subscription) to "([^"]+)"/i;
 
-/** It is no use to try again. */
+/** A retry cannot succeed. */
 export class NotPermitted extends CommandFailed {}
 
 export class PermissionErrors {
-  /** The first thing that was not permitted. */
+  /** The first violation. */
   denial: CommandFailed | undefined;
-  /** Called with each, and with the subject that it is about. */
+  /** Called for each violation, with its subject. */
   denied: (denial: CommandFailed, subject: string) => void = () => {};
 
-  /** Of the connection. */
+  /** The log to give the connection. */
   readonly log: Log = { ...silentLog, error: (line) => this.#add(line) };
 
   #add(line: string): void {
@@ -30,10 +30,10 @@ export class PermissionErrors {
   }
 }
 
-/** Requests that end at once where the user may not send them. */
+/** Sends requests that fail immediately if NATS denies them. */
 export class PermittedRequests {
   readonly #bus: MessageBus;
-  /** What ends each that is under way, with its subject. */
+  /** Maps the reject function of each request in flight to its subject. */
   readonly #inFlight = new Map<(denied: CommandFailed) => void, string>();
 
   constructor(bus: MessageBus, denials: PermissionErrors) {
@@ -44,7 +44,7 @@ export class PermittedRequests {
     };
   }
 
-  /** Rejects with CommandFailed where it is not permitted. */
+  /** Rejects with CommandFailed if the request is denied. */
   async send(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
     const { promise: denial, reject } = Promise.withResolvers<never>();
     this.#inFlight.set(reject, subject);

@@ -1,4 +1,4 @@
-/** Says from time to time how many messages are done with. */
+/** Periodically reports how many messages have been processed. */
 import type { Millis } from "../../protocol/units.ts";
 import type { Invocation } from "./operator_command.ts";
 

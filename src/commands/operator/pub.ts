@@ -1,4 +1,4 @@
-/** `pub`: sends messages to a channel, from the command line, from files or from standard input. */
+/** `pub`: publishes messages from the command line, files or standard input. */
 import type { Clock } from "../../ports/clock.ts";
 import { joined } from "../../protocol/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -7,7 +7,7 @@ import { clientCommand, clientIdOf } from "./client_command.ts";
 import { StreamingPublisher } from "./streaming_publisher.ts";
 import { shown } from "./table.ts";
 
-/** Messages on their way at a time; they arrive in order. */
+/** The maximum number of messages in flight. They arrive in order. */
 const WINDOW = 256;
 const REPORT_INTERVAL: Millis = 2_000;
 const FILE_PIECE = 1024 * 1024;
@@ -25,7 +25,7 @@ export const pub = clientCommand({
   options: { files: "flag", lines: "flag" },
   words: [1, Infinity],
   async run({ words: [channel, ...messages], given, options }, io) {
-    // It is part of a subject.
+    // The channel name becomes part of a subject.
     if (/\s/.test(channel!)) throw new CommandFailed(`no message can be published to ${JSON.stringify(channel)}`, true);
     if (given.has("files") && messages.length === 0) throw new CommandFailed("which files? Name them", true);
     const system = io.systemWith(io.files);
@@ -43,7 +43,7 @@ export const pub = clientCommand({
   },
 });
 
-/** Publishes many at once; the first that fails ends it. */
+/** Publishes with a window of messages in flight, and stops at the first failure. */
 class Sending {
   readonly #publisher: StreamingPublisher;
   readonly #channel: string;
@@ -61,10 +61,10 @@ class Sending {
     this.#toldAt = clock.now();
   }
 
-  /** Rejects with CommandFailed when an earlier one was refused. */
+  /** Rejects with CommandFailed if an earlier message was refused. */
   async add(data: Uint8Array): Promise<void> {
     const publishing = this.#publisher.publish(this.#channel, data);
-    // It is waited for in its turn.
+    // The failure is handled when the message reaches the head of the window.
     publishing.catch(() => {});
     this.#inFlight.push(publishing);
     if (this.#inFlight.length >= WINDOW) await this.#oldest();
@@ -83,7 +83,7 @@ class Sending {
     this.#io.printError(`${this.#stored} messages\n`);
   }
 
-  /** Answers how many are stored when all are. */
+  /** Waits for all acks and returns the number of messages. */
   async end(): Promise<number> {
     while (this.#inFlight.length > 0) await this.#oldest();
     return this.#stored;

@@ -1,4 +1,4 @@
-/** `read`: prints the messages of a channel, as a subscriber gets them. */
+/** `read`: subscribes to a channel and prints its messages. */
 import { type MsgWithHeaders, StartPosition } from "../../protocol/client_messages.ts";
 import { type Millis, nanosFromMillis } from "../../protocol/units.ts";
 import { jsonOf } from "../../protocol/message_json.ts";
@@ -7,7 +7,7 @@ import { clientCommand, clientIdOf } from "./client_command.ts";
 import { countOf, durationOf, sequenceOf } from "./operator_command.ts";
 import { type Reading, StreamingReader } from "./streaming_reader.ts";
 
-/** What shells expect of a program that was ended before it was done. */
+/** The conventional exit code after SIGINT. */
 const INTERRUPTED = 130;
 const STARTS = ["all", "last", "new", "sequence", "since"];
 
@@ -35,7 +35,7 @@ export const read = clientCommand({
     const timeout = given.has("timeout") ? durationOf(given.get("timeout")!) : Infinity;
     const reading = { channel: channel!, most: count, ...namesOf(given), ...startOf(given) };
     const system = io.systemWith(io.files);
-    // A durable belongs to its client: the same one has to come again.
+    // A durable belongs to a client ID, so that ID must be the same on every run.
     const clientId = reading.durableName === "" || given.has("client")
       ? clientIdOf(given, "read", system)
       : `read-${reading.durableName.replaceAll(/[^\w-]/g, "_")}`;
@@ -91,7 +91,7 @@ interface Wanted {
   readonly json: boolean;
 }
 
-/** Answers how many were printed; all that are wanted where the output is closed. */
+/** Returns the number of messages printed, or `count` if the output was closed. */
 async function printAll(reader: StreamingReader, { count, timeout, json }: Wanted, io: CommandIo): Promise<number> {
   let printed = 0;
   for (; printed < count; printed++) {
@@ -100,7 +100,7 @@ async function printAll(reader: StreamingReader, { count, timeout, json }: Wante
     try {
       io.write(json ? jsonLineOf(message) : textLineOf(message));
     } catch {
-      // Whoever reads the output has seen enough.
+      // The reader has closed the pipe.
       return count;
     }
     reader.acknowledge(message);

@@ -1,35 +1,37 @@
-/** Who has answered an order, and who is missing: where servers have channels of their own, each names the others. Pure. */
+/**
+ * Tracks which servers have replied to an admin command. With partitioning, each reply lists the other servers. Pure.
+ */
 import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
 import { firstOverlap } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { shown } from "./table.ts";
 
-/** "one": the server that the order is for; "those there": all, but none for long; "all": none may be missing. */
+/** "one": the responsible server. "those there": every server that replies soon. "all": no server may be missing. */
 export type Wanted = "one" | "those there" | "all";
 
 export interface ResponderScope {
   readonly wanted: Wanted;
-  /** Only servers that have some of these matter: names and patterns. Absent: all do. */
+  /** Only servers with a channel that matches one of these names or patterns count. Absent: all count. */
   readonly channels?: readonly string[] | undefined;
-  /** Servers that are left out. */
+  /** Servers to skip. */
   readonly without?: readonly string[];
 }
 
-/** For servers that are known of, where not all are needed. */
+/** How long to wait for a known server when a partial result is acceptable. */
 const TIMEOUT: Millis = 4_000;
-/** Who may not answer at all has, when nothing new has come for so long, and for so many times what the last one took. */
+/** Stop waiting for optional responders after this much silence, or a multiple of the last response time. */
 const QUIET: Millis = 500;
 const QUIET_SHARES = 4;
-/** Where all are needed: the others notice by then that it was replaced, and say so when they are asked again. */
+/** How long to wait for a silent server when all must reply. By then the others have noticed if it was replaced. */
 const SILENCE_TIMEOUT: Millis = 6_000;
 const CHANNELS_SHOWN = 5;
-/** Whoever says more of a server is right. */
+/** In ascending precedence: the most specific report about a server wins. */
 const STATES = ["silent", "serving", "stopped"] as const;
 
 export class Responders {
   readonly #scope: ResponderScope;
   readonly #askedAt: Millis;
-  /** In the order in which servers answered first. */
+  /** In the order of each server's first reply. */
   readonly #answers = new Map<string, AnswerHead>();
   #lastNews: Millis;
 
@@ -38,11 +40,11 @@ export class Responders {
     this.#askedAt = this.#lastNews = now;
   }
 
-  /** A server's whole answer; of several the last one counts, which knows best who else is there. */
+  /** Adds a server's complete reply. Its latest one counts, because it has the newest list of peers. */
   add(answer: AnswerHead, now: Millis): void {
     if (this.#scope.without?.includes(answer.server) === true) return;
     const own = channelsOf(answer);
-    // No two have the same channels: the other one has ended meanwhile.
+    // Two servers never share a channel, so the earlier one has stopped.
     for (const [server, before] of this.#answers) {
       if (server !== answer.server && firstOverlap(own, channelsOf(before)) !== undefined) this.#answers.delete(server);
     }
@@ -54,7 +56,7 @@ export class Responders {
     return [...this.#answers.values()];
   }
 
-  /** Servers that others know, and that have not answered. */
+  /** The servers that others have listed and that have not replied. */
   get missing(): readonly ChannelServer[] {
     const named = new Map<string, ChannelServer>();
     for (const { server, state, channels } of this.answers.flatMap(({ servers }) => servers ?? [])) {
@@ -74,7 +76,7 @@ export class Responders {
     });
   }
 
-  /** When there is nothing more to wait for, unless a server answers before. */
+  /** The time at which to stop waiting, unless another reply arrives first. */
   get waitUntil(): Millis {
     const { wanted } = this.#scope;
     if (this.#answers.size === 0) return Infinity;
@@ -89,7 +91,7 @@ export class Responders {
   }
 }
 
-/** Those that the one who answers has itself. */
+/** Returns the channels of the replying server. */
 function channelsOf({ server, servers = [] }: AnswerHead): readonly string[] {
   return servers.filter((each) => each.server === server).flatMap(({ channels }) => channels);
 }

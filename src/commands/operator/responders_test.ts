@@ -6,7 +6,7 @@ function other(server: string, state: ChannelServer["state"], ...channels: strin
   return { server, state, channels };
 }
 
-/** Each has a channel of its own name. */
+/** Each server has one channel with its own name. */
 function answer(server: string, ...others: ChannelServer[]): AnswerHead {
   return { server, part: 0, shared: true, servers: [other(server, "serving", server), ...others] };
 }
@@ -20,12 +20,12 @@ function called(scope: ResponderScope, ...answers: AnswerHead[]): Responders {
 const b = other("b", "serving", "bar");
 const ids = (call: Responders) => call.missing.map(({ server }) => server);
 
-Deno.test("nobody has answered: there is no end", () => {
+Deno.test("without any reply there is no deadline", () => {
   assert.equal(called({ wanted: "one" }).waitUntil, Infinity);
   assert.equal(called({ wanted: "those there" }).waitUntil, Infinity);
 });
 
-Deno.test("it is over at once when one, or all that are named, have answered", () => {
+Deno.test("waiting ends at once when one server, or every listed server, has replied", () => {
   assert.equal(called({ wanted: "one" }, answer("a", b)).waitUntil, -Infinity);
   assert.equal(called({ wanted: "all" }, { server: "a", part: 0 }).waitUntil, -Infinity);
   assert.equal(called({ wanted: "all" }, answer("a")).waitUntil, -Infinity);
@@ -35,23 +35,23 @@ Deno.test("it is over at once when one, or all that are named, have answered", (
   assert.deepEqual([ids(two), two.waitUntil], [[], -Infinity]);
 });
 
-Deno.test("where not all are needed one that serves gets some time, a silent one little, a stopped one none", () => {
+Deno.test("for a partial result a serving server is awaited longest, a silent one briefly and a stopped one not at all", () => {
   const until = (state: ChannelServer["state"]) =>
     called({ wanted: "those there" }, answer("a", other("b", state, "bar"))).waitUntil;
   assert.deepEqual([until("serving"), until("silent"), until("stopped")], [4_100, 1_000, -Infinity]);
 });
 
-Deno.test("where all are needed a stopped one may come back, and a silent one is waited for a while", () => {
+Deno.test("for a complete result a stopped server may come back, and a silent one is awaited until a timeout", () => {
   const until = (state: ChannelServer["state"]) =>
     called({ wanted: "all" }, answer("a", other("b", state, "bar"))).waitUntil;
   assert.deepEqual([until("serving"), until("silent"), until("stopped")], [Infinity, 6_100, Infinity]);
 });
 
-Deno.test("servers of an older release name nobody: silence ends it", () => {
+Deno.test("servers of an older release list no peers, so silence ends the wait", () => {
   assert.equal(called({ wanted: "all" }, { server: "a", part: 0, shared: true }).waitUntil, 1_000);
 });
 
-Deno.test("a restarted server takes its former self's place, whether that has answered or not", () => {
+Deno.test("a restarted server replaces its earlier instance, whether that replied or not", () => {
   const again = { ...answer("b again"), servers: [other("b again", "serving", "bar")] };
   const unseen = called({ wanted: "all" }, answer("a", b));
   unseen.add(again, 5_000);
@@ -62,7 +62,7 @@ Deno.test("a restarted server takes its former self's place, whether that has an
   assert.deepEqual([ids(seen), seen.answers.map(({ server }) => server)], [[], ["a", "b again", "c"]]);
 });
 
-Deno.test("what several say of a missing one is put together", () => {
+Deno.test("several reports about a missing server are merged", () => {
   const call = called(
     { wanted: "all" },
     answer("a", other("x", "silent"), other("x", "serving", "foo"), other("x", "serving", "bar")),
@@ -72,7 +72,7 @@ Deno.test("what several say of a missing one is put together", () => {
   assert.deepEqual(call.missing, [other("x", "stopped", "foo", "bar", "baz")]);
 });
 
-Deno.test("servers without any of the channels do not matter, nor do those that are left out", () => {
+Deno.test("servers without a matching channel and skipped servers do not count", () => {
   const others = [b, other("c", "serving", "old.*"), other("d", "silent")];
   assert.deepEqual(ids(called({ wanted: "all", channels: ["foo", "old.>"] }, answer("a", ...others))), ["c", "d"]);
   const call = called({ wanted: "all", without: ["b", "d"] }, answer("a", ...others), answer("b"));

@@ -1,4 +1,4 @@
-/** `restore`: channels come back from a backup, under their names or others. */
+/** `restore`: recreates channels from a backup, under their own names or new ones. */
 import type { ChannelView, CopiedSubscription } from "../../protocol/administration.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { APART } from "../../protocol/jetstream/mod.ts";
@@ -14,7 +14,7 @@ import { NO_ANSWER } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
 import { shown } from "./table.ts";
 
-/** Messages that are sent at a time. */
+/** The maximum size of one batch of messages. */
 const ROW_BYTES = 512 * 1024;
 
 export const restore = singleCommand({
@@ -31,7 +31,7 @@ export const restore = singleCommand({
     const source = call.source(call.words[0]!);
     try {
       const plan = planOf(call, contentsOf(source.reader()));
-      await checkChannelLimit(call, plan);
+      await checkRestorable(call, plan);
       const restoring = new Restoring(call, plan);
       void call.io.interrupted().then(() => restoring.interrupt());
       await restoring.run(source.reader());
@@ -41,12 +41,12 @@ export const restore = singleCommand({
   },
 });
 
-/** A channel that is to be made from one of the backup. */
+/** A channel of the backup with the name that it is restored under. */
 interface Planned extends BackedUpChannel {
   readonly target: string;
 }
 
-/** By the names that channels have in the backup. Throws CommandFailed. */
+/** Returns the plan by source channel name. Throws CommandFailed. */
 function planOf(call: Invocation, channels: readonly BackedUpChannel[]): ReadonlyMap<string, Planned> {
   const choice = choiceOf(call.option("channels"));
   checkChoice(choice, channels.map(({ name }) => name));
@@ -75,8 +75,8 @@ function properties({ name, last, first, subscriptions, stream, largest }: Backe
   return { name, last, first, subscriptions, stream, largest };
 }
 
-/** Throws CommandFailed where channels are there already, or messages larger than NATS takes. */
-async function checkChannelLimit({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
+/** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
+async function checkRestorable({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
   const targets = [...plan.values()].map(({ target }) => target);
   const answers = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
   const present = new Set(answers.flatMap(({ channels }) => channels.map(({ name }) => name)));
@@ -94,14 +94,14 @@ async function checkChannelLimit({ admin }: Invocation, plan: ReadonlyMap<string
   }
 }
 
-/** A channel that is being filled. */
+/** A channel that is being restored. */
 interface Filling {
   readonly plan: Planned;
   readonly incarnation: number;
   last: Sequence;
-  /** What it ends with if the present order is carried out. */
+  /** The channel's next sequence once the command in flight succeeds. */
   next: Sequence;
-  /** Somebody else publishes to it, too. */
+  /** Another client also publishes to the channel. */
   isShared: boolean;
 }
 
@@ -110,7 +110,7 @@ export class Restoring {
   readonly #plan: ReadonlyMap<string, Planned>;
   readonly #progress: Progress;
   readonly #begun: Filling[] = [];
-  /** A channel that is asked for: it may be there although no server has said so. */
+  /** The channel whose creation is in flight. It may exist although no server has replied. */
   #beginning: string | undefined;
   #durables = 0;
   #ended = 0;
@@ -123,7 +123,7 @@ export class Restoring {
     this.#progress = new Progress(call, counts.reduce((sum, count) => sum + count, 0));
   }
 
-  /** With its next step it fails, and takes back what is half restored. */
+  /** Makes the next step fail, which rolls back the partial restore. */
   interrupt(): void {
     this.#isInterrupted = true;
   }
@@ -160,13 +160,13 @@ export class Restoring {
   async #begin(plan: Planned): Promise<Filling> {
     if (this.#isInterrupted) throw interruption();
     const { first, last, target, name, stream } = plan;
-    // Stores know by its messages how far a channel is numbered.
+    // A store derives a channel's last sequence from its messages.
     const after = first > last ? Math.max(0, last - 1) : first - 1;
     this.#beginning = target;
     const { incarnation } = await this.#call.admin.ask<{ incarnation: number }>("restore.channel", {
       channel: target,
       after,
-      // Under another name it is a channel like others: there cannot be two streams of one name.
+      // A renamed copy is a plain channel, because two streams cannot share a name.
       ...(stream !== undefined && target === name ? { stream: JSON.stringify(stream) } : {}),
     });
     this.#beginning = undefined;
@@ -175,7 +175,7 @@ export class Restoring {
     return filling;
   }
 
-  /** What is before the channel's first message is left out. */
+  /** Skips messages before the channel's first sequence. */
   async #append(filling: Filling, { first, bytes }: CopiedMessages): Promise<void> {
     if (first < filling.plan.first) return;
     const size = Math.min(ROW_BYTES, this.#call.admin.room(this.#seen(filling)));
@@ -240,7 +240,7 @@ export class Restoring {
     if (filling.isShared) throw new CommandFailed(`somebody else publishes to ${name}`);
   }
 
-  /** Removes what there is of channels that no client uses, as long as a server answers. */
+  /** Deletes the partly restored channels that no client uses, for as long as a server replies. */
   async #undone(unsure: readonly string[]): Promise<string> {
     const left: string[] = [];
     let isAnswered = true;
@@ -259,7 +259,7 @@ export class Restoring {
     return `what there is of ${left.map(shown).join(", ")} stays: remove it with "channel rm"`;
   }
 
-  /** Whether no client has published to it. */
+  /** Returns whether no other client has published to the channel. */
   async #isOurs(filling: Filling): Promise<boolean> {
     if (filling.isShared) return false;
     const { channel } = await this.#call.admin.ask<{ channel?: ChannelView }>("channel.info", this.#seen(filling));

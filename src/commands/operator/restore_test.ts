@@ -18,7 +18,10 @@ function backupOfEmptyChannels(): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** Restores them with answers from `answer`; tells what was asked, and why it failed. `readable`: bytes of the backup. */
+/**
+ * Restores against scripted replies, and returns the requests and the failure. `readable`: how much of the backup can
+ * be read.
+ */
 async function failing(
   answer: (what: string, channel: string, restoring: Restoring) => object,
   readable = Infinity,
@@ -47,7 +50,7 @@ async function failing(
   return { asked, error };
 }
 
-Deno.test("servers that do not answer any more are asked once to take back what is half restored", async () => {
+Deno.test("an unresponsive server is asked only once to roll back a partial restore", async () => {
   const { asked, error } = await failing((what, channel) => {
     if (what === "restore.channel" && channel !== "c") return { incarnation: 1 };
     throw new CommandFailed("nobody answers", false, 2);
@@ -57,7 +60,7 @@ Deno.test("servers that do not answer any more are asked once to take back what 
   assert.equal(asked.length, 4);
 });
 
-Deno.test("a restored channel to which somebody publishes already is not taken back", async () => {
+Deno.test("a restored channel that a client has published to is not rolled back", async () => {
   const { asked, error } = await failing((what, channel) => {
     if (channel === "c") throw new CommandFailed("too many channels");
     if (what === "channel.info") return { channel: { last_seq: channel === "a" ? 1 : 0 } };
@@ -67,13 +70,13 @@ Deno.test("a restored channel to which somebody publishes already is not taken b
   assert.deepEqual(asked.filter((each) => each.startsWith("channel.rm")), ["channel.rm b"]);
 });
 
-Deno.test("what is restored is taken back when the backup cannot be read any more", async () => {
+Deno.test("a restore is rolled back if the backup becomes unreadable", async () => {
   const { asked, error } = await failing(() => ({ incarnation: 1 }), 110);
   assert.equal(error.message, "cannot read backup; nothing was changed");
   assert.deepEqual(asked, ["restore.channel a", "channel.info a", "channel.rm a"]);
 });
 
-Deno.test("what is half restored is taken back when somebody ends the program", async () => {
+Deno.test("a restore is rolled back on an interrupt signal", async () => {
   const { asked, error } = await failing((_what, channel, restoring) => {
     if (channel === "b") restoring.interrupt();
     return { incarnation: 1 };

@@ -1,6 +1,4 @@
-/**
- * An order over NATS and the answers to it. It is asked again until there are enough: what is ordered twice is done once.
- */
+/** Sends an admin command and collects replies, retrying until there are enough. Admin commands are idempotent. */
 import type { PermissionErrors } from "./permission_errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -8,9 +6,9 @@ import type { AnswerHead } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Responders } from "./responders.ts";
 
-/** When it is asked for again, unless told otherwise. */
+/** The default time before a retry. */
 const ANSWER_TIMEOUT: Millis = 4_000;
-/** The same when no server was there, or NATS was not. */
+/** The time before a retry when there was no responder or no connection. */
 const PAUSE: Millis = 250;
 const LINE_END = 0x0a;
 const encoder = new TextEncoder();
@@ -18,18 +16,18 @@ const encoder = new TextEncoder();
 export interface ScatterGatherOptions {
   readonly bus: Pick<MessageBus, "subscribe" | "publishRequest">;
   readonly clock: Clock;
-  /** A subject of the inquiry's own. */
+  /** A private reply subject. */
   readonly inbox: string;
-  /** How long an answer may take before it is asked for again. */
+  /** The time before a retry. */
   readonly timeout?: Millis | undefined;
-  /** `denied` is called when NATS forbids it. */
+  /** `denied` is called if NATS denies the request. */
   readonly denials: Pick<PermissionErrors, "denied">;
 }
 
 export class ScatterGather {
   readonly #parts: ScatterGatherOptions;
   readonly #responders: Responders;
-  /** What came back, for each time that was asked: late answers count. */
+  /** The replies to each attempt. Late replies count too. */
   readonly #rounds: Gathered[] = [];
   #askAt: Millis;
   #wake = () => {};
@@ -40,7 +38,7 @@ export class ScatterGather {
     this.#askAt = parts.clock.now();
   }
 
-  /** Resolves when there is nothing more to wait for, or no server to ask after `wait`. */
+  /** Resolves when enough servers have replied, or after `wait` without a responder. */
   async run(subject: string, request: Uint8Array, wait: Millis): Promise<void> {
     const { bus, clock, inbox, denials, timeout = ANSWER_TIMEOUT } = this.#parts;
     const end = clock.now() + wait;
@@ -64,7 +62,7 @@ export class ScatterGather {
     subscription.unsubscribe();
   }
 
-  /** Resolves when a server has answered, or it is time to ask again. */
+  /** Resolves when a server has replied or a retry is due. */
   async #news(): Promise<void> {
     const { clock } = this.#parts;
     let cancel = () => {};
@@ -88,11 +86,11 @@ export class ScatterGather {
   }
 }
 
-/** Puts the parts of answers together: what is a list in one part goes on in the next. */
+/** Reassembles multi-part replies. Lists are concatenated across parts. */
 class Gathered {
   readonly #parts = new Map<string, AnswerHead[]>();
 
-  /** A server's whole answer, with its last part. */
+  /** Returns a server's complete reply when its last part arrives. */
   add(payload: Uint8Array): AnswerHead | undefined {
     let answer: AnswerHead;
     const end = payload.indexOf(LINE_END);

@@ -1,4 +1,4 @@
-/** Orders for several servers in virtual time. */
+/** Admin commands to several servers, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -11,7 +11,7 @@ class World {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
 
-  /** A server that knows the others, and takes so long to answer. */
+  /** Starts a server that lists the others and replies after `takes`. */
   serve(server: string, takes: Millis, ...others: string[]): void {
     const bus = this.net.connect(server);
     const servers = [server, ...others].map((each): ChannelServer => ({
@@ -40,7 +40,7 @@ class World {
   }
 }
 
-Deno.test("three servers that answer at once are waited for no longer, though each knows only one other", async () => {
+Deno.test("three prompt replies end the wait, although each server lists only one peer", async () => {
   const world = new World();
   world.serve("a", 0, "b");
   world.serve("b", 10, "c");
@@ -49,18 +49,18 @@ Deno.test("three servers that answer at once are waited for no longer, though ea
   assert.deepEqual(await world.ask("those there", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
 });
 
-Deno.test("a server that always takes longer than it takes to ask again is heard", async () => {
+Deno.test("a server that is always slower than the retry interval is still heard", async () => {
   const world = new World();
   world.serve("a", 0, "late");
   world.serve("late", 9_000);
   assert.deepEqual(await world.ask("all", 20_000), { answered: ["a", "late"], missing: [], took: 9_000 });
 });
 
-Deno.test("whoever takes the place of the server that was asked hears it soon", async () => {
+Deno.test("the successor of an unresponsive server soon receives a retry", async () => {
   const { clock, net } = new World();
   const responders = new Responders({ wanted: "one" }, clock.now());
   const parts = { bus: net.connect("operator"), clock, inbox: "_INBOX.me", timeout: 250, denials: { denied() {} } };
-  // It is there, and has nothing to say any more.
+  // The former server is still subscribed but no longer replies.
   const former = net.connect("former").subscribe("order", () => {});
   let isDone = false;
   void new ScatterGather(parts, responders).run("order", new Uint8Array(0), 20_000).then(() => isDone = true);
@@ -73,14 +73,14 @@ Deno.test("whoever takes the place of the server that was asked hears it soon", 
   await clock.until(() => isDone, 250);
 });
 
-Deno.test("a server that never answers is named when time is over", async () => {
+Deno.test("a server that never replies is named at the timeout", async () => {
   const world = new World();
   world.serve("a", 0, "gone");
   assert.deepEqual(await world.ask("all", 20_000), { answered: ["a"], missing: ["gone"], took: 20_000 });
   assert.deepEqual(await world.ask("those there", 20_000), { answered: ["a"], missing: ["gone"], took: 4_000 });
 });
 
-Deno.test("nobody is there at first: the first one to come is heard", async () => {
+Deno.test("without a responder at first, the first server to start is heard", async () => {
   const world = new World();
   world.clock.wakeAt(3_000, () => world.serve("a", 0));
   const { answered, took } = await world.ask("all", 20_000);

@@ -1,4 +1,4 @@
-/** Publishes to a channel as any client does. */
+/** Publishes to a channel as an ordinary STAN client. */
 import type { System } from "../../compose/mod.ts";
 import type { Options } from "../../config/mod.ts";
 import { PubAck, PubMsg } from "../../protocol/client_messages.ts";
@@ -12,7 +12,7 @@ const PUBLISH_TIMEOUT: Millis = 30_000;
 export class StreamingPublisher {
   readonly #session: StreamingSession;
 
-  /** Rejects with CommandFailed, also where another client has this id. */
+  /** Rejects with CommandFailed, also if the client ID is in use. */
   static async connect(options: Options, system: System, clientId: string): Promise<StreamingPublisher> {
     return new StreamingPublisher(await StreamingSession.connect(options, system, clientId));
   }
@@ -21,7 +21,7 @@ export class StreamingPublisher {
     this.#session = session;
   }
 
-  /** Rejects with CommandFailed unless it is stored; it may be all the same when no server answers. */
+  /** Rejects with CommandFailed unless the message is acknowledged. After a timeout it may still have been stored. */
   async publish(channel: string, data: Uint8Array): Promise<void> {
     const { bus, clientId, connId, nuid, requests, subjects } = this.#session;
     const request = PubMsg.encode({ clientId, connId, guid: nuid.next(), subject: channel, data });

@@ -8,7 +8,7 @@ import type { System } from "../../compose/registry.ts";
 import { CommandFailed } from "../command.ts";
 import { StreamingPublisher } from "./streaming_publisher.ts";
 
-Deno.test("a publisher without a NATS server fails as one without an answer does, so that it is tried again", async () => {
+Deno.test("an unreachable NATS server fails like a missing reply, so that the publish is retried", async () => {
   const parsed = parseCommandLine(["-nats_server", "nats://1.1.1.1:4222"], { read: () => "", env: () => undefined });
   assert.ok(parsed.kind === "run");
   const system = {

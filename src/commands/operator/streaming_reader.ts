@@ -1,4 +1,4 @@
-/** Reads a channel as any subscriber does: each message is acknowledged when it has been handled. */
+/** Reads a channel as an ordinary STAN subscriber, and acknowledges each message after it is handled. */
 import type { System } from "../../compose/mod.ts";
 import type { Options } from "../../config/mod.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -16,22 +16,22 @@ import { NO_ANSWER } from "./admin_client.ts";
 import { StreamingSession } from "./streaming_session.ts";
 
 const SUBSCRIBE_TIMEOUT: Millis = 30_000;
-/** The server sends a message again that was not acknowledged for so long. */
+/** The server redelivers a message that is unacknowledged for this long. */
 const ACK_WAIT_SECONDS = 30;
-/** Messages on the way at a time. */
+/** The maximum number of messages in flight. */
 const IN_FLIGHT = 1024;
 
-/** What is read, from where on. */
+/** The channel to read and the start position. */
 export interface Reading {
   readonly channel: string;
-  /** Empty: the position is forgotten at the end. */
+  /** Empty: the subscription is not durable. */
   readonly durableName: string;
   readonly queueGroup: string;
   readonly startPosition: (typeof StartPosition)[keyof typeof StartPosition];
   readonly startSequence?: Sequence;
-  /** How long ago the first message wanted was published. */
+  /** The age of the first message to deliver. */
   readonly startTimeDelta?: Nanos;
-  /** No more than so many are wanted. */
+  /** The maximum number of messages to read. */
   readonly most: number;
 }
 
@@ -44,7 +44,7 @@ export class StreamingReader {
   #wake = () => {};
   #hasEnough = false;
 
-  /** Rejects with CommandFailed, also where another client has this id. */
+  /** Rejects with CommandFailed, also if the client ID is in use. */
   static async connect(options: Options, system: System, clientId: string): Promise<StreamingReader> {
     return new StreamingReader(await StreamingSession.connect(options, system, clientId), system.clock);
   }
@@ -55,7 +55,7 @@ export class StreamingReader {
     session.bus.onConnection(() => this.#wake());
   }
 
-  /** Rejects with CommandFailed where the server refuses. */
+  /** Rejects with CommandFailed if the server refuses. */
   async subscribe({ channel, most, ...reading }: Reading): Promise<void> {
     const { bus, clientId, nuid, requests, subjects } = this.#session;
     const inbox = `_INBOX.${nuid.next()}`;
@@ -80,7 +80,7 @@ export class StreamingReader {
     this.#wake();
   }
 
-  /** The next message; `undefined` when none comes within `timeout`. Rejects with CommandFailed when NATS is lost. */
+  /** Returns the next message, or `undefined` after `timeout`. Rejects with CommandFailed if the connection is lost. */
   async next(timeout: Millis): Promise<MsgWithHeaders | undefined> {
     const end = this.#clock.now() + timeout;
     while (this.#waiting.length === 0 || this.#hasEnough) {
@@ -92,7 +92,7 @@ export class StreamingReader {
     return this.#waiting.shift();
   }
 
-  /** Resolves when something has come, or changed, or it is `end`. */
+  /** Resolves on a message, on a change of state, or at `end`. */
   async #news(end: Millis): Promise<void> {
     let cancel = () => {};
     await new Promise<void>((resolve) => {
@@ -102,7 +102,7 @@ export class StreamingReader {
     cancel();
   }
 
-  /** {@link next} answers that there is nothing more. */
+  /** Makes {@link next} return `undefined`. */
   stop(): void {
     this.#hasEnough = true;
     this.#wake();
@@ -112,7 +112,7 @@ export class StreamingReader {
     this.#session.bus.publish(this.#ackInbox, Ack.encode({ subject, sequence }));
   }
 
-  /** A durable keeps its place. */
+  /** A durable keeps its position. */
   async close(): Promise<void> {
     this.#listening?.unsubscribe();
     await this.#session.close();

@@ -1,4 +1,4 @@
-/** A client of a streaming server: it connects under a name of its own, answers heartbeats, and says goodbye. */
+/** A STAN client session: connects, replies to heartbeats and closes. */
 import { connectBeside } from "../../compose/plugins/external_nats.ts";
 import type { System } from "../../compose/mod.ts";
 import type { Options } from "../../config/mod.ts";
@@ -14,12 +14,12 @@ import { shown } from "./table.ts";
 
 const CONNECT_TIMEOUT: Millis = 30_000;
 const CLOSE_TIMEOUT: Millis = 1_000;
-/** The release of the protocol that has pings. */
+/** The protocol version that has pings. */
 const PROTOCOL = 1;
 const NOTHING = new Uint8Array(0);
 const encoder = new TextEncoder();
 
-/** What a session is made with. */
+/** The result of a successful connect. */
 interface Connected {
   readonly bus: MessageBus;
   readonly clientId: string;
@@ -33,12 +33,12 @@ export class StreamingSession {
   readonly bus: MessageBus;
   readonly clientId: string;
   readonly connId: Uint8Array;
-  /** Where the server takes requests. */
+  /** The server's request subjects. */
   readonly subjects: ConnectResponse;
   readonly nuid: Nuid;
   readonly requests: PermittedRequests;
 
-  /** Rejects with CommandFailed, also where another client has this id. */
+  /** Rejects with CommandFailed, also if the client ID is in use. */
   static async connect(options: Options, system: System, clientId: string): Promise<StreamingSession> {
     const denials = new PermissionErrors();
     const bus = await connectBeside(options, clientId, { ...system, log: denials.log }).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** `sub`: subscriptions, how far they are, and having them go on from somewhere else. */
+/** `sub`: lists, inspects, deletes and repositions subscriptions. */
 import type { ChannelView, SubscriptionView } from "../../protocol/administration.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -82,7 +82,7 @@ const reset: Verb = {
     call.confirm(`Have ${nameOf(subscriptions)} of channel ${shown(channel.name)} go on from ${where}?`);
     const ids = [subscriptions[0]!.id];
     const answer = await call.admin.ask("sub.reset", { ...seen(channel), ids, sequence });
-    // Asked twice, it has got another number with the first time.
+    // A reset gives the subscription a new ID, so the reply to a retry may not contain it.
     const text = `${nameOf(subscriptions)} of channel ${shown(channel.name)} goes on from ${where}`;
     call.tell({ ...seen(channel), sequence: sequence ?? channel.last_seq + 1, ...answer }, text);
   },
@@ -96,7 +96,7 @@ export interface Look {
   readonly sequence_at?: Sequence;
 }
 
-/** What is meant: one subscription, or all members of one queue group. */
+/** Resolves the argument to one subscription, or to all members of one queue group. */
 export async function look(call: Invocation): Promise<Look> {
   const [name, subscription] = call.words;
   const time = call.option("time");
@@ -123,7 +123,7 @@ export function nameOf([one, ...more]: readonly SubscriptionView[]): string {
   return `subscription ${id} of client ${shown(client_id)}`;
 }
 
-/** `undefined`: the next one published. */
+/** Returns `undefined` for the next message to be published. */
 function startOf(call: Invocation, { name, last_seq }: ChannelView, at: Sequence | undefined): Sequence | undefined {
   if (call.option("new") !== undefined) return undefined;
   if (call.option("all") !== undefined) return 1;

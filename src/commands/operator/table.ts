@@ -1,13 +1,13 @@
-/** Rows for people to read. */
+/** Formats tables for the terminal. */
 
-/** What programs named, as one piece of text on one line: control characters would act on the terminal. */
+/** Escapes control characters in user-supplied text, which would otherwise act on the terminal. */
 export function shown(text: string): string {
   return text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
     return `\\u{${character.codePointAt(0)!.toString(16)}}`;
   });
 }
 
-/** Columns under their titles; numbers stand to the right. */
+/** Aligns columns under their titles; numbers are right-aligned. */
 export function table(titles: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const lines = [
     titles,
@@ -23,7 +23,7 @@ export function table(titles: readonly string[], rows: readonly (readonly (strin
   }).join("\n");
 }
 
-/** One value a line, by name. */
+/** Formats one name and value per line. */
 export function lines(values: Readonly<Record<string, string | number | boolean>>): string {
   const width = Math.max(...Object.keys(values).map((name) => name.length));
   return Object.entries(values).map(([name, value]) => `${name.padEnd(width)}  ${shown(String(value))}`.trimEnd())

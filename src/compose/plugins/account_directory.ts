@@ -23,7 +23,7 @@ export function accountDirectory(resolver: Resolver, files: Files): AccountStore
     files.list(dir).filter(({ name, isFile }) => isFile && name.endsWith(ENDING))
       .map(({ name }) => name.slice(0, -ENDING.length)).filter((key) => KEY.test(key));
   const pathOf = (key: string) => {
-    if (!KEY.test(key)) throw new RangeError(`${key} is not an account public key`);
+    if (!KEY.test(key)) throw new RangeError(`${key} is no public key of an account`);
     return `${dir}/${key}${ENDING}`;
   };
   const isThere = (key: string) => KEY.test(key) && files.exists(pathOf(key));

@@ -1,22 +1,22 @@
-/** Certificates that serve nobody at the moment, or will not for long: said at the start, not by each connection. */
+/** Warns at start-up of certificates that are invalid or about to expire, instead of on each connection. */
 import type { NatsOptions, StreamingOptions } from "../../config/mod.ts";
 import type { CertificateFacts } from "../../ports/network.ts";
 import { type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import type { System } from "../registry.ts";
 import { optionalTextFile } from "./texts.ts";
 
-/** A certificate's end is announced so long before, in days. */
+/** The number of days before expiry at which to warn. */
 const NOTICE = 14n;
 const DAY: Nanos = nanosFromMillis(86_400_000);
 
-/** A file with certificates, and what happens while one of them is not valid. */
+/** A certificate file, and the consequence if a certificate in it is invalid. */
 interface CertificateFile {
   readonly path: string;
   readonly purpose: string;
   readonly consequence: string;
 }
 
-/** Of the embedded NATS server: a line for each certificate that has expired, will soon, or is not valid yet. */
+/** Returns a line for each certificate of the embedded server that has expired, expires soon or is not yet valid. */
 export function certificateWarnings({ tls, cluster, webSocket, leafNodes }: NatsOptions, system: System): string[] {
   return [["clients", tls], ["servers", cluster.tls], ["browsers", webSocket.tls], ["leaf nodes", leafNodes.tls]]
     .flatMap(([who, block]) => {
@@ -28,7 +28,7 @@ export function certificateWarnings({ tls, cluster, webSocket, leafNodes }: Nats
     });
 }
 
-/** The same of the connections to an external NATS server. */
+/** The same for connections to an external NATS server. */
 export function ownCertificateWarnings({ tls }: StreamingOptions, system: System): string[] {
   const { clientCert, clientCa } = tls;
   return warningsOf([

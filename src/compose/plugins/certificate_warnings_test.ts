@@ -1,4 +1,4 @@
-/** What the log says of certificates whose time has not come, or is nearly over. */
+/** Warnings about certificates that are not yet valid or about to expire. */
 import assert from "node:assert/strict";
 import { certificatePath } from "../../../tests/support/certificates.ts";
 import type { NatsOptions, StreamingOptions } from "../../config/mod.ts";
@@ -30,7 +30,7 @@ Deno.test("a certificate is warned of before its first day, from two weeks befor
   assert.deepEqual(warnings("2021-01-02"), [`CN=odd in "${path}" has expired on 2021-01-01: ${rest}`]);
 });
 
-Deno.test("so are those that an external NATS server is shown, or measured by", () => {
+Deno.test("the client certificate and the CA for an external NATS server are checked too", () => {
   const streaming = { tls: { clientCert: path, clientCa: path } } as unknown as StreamingOptions;
   assert.deepEqual(ownCertificateWarnings(streaming, at("2021-01-02")), [
     `CN=odd in "${path}" has expired on 2021-01-01: NATS servers that check it refuse this one`,

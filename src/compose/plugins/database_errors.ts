@@ -1,4 +1,4 @@
-/** What both databases' drivers need beside their packages. */
+/** Error handling and TLS settings that both database drivers share. */
 import type { DatabaseSource } from "../../store/sql/mod.ts";
 
 /** PEM texts for connections with TLS. */
@@ -9,15 +9,14 @@ export interface TlsFiles {
 }
 
 /**
- * Seconds after which the database is to end a transaction that nobody goes on with: of a client that has vanished it would
- * keep what was changed locked for hours.
+ * Seconds after which the database ends an idle transaction. That of a vanished client would hold its locks for hours.
  */
 export const IDLE_TRANSACTION = 30;
 
-/** Shorter ones stand in any text by chance, and covering them would tell what they are. */
+/** Shorter passwords occur in text by coincidence, and masking them there would reveal them. */
 const SHORTEST_HIDDEN = 6;
 
-/** Takes a password out of texts: whatever a driver says may end in a log, or with a client. */
+/** Masks a password in driver messages, which can reach the log or a client. */
 export function hiding(
   { password = "", user = "", database = "", host = "" }: DatabaseSource,
 ): (text: string) => string {
@@ -26,12 +25,12 @@ export function hiding(
   return (text) => text.replaceAll(password, "***");
 }
 
-/** A statement took longer than it may. */
+/** A statement has timed out. */
 export class NoAnswer extends Error {
   readonly code = "NO_ANSWER";
 }
 
-/** By the code that the machine gives. */
+/** Reasons by the operating system's error code. */
 const REASONS = new Map<string, string>([
   ["ECONNREFUSED", "connection refused"],
   ["ECONNRESET", "connection reset by the database"],
@@ -44,7 +43,7 @@ const REASONS = new Map<string, string>([
   ["NO_ANSWER", "no answer in time"],
 ]);
 
-/** By the text of a driver. */
+/** Hints by the driver's error text. */
 const HINTS = new Map<string, string>([
   ["timeout exceeded when trying to connect", "no answer in time"],
   ["Connection terminated unexpectedly", "connection lost"],
@@ -53,7 +52,7 @@ const HINTS = new Map<string, string>([
   ["Server does not support secure connection", "it has no TLS; without the parameter tls it is not asked for"],
 ]);
 
-/** What is wrong with the way to the database, where it is not the database that speaks. */
+/** Describes a failure of the connection, as opposed to an error from the database. */
 export function linkFailure({ host, port, socket }: DatabaseSource, error: Error): string {
   const { code } = error as { code?: unknown };
   const reason = REASONS.get(String(code)) ?? HINTS.get(error.message);

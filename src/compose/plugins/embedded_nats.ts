@@ -1,4 +1,4 @@
-/** The NATS server inside this process. */
+/** The plugin for the embedded NATS server. */
 import { isNatsAlone, type NatsOptions, type Options } from "../../config/mod.ts";
 import {
   type EmbeddedNatsOptions,
@@ -158,7 +158,7 @@ function warningsOf(nats: NatsOptions, system: System): readonly string[] {
   return [...ineffectiveNats(nats), ...certificateWarnings(nats, system)];
 }
 
-/** Says so where streaming would run for nobody, or not for those whom it was meant for. */
+/** Warns if no client, or not every account, can reach the streaming server. */
 function warnIfUnreachable(server: NatsServer, { streaming }: Options, { log }: System): void {
   if (server.own.user === "" && server.otherAccounts.length > 0) {
     log.warn(
@@ -175,10 +175,7 @@ function account(server: NatsServer): string {
   return server.own.account.name;
 }
 
-/**
- * Dashboards count connections and look for these names. One bus carries everything here, and the others stand idle
- * beside it: that costs nothing within a process.
- */
+/** Dashboards expect connections with these names. One bus carries all traffic, and the others are idle at no cost. */
 const IDLE_ROLES: ReadonlyMap<string, readonly string[]> = new Map([["general", ["send", "acks", "hb"]]]);
 
 function openBus(server: NatsServer, clusterId: string, role: string): MessageBus {
@@ -187,7 +184,7 @@ function openBus(server: NatsServer, clusterId: string, role: string): MessageBu
   return bus;
 }
 
-/** A page by its path below `http_base_path`. */
+/** Returns a page by its path, which must start with `http_base_path`. */
 export function monitoringPage(
   server: NatsServer,
   { httpBasePath: base }: NatsOptions,

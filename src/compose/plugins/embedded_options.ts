@@ -1,4 +1,4 @@
-/** The configured NATS server → the options of this project's own, with the files that they name read. */
+/** Translates the NATS configuration into the embedded server's options, and reads the files that it names. */
 import type { NatsOptions, NatsPermissions, NatsTlsOptions, Options } from "../../config/mod.ts";
 import type {
   AccountOptions,
@@ -73,10 +73,10 @@ export function portOf(port: number): number {
   return port === -1 ? 0 : port;
 }
 
-/** Whom connections without credentials become where only the system account has users. */
+/** The user of anonymous connections when only the system account has users. */
 const GUEST = "nats-guest";
 
-/** Whether the only users are those of the system account: all others need no credentials then. */
+/** Returns whether only the system account has users. Other clients then need no credentials. */
 function isOpenBesideSystem(nats: NatsOptions): boolean {
   const { accounts, systemAccount, noAuthUser, user, token, users, nkeys } = nats;
   const everybody = [...users, ...nkeys];
@@ -84,7 +84,7 @@ function isOpenBesideSystem(nats: NatsOptions): boolean {
     token === "" && everybody.length > 0 && everybody.every(({ account }) => account === systemAccount);
 }
 
-/** `type`: how clients connect, as users' `allowed_connection_types` call it. */
+/** `type`: the connection type, as `allowed_connection_types` names it. */
 export function authorizationOf(nats: NatsOptions, type = "STANDARD"): AuthorizationOptions {
   const { user, password, token } = nats;
   const guests = isOpenBesideSystem(nats) ? [{ user: GUEST, password: "" }] : [];
@@ -109,7 +109,7 @@ function rightsOf({ account, permissions, allowedConnectionTypes: types }: Right
   };
 }
 
-/** Where no accounts are configured, or for users outside of them. */
+/** Returns the global account, which holds the users outside of configured accounts. */
 function globalAccountOf({ mappings }: NatsOptions): AccountOptions[] {
   return mappings.length === 0 ? [] : [{ name: "$G", mappings }];
 }
@@ -173,7 +173,7 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
   };
 }
 
-/** The block's own user, token and guest stand for all three of other clients, and `users` are the same. */
+/** If the websocket block sets a user, token or `no_auth_user`, it replaces all three. `users` are shared. */
 function withOwnLogins(nats: NatsOptions): NatsOptions {
   const { user, password, token, noAuthUser, authTimeout } = nats.webSocket;
   const isOwn = user !== "" || token !== "" || noAuthUser !== "";
@@ -183,7 +183,7 @@ function withOwnLogins(nats: NatsOptions): NatsOptions {
   };
 }
 
-/** How rarely the log hears of servers that cannot be reached. */
+/** Returns the intervals at which failed connection attempts are logged. */
 export function reportsOf({ connectErrorReports, reconnectErrorReports }: NatsOptions) {
   return { first: connectErrorReports || 3_600, again: reconnectErrorReports || 3_600 };
 }

@@ -1,4 +1,4 @@
-/** An existing NATS server: options → client connections. */
+/** The plugin for an external NATS server. */
 import type { NatsTlsOptions, Options } from "../../config/mod.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
@@ -50,18 +50,18 @@ export const externalNats: BusPlugin = {
   },
 };
 
-/** A connection beside a server's, with the options that the server has; without an external NATS server, to the one inside. */
+/** Connects with a server's options: to its external NATS server, or else to its embedded one. */
 export async function connectBeside(options: Options, role: string, system: System): Promise<MessageBus> {
   const name = `_NSS-${options.streaming.clusterId}-${role}`;
   return await open({ ...besideOptions(options, system), name }, system);
 }
 
-/** Where {@link connectBeside} looks for NATS, without anybody's login. */
+/** Returns the URLs that {@link connectBeside} dials, without credentials. */
 export function placeBeside(options: Options, system: System): string {
   return besideOptions(options, system).servers.map(redactedUrl).join(", ");
 }
 
-/** Where a connection beside a server's goes, and as whom. */
+/** Returns the URLs and credentials for {@link connectBeside}. */
 export function besideOptions(options: Options, system: System): Omit<ClientBusOptions, "name"> {
   const { streaming, nats } = options;
   if (streaming.natsServer !== "") return clientOptions(options, system);
@@ -71,7 +71,9 @@ export function besideOptions(options: Options, system: System): Omit<ClientBusO
   return nats.tls === undefined ? client : { ...client, tls: tlsBeside(nats.tls, client.tls, system) };
 }
 
-/** The server is known by its certificate, whoever vouches for that. Where it wants to see one, its own may do. */
+/**
+ * Pins the server's own certificate, whoever signed it, and presents it if the server requires a client certificate.
+ */
 function tlsBeside(
   { certFile, keyFile, verify }: NatsTlsOptions,
   asked: ClientTls = {},
@@ -97,7 +99,7 @@ async function open(options: ClientBusOptions, { network, clock, random, log }: 
   }
 }
 
-/** Throws StartFailed where that is no address. */
+/** Throws StartFailed for a malformed URL. */
 function serversIn(text: string): string[] {
   try {
     return serverUrls(text);
@@ -108,7 +110,7 @@ function serversIn(text: string): string[] {
 
 function clientOptions({ nats, streaming }: Options, { files }: System): Omit<ClientBusOptions, "name"> {
   const { tls } = streaming;
-  // `-user` and its like come before the streaming part's, as in the reference.
+  // The NATS flags, such as `-user`, take precedence over the streaming options, as in the Go server.
   const { user, password } = nats.user === "" ? { user: streaming.username, password: streaming.password } : nats;
   const secured = streaming.secure || tls.clientCert !== "" || tls.clientCa !== "" || tls.insecure ||
     tls.serverName !== "";

@@ -6,7 +6,7 @@ import { openFileStore } from "../../store/file/mod.ts";
 import { inspectNode } from "../../store/file/inspect.ts";
 import { durableStoreLimits } from "./store_limits.ts";
 
-/** How far the files of a cluster's node may be behind what it was told to keep. */
+/** How long a cluster node may delay flushing its files, in milliseconds. */
 const FLUSH_LAG = 250;
 
 export const fileStore: StorePlugin = {
@@ -24,9 +24,9 @@ export const fileStore: StorePlugin = {
       sync: clustered ? sync : syncOnFlush,
       sliceMaxAge: millisFromNanos(sliceMaxAge),
       readCacheBytes: readCaches,
-      // Readers at several places in a channel have some of it each.
+      // Readers at different positions of a channel each need a share of the cache.
       readBufferSize: Math.min(file.readBufferSize, readCaches / 8),
-      // The cluster's log keeps what is not in the files yet.
+      // The Raft log holds what has not been flushed.
       flushLag: clustered ? FLUSH_LAG : 0,
       replicated: clustered,
     }, { files, clock, random, log, commands });

@@ -1,4 +1,4 @@
-/** A client connection to the NATS servers that have JetStream, from a server's options. */
+/** Connects to the target servers of a migration. */
 import type { Options } from "../../config/mod.ts";
 import { connectClient, type NatsConnection } from "../../nats/client/mod.ts";
 import type { System } from "../registry.ts";

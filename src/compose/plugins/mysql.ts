@@ -1,4 +1,4 @@
-/** MySQL and MariaDB through the package `mysql2`, which is loaded when a server uses it. */
+/** The MySQL and MariaDB adapter. The `mysql2` package is loaded on first use. */
 import { Buffer } from "node:buffer";
 import type { Clock } from "../../ports/clock.ts";
 import {
@@ -12,17 +12,17 @@ import type { DatabaseSource } from "../../store/sql/mod.ts";
 import { hiding, IDLE_TRANSACTION, linkFailure, type TlsFiles } from "./database_errors.ts";
 import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
 
-/** What is used of the package. */
+/** The part of the package's interface that is used. */
 interface Connection {
   query(question: Question): Promise<[unknown, unknown]>;
   execute(question: Question): Promise<[unknown, unknown]>;
-  /** Forgets a statement with values, which is remembered otherwise. */
+  /** Evicts a prepared statement from the driver's cache. */
   unprepare(question: Pick<Question, "sql">): void;
   release(): void;
   destroy(): void;
 }
 
-/** As the package shows it before anybody uses it. */
+/** A connection as the package exposes it before its first use. */
 interface NewConnection {
   on(event: "error", heard: () => void): void;
   query(text: string, done: () => void): void;
@@ -38,7 +38,7 @@ interface Pool {
   end(): Promise<void>;
 }
 
-/** By the number that the database gives. */
+/** Failure kinds by MySQL error number. */
 const FAILURES: Readonly<Record<number, DatabaseFailure>> = {
   1062: "taken",
   1146: "missing",
@@ -53,13 +53,13 @@ const FAILURES: Readonly<Record<number, DatabaseFailure>> = {
   1053: "away",
   1317: "away",
   1927: "away",
-  // It only reads: another server has taken over, and a new connection leads there.
+  // The server is read-only after a failover; a new connection reaches the new primary.
   1290: "away",
   1792: "away",
   1836: "away",
 };
 
-/** Written in the import itself, it would be fetched with every server. */
+/** A literal specifier in the import would make every server download the package. */
 const DRIVER = "./mysql_driver.ts";
 
 export async function connectMysql(
@@ -78,7 +78,7 @@ export async function connectMysql(
       ...(database === undefined ? {} : { database }),
       ...encryption,
       ...(connectTimeout > 0 ? { connectTimeout } : {}),
-      // As Go's driver does: whoever wants to know who answers uses TLS.
+      // This matches Go's driver. Authenticating the server requires TLS.
       allowPublicKeyRetrieval: true,
       connectionLimit: connections,
       charset: "utf8mb4",
@@ -88,7 +88,7 @@ export async function connectMysql(
       maxPreparedStatements: 100,
     });
     pool.pool.on("connection", (connection: NewConnection) => {
-      // Between two statements nobody else would hear of one that breaks, and the process would end.
+      // Without a listener, an error on an idle connection would end the process.
       connection.on("error", () => {});
       for (const text of firstStatements(settings)) connection.query(text, () => {});
     });
@@ -105,7 +105,7 @@ export async function connectMysql(
   return opened;
 }
 
-/** Each connection begins with them, and nobody would hear there that the database does not know one. */
+/** Checks the session settings once, because errors are not reported when each connection applies them. */
 async function trySettings(database: Database, settings: DatabaseSource["settings"]): Promise<void> {
   for (const [key, value] of Object.entries(settings)) {
     try {
@@ -123,16 +123,16 @@ function settingOf(key: string, value: string): string {
   return `SET ${key}=${value}`;
 }
 
-/** Without the first, the database cuts what is too long, and says nothing; without the second, what it joins. */
+/** Without the first statement the database silently truncates long values; without the second, concatenations. */
 function firstStatements(settings: DatabaseSource["settings"]): string[] {
   const strict = "SET SESSION sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')";
   const long = "SET SESSION group_concat_max_len = 4194304";
-  // MySQL itself has none.
+  // Only MariaDB has this setting.
   const idle = `SET SESSION idle_transaction_timeout = ${IDLE_TRANSACTION}`;
   return [strict, long, idle, ...Object.entries(settings).map(([key, value]) => settingOf(key, value))];
 }
 
-/** Other failures are met again by whoever uses the pool. */
+/** Ignores other failures, which the next user of the pool will see. */
 async function speaksTls(pool: Pool): Promise<boolean> {
   try {
     (await pool.getConnection()).release();
@@ -183,7 +183,7 @@ class Mysql implements ConnectionPool<Connection> {
   failure(error: unknown): unknown {
     if (error instanceof DatabaseFailed || !(error instanceof Error)) return error;
     const { errno, sqlState, sqlMessage } = error as { errno?: number; sqlState?: string; sqlMessage?: string };
-    // Without a state it is not the database that speaks.
+    // An error without an SQL state does not come from the database.
     if (sqlState === undefined || errno === undefined) {
       return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));
     }
@@ -196,7 +196,7 @@ class Mysql implements ConnectionPool<Connection> {
   }
 }
 
-/** The package takes buffers for bytes, and nothing else. */
+/** The package accepts only Buffers as binary values. */
 function parameterOf(value: unknown): unknown {
   return value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value;
 }

@@ -1,2 +1,2 @@
-/** The package that talks to MySQL and MariaDB: a module of its own, so that only who needs it loads it. */
+/** Isolates the MySQL package in a module, so that it is loaded only when needed. */
 export { createPool } from "npm:mysql2@3.27.0/promise";

@@ -1,14 +1,14 @@
-/** The lines by which the NATS server announces itself, in the reference's order. */
+/** The NATS server's start-up log lines, in the Go server's order. */
 import type { NatsOptions } from "../../config/mod.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Address } from "../../ports/network.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 
-/** Above this a message holds up all others for noticeably long. */
+/** Larger messages noticeably delay all others. */
 const USUAL_PAYLOAD_MAX = 8 * 1024 * 1024;
 
-/** What a started server knows of itself. */
+/** The identity of a started server. */
 export interface NatsIdentity {
   readonly version: string;
   readonly serverName: string;
@@ -19,7 +19,7 @@ export interface NatsIdentity {
   readonly cluster: { readonly name: string | undefined };
 }
 
-/** Says who it is, and what is odd about its options. */
+/** Logs the server's identity, and warnings about its options. */
 export function introduceNats(server: NatsIdentity, options: NatsOptions, log: Log): void {
   log.notice("Starting nats-server");
   log.notice(`  Version:  ${server.version}`);
@@ -35,7 +35,7 @@ export function introduceNats(server: NatsIdentity, options: NatsOptions, log: L
   }
 }
 
-/** Says where clients connect: scripts wait for that. */
+/** Logs the client addresses. Scripts wait for these lines. */
 export function announceNats(
   { address, webSocketUrl }: Pick<NatsIdentity, "address" | "webSocketUrl">,
   options: NatsOptions,
@@ -52,7 +52,7 @@ export function announceNats(
   log.notice("Server is ready");
 }
 
-/** Whether some user's password stands in the configuration as it is. */
+/** Returns whether a user has a plain-text password. */
 function hasPlainPasswords({ password, users }: NatsOptions): boolean {
   const isPlain = (text: string) => text !== "" && !/^\$2[abxy]\$\d\d\$/.test(text);
   return isPlain(password) || users.some((user) => isPlain(user.password));

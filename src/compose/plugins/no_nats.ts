@@ -1,4 +1,4 @@
-/** NATS for a process that talks to nobody. */
+/** A NATS plugin without any network, for offline work on a store. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { BusPlugin, Nats } from "../registry.ts";
 

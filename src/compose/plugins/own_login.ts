@@ -1,11 +1,14 @@
-/** How this process's own connections log in to the NATS server inside: as the reference's, which are clients like any other. */
+/**
+ * The login of this process's own connections to the embedded server. As in the Go server, they log in like any
+ * client.
+ */
 import type { Options } from "../../config/mod.ts";
 import type { OwnLogin } from "../../nats/embedded/mod.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { System } from "../registry.ts";
 import { optionalTextFile } from "./texts.ts";
 
-/** What they say; `-user` and its like come before the streaming part's. */
+/** Returns the credentials. The NATS flags, such as `-user`, take precedence over the streaming options. */
 export async function ownLogin({ nats, streaming }: Options, { files, network }: System): Promise<OwnLogin> {
   const credentials = nats.operators.keys.length === 0
     ? undefined
@@ -21,7 +24,7 @@ export async function ownLogin({ nats, streaming }: Options, { files, network }:
   );
   return {
     ...(certificate === undefined ? {} : { certificate }),
-    // Those who are to have JetStream have it from streaming.
+    // The streaming server provides JetStream, so it must be in an account that enables it.
     homes: nats.jetstream ? nats.accounts.filter((account) => account.jetstream).map(({ name }) => name) : [],
     answer(nonce) {
       const { nkey = "", sig = "", jwt = "" } = (sign?.(nonce) ?? {}) as Partial<
@@ -37,7 +40,7 @@ export async function ownLogin({ nats, streaming }: Options, { files, network }:
   };
 }
 
-/** Keys are for few, and take a while to load. Throws StartFailed for keys that are none. */
+/** Loads the nkey library lazily, because it is slow and rarely needed. Throws StartFailed for an invalid key. */
 async function signer(
   keys: { readonly nkeySeed: string } | { readonly credentials: string },
 ): Promise<ReturnType<typeof import("../../nats/client/mod.ts").keyAuthentication>> {

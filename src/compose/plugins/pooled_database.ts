@@ -1,4 +1,4 @@
-/** A database behind a pool of connections, whichever driver has made them. */
+/** A database on top of any driver's connection pool. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed, type DatabaseRow, type Query, type Statement } from "../../ports/database.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -6,15 +6,15 @@ import { NoAnswer } from "./database_errors.ts";
 
 type Rows = readonly DatabaseRow[];
 
-/** What a database's driver does in a way of its own; `C`: its connections. */
+/** The driver-specific operations. `C` is the driver's connection type. */
 export interface ConnectionPool<C> {
   take(): Promise<C>;
-  /** Gives it back; a broken one is not used again. */
+  /** Returns a connection to the pool. A broken one is discarded. */
   release(connection: C, isBroken: boolean): void;
   run(connection: C, statement: Statement): Promise<Rows>;
-  /** The one statement that does all of them or none; `undefined` where there is none. */
+  /** Returns one statement that executes all of them atomically, or `undefined` if the driver cannot. */
   joined(statements: readonly Statement[]): Statement | undefined;
-  /** DatabaseFailed for what the driver throws; anything else is a bug and stays as it is. */
+  /** Maps a driver error to DatabaseFailed. Any other error is a bug and is returned unchanged. */
   failure(error: unknown): unknown;
   close(): Promise<void>;
 }
@@ -25,7 +25,7 @@ export class PooledDatabase<C> implements Database {
   readonly #clock: Clock;
   #closing: Promise<void> | undefined;
 
-  /** `timeout`: of a statement that is given none; 0 is without limit. */
+  /** `timeout`: the default for statements; 0 is unlimited. */
   constructor(pool: ConnectionPool<C>, timeout: Millis, clock: Clock) {
     this.#pool = pool;
     this.#timeout = timeout;
@@ -63,7 +63,7 @@ export class PooledDatabase<C> implements Database {
       await this.#run(connection, { text: "COMMIT" }, timeout);
       return answer;
     } catch (error) {
-      // A broken connection has undone it already.
+      // A broken connection has already rolled back.
       if (!(error instanceof DatabaseFailed) || error.code !== "away") {
         await this.#run(connection, { text: "ROLLBACK" }, timeout);
       }
@@ -71,7 +71,7 @@ export class PooledDatabase<C> implements Database {
     }
   }
 
-  /** Runs on a connection that goes back when it is sound. */
+  /** Runs on a pooled connection, which is reused unless it broke. */
   async #connected<T>(run: (connection: C) => Promise<T>): Promise<T> {
     let connection: C;
     try {
@@ -101,7 +101,7 @@ export class PooledDatabase<C> implements Database {
     }
   }
 
-  /** The drivers have time limits, too, which leave some of their steps out. */
+  /** The drivers' own timeouts do not cover all of their steps. */
   async #inTime(rows: Promise<Rows>, timeout: Millis): Promise<Rows> {
     let cancel = () => {};
     const late = new Promise<never>((_, reject) => {

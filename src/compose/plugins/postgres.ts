@@ -1,4 +1,4 @@
-/** PostgreSQL through the package `pg`, which is loaded when a server uses it. */
+/** The PostgreSQL adapter. The `pg` package is loaded on first use. */
 import { Buffer } from "node:buffer";
 import type { Clock } from "../../ports/clock.ts";
 import {
@@ -13,7 +13,7 @@ import type { DatabaseSource } from "../../store/sql/mod.ts";
 import { hiding, IDLE_TRANSACTION, linkFailure, type TlsFiles } from "./database_errors.ts";
 import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
 
-/** What is used of the package, which brings no types. */
+/** The part of the package's interface that is used. The package has no types. */
 interface Client {
   query(question: Question): Promise<{ readonly rows?: readonly (readonly unknown[])[] }>;
   query(question: BulkInput): void;
@@ -33,7 +33,7 @@ interface Wire {
   endCopyFrom(): void;
 }
 
-/** A statement that reads rows in bulk, as the package takes those of others. */
+/** A bulk COPY statement, in the form of the package's custom queries. */
 class BulkInput {
   readonly #text: string;
   readonly #input: Uint8Array;
@@ -68,9 +68,9 @@ class BulkInput {
   }
 }
 
-/** Where the source names none. */
+/** The default if the data source sets none. */
 const CONNECT_TIMEOUT: Millis = 10_000;
-/** By the first characters of the code that the database gives. */
+/** Failure kinds by SQLSTATE prefix. */
 const FAILURES: readonly (readonly [code: string, failure: DatabaseFailure])[] = [
   ["23505", "taken"],
   ["42P01", "missing"],
@@ -80,7 +80,7 @@ const FAILURES: readonly (readonly [code: string, failure: DatabaseFailure])[] =
   ["08", "away"],
   ["57", "away"],
   ["53300", "away"],
-  // It only reads: another server has taken over, and a new connection leads there.
+  // The server is read-only after a failover; a new connection reaches the new primary.
   ["25006", "away"],
 ];
 
@@ -88,7 +88,7 @@ const NO_PASSWORD = "the database wants a password: add password=… to sql_sour
 const NO_SETTINGS =
   "PgBouncer does not forward settings: remove them from sql_source and set them on the role (ALTER ROLE … SET …)";
 
-/** Written in the import itself, it would be fetched with every server. */
+/** A literal specifier in the import would make every server download the package. */
 const DRIVER = "./postgres_driver.ts";
 
 export async function connectPostgres(
@@ -110,7 +110,7 @@ export async function connectPostgres(
     keepAlive: true,
     ...(TRANSACTION_LIMIT in settings ? {} : { onConnect: limitTransactions }),
   });
-  // A connection that breaks is replaced; between two statements nobody else would hear of it, and the process would end.
+  // The pool replaces a broken connection. Without a listener, an error on an idle one would end the process.
   pool.on("error", () => {});
   pool.on("connect", (client: { on(event: "error", heard: () => void): void }) => client.on("error", () => {}));
   return new PooledDatabase(new Postgres(pool, source), source.readTimeout, clock);
@@ -123,7 +123,7 @@ function argumentsOf(given: string | undefined, settings: DatabaseSource["settin
 
 const TRANSACTION_LIMIT = "idle_in_transaction_session_timeout";
 
-/** Servers that do not know the setting go without. */
+/** Ignores servers that lack the setting. */
 async function limitTransactions(client: Client): Promise<void> {
   const text = `SET ${TRANSACTION_LIMIT} = '${IDLE_TRANSACTION}s'`;
   await client.query({ text, rowMode: "array", query_timeout: CONNECT_TIMEOUT }).catch(() => {});
@@ -166,7 +166,7 @@ class Postgres implements ConnectionPool<Client> {
       await new Promise<void>((done, failed) => client.query(new BulkInput(text, input, done, failed)));
       return [];
     }
-    // Without a name of its own, which PgBouncer would lose between two transactions.
+    // The statement is unnamed, because PgBouncer loses named ones between transactions.
     const { rows = [] } = await client.query({ text, ...values === undefined ? {} : { values }, rowMode: "array" });
     return rows;
   }

@@ -1,2 +1,2 @@
-/** The package that talks to PostgreSQL: a module of its own, so that only who needs it loads it. */
+/** Isolates the PostgreSQL package in a module, so that it is loaded only when needed. */
 export { default } from "npm:pg@8.23.1";

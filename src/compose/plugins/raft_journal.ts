@@ -1,4 +1,4 @@
-/** Options → agreement with the other nodes of a cluster. */
+/** Options → the Raft journal. */
 import { type NatsOptions, type Options, parseListenAddress } from "../../config/mod.ts";
 import { goPredecessors } from "../../go_cluster/mod.ts";
 import { hostPort } from "../../protocol/addresses.ts";
@@ -22,7 +22,7 @@ export const raftJournal: JournalPlugin = {
   },
 };
 
-/** What is configured, and what the store remembers. */
+/** Combines the configuration with what the store has recorded. */
 export function optionsOf({ options, system, recovered, seal }: JournalContext): RaftOptions {
   const { files, log, hostName } = system;
   const { nodeId = "", clusterIdentity = "", mode } = recovered?.info ?? {};
@@ -46,7 +46,7 @@ export function optionsOf({ options, system, recovered, seal }: JournalContext):
   };
 }
 
-/** Where others may find the status page; empty where there is none, or nobody can tell. */
+/** Returns the URL at which other nodes can link to the status page; empty if there is none or it is unknown. */
 function statusPageOf({ httpHost, httpPort, httpsPort }: NatsOptions, hostName: () => string = () => ""): string {
   const port = Math.max(httpPort, httpsPort);
   if (port <= 0) return "";
@@ -54,7 +54,7 @@ function statusPageOf({ httpHost, httpPort, httpsPort }: NatsOptions, hostName: 
   return host === "" ? "" : `${httpsPort > 0 ? "https" : "http"}://${hostPort(host, port)}/`;
 }
 
-/** What is assumed before the store is read. */
+/** The assumption before the store has been read. */
 const NEW_STORE: RaftOptions["store"] = { recovered: false, nodeId: "" };
 
 function raftOptions({ streaming }: Options, store: RaftOptions["store"]): RaftOptions {
@@ -67,7 +67,7 @@ function raftOptions({ streaming }: Options, store: RaftOptions["store"]): RaftO
     leastNodes: cluster.leastNodes,
     bootstrap: cluster.bootstrap,
     logPath: cluster.logPath,
-    // No channel's name begins with a dot.
+    // No channel name starts with a dot.
     ownLogPath: streaming.dir === "" ? "" : `${streaming.dir}/.raft`,
     logCacheSize: cluster.logCacheSize,
     logSnapshots: cluster.logSnapshots,

@@ -1,4 +1,4 @@
-/** Agreement of a server alone. */
+/** The journal of a standalone server. */
 import type { JournalPlugin } from "../registry.ts";
 import { SoloJournal } from "../../server/solo_journal.ts";
 

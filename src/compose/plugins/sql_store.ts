@@ -1,4 +1,4 @@
-/** Options → a store in a database. Its driver is loaded here, so that other servers need not wait for it. */
+/** Options → an SQL store. The driver is loaded here, so that other stores start without it. */
 import type { Options } from "../../config/mod.ts";
 import { type Database, DatabaseFailed } from "../../ports/database.ts";
 import type { Files } from "../../ports/files.ts";
@@ -22,7 +22,7 @@ import { connectPostgres } from "./postgres.ts";
 import { durableStoreLimits } from "./store_limits.ts";
 import { readTextFile } from "./texts.ts";
 
-/** Where `max_open_conns` sets no limit. */
+/** The default for `max_open_conns`. */
 const CONNECTIONS = 10;
 
 export const sqlStore: StorePlugin = {
@@ -33,7 +33,7 @@ export const sqlStore: StorePlugin = {
     try {
       return await recoverNode({ database });
     } catch (error) {
-      // Nobody has used it yet.
+      // The database has no tables yet.
       if (error instanceof DatabaseFailed && error.code === "missing") return undefined;
       throw startFailure(error);
     } finally {
@@ -68,7 +68,7 @@ async function connect(
 ): Promise<Database> {
   const connections = sql.maxOpenConnections > 0 ? sql.maxOpenConnections : CONNECTIONS;
   if (sql.driver === "postgres") {
-    // The driver takes the others of this kind from there: PGHOST, PGUSER, PGPASSWORD …
+    // The driver reads PGHOST, PGUSER, PGPASSWORD and the like from the environment itself.
     const source = parsePostgresSource(sql.source, environment?.("PGSSLMODE"));
     return await connectPostgres(source, tlsFiles(source, files, network), connections, clock);
   }

@@ -1,4 +1,4 @@
-/** Journals that are read and not run. */
+/** Journals that only recover a server's state, without running it. */
 import type { InheritedState } from "../../ports/predecessor.ts";
 import { openStoppedNode, type StoppedNode } from "../../raft/mod.ts";
 import type { JournalPlugin } from "../registry.ts";
@@ -6,13 +6,13 @@ import { SoloJournal } from "../../server/solo_journal.ts";
 import { optionsOf, raftJournal } from "./raft_journal.ts";
 import { soloJournal } from "./solo_journal.ts";
 
-/** What a stopped server holds; `node`: of a cluster's. */
+/** The state of a stopped server. `node` is set for a cluster node. */
 export interface StoppedServer {
   readonly state: InheritedState;
   readonly node: StoppedNode | undefined;
 }
 
-/** Journals of a server that serves nobody: `use` is called once all it holds is read. */
+/** Returns journals that call `use` once the whole state has been recovered. */
 export function stoppedJournals(
   use: (server: StoppedServer) => void | Promise<void>,
 ): { readonly solo: JournalPlugin; readonly raft: JournalPlugin } {

@@ -14,11 +14,11 @@ export function storeLimits(
   openNotes: NoteOpener = withoutKey,
 ): StoreLimits {
   const { channels, ...global } = configuredLimits(limits);
-  // Whether there may be one more channel is decided before its store is made.
+  // The state machine enforces the channel count before a channel's store is created.
   if (!cluster.clustered) {
     return { maxChannels: 0, global, channels, noted: (own, notes) => notedLimits(own, openNotes(notes)) };
   }
-  // A cluster's limits are agreed upon: a node must neither refuse nor forget what the others keep.
+  // A cluster's limits are committed through Raft, so that no node refuses or evicts what the others keep.
   checkLimits({ maxChannels: 0, global, channels });
   return agreedLimits;
 }
@@ -41,7 +41,7 @@ function withoutKey(notes: ReadonlyMap<string, string>): ReadonlyMap<string, str
 
 type Configured = Options["streaming"]["limits"];
 
-/** As the operator set them, in the protocol's terms. */
+/** Returns the configured limits in the protocol's types. */
 export function configuredLimits({ backoff, channels, ...limits }: Configured): ConfiguredLimits {
   const entries = channels.map(({ name, backoff, ...own }): [string, Partial<ChannelLimits>] => {
     return [name, backoff === undefined ? own : { ...own, backoff: waits(backoff) }];

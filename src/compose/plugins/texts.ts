@@ -1,14 +1,14 @@
-/** Small text files that options name (keys, certificates, credentials), and what is said when something cannot be opened. */
+/** Reads the small text files that options name (keys, certificates, credentials), and formats listen errors. */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import type { NetworkFailed } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { savedText } from "../../protocol/saved_text.ts";
 
-/** Larger files are not what an operator meant. */
+/** A larger file is a mistake in the configuration. */
 const MAX_SIZE = 16 * 1024 * 1024;
 
-/** The text of the file at `path`. Throws StartFailed naming the file and why it is wanted. */
+/** Throws StartFailed with the file's path and purpose. */
 export function readTextFile(files: Files, path: string, purpose: string): string {
   try {
     const file = files.open(path, { mode: "read" });
@@ -28,12 +28,12 @@ export function readTextFile(files: Files, path: string, purpose: string): strin
   }
 }
 
-/** As {@link readTextFile}; nothing for an empty path. */
+/** Like {@link readTextFile}, but returns `undefined` for an empty path. */
 export function optionalTextFile(files: Files, path: string, purpose: string): string | undefined {
   return path === "" ? undefined : readTextFile(files, path, purpose);
 }
 
-/** Why nothing can listen at an address, in the reference's words. `port` as configured: -1 stands for any. */
+/** Returns the Go server's text for a listen error. `port` is as configured; -1 means any. */
 export function listenFailure(host: string, port: number, error: NetworkFailed): string {
   const reasons = new Map<string, string>([
     ["EADDRINUSE", "bind: address already in use"],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { readTextFile } from "./texts.ts";
 
-Deno.test("keys and credentials are read as any editor saves them", () => {
+Deno.test("keys and credentials are read in the encodings that editors use", () => {
   const text = "-----BEGIN USER NKEY SEED-----\n";
   const [low, high] = [[...text].map((each) => each.charCodeAt(0)), 0];
   const saved = {

@@ -1,17 +1,17 @@
-/** Settings of the NATS part that this server reads but cannot obey: said at the start, by name, instead of being ignored. */
+/** Warnings for NATS settings that this server accepts but does not implement. */
 import type { NatsOptions, NatsTlsOptions } from "../../config/mod.ts";
 
-/** Suites of TLS 1.2 that the runtime has. */
+/** The TLS 1.2 suites that the runtime supports. */
 const SUITES = /^TLS_ECDHE_(ECDSA|RSA)_WITH_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305)$/;
 
-/** Why clients of the account that streaming is in have no JetStream: once there are accounts, each says whether it has. */
+/** Returns why the streaming server's account has no JetStream. Configured accounts must each enable it. */
 export function obstacleToJetStream({ accounts, systemAccount }: NatsOptions, own: string): string | undefined {
   const others = accounts.filter(({ name }) => name !== systemAccount);
   if (others.length === 0 || others.some(({ name, jetstream }) => name === own && jetstream)) return undefined;
   return `account "${own}", which streaming is in, does not have "jetstream: enabled"`;
 }
 
-/** What has no effect, or another one than it seems to have. */
+/** Returns a warning for each setting that has no effect, or an unexpected one. */
 export function ineffectiveNats(nats: NatsOptions): string[] {
   const { tls, cluster, webSocket, leafNodes, profPort, jetstreamUnused } = nats;
   const warnings = [

@@ -11,14 +11,14 @@ function natsOf(text: string): NatsOptions {
 const accounts = (more: string) =>
   `accounts { A { exports: [{ stream: "x.>" }] }, B { users: [{ user: b, password: b }], ${more} } }\n`;
 
-Deno.test("once there are accounts, that of streaming says whether it has JetStream", () => {
+Deno.test("with accounts, the streaming server's account must enable JetStream", () => {
   const has = (text: string) => obstacleToJetStream(natsOf(text), "B") === undefined;
   assert.ok(has("port: 4222\n"));
   assert.ok(has(accounts("jetstream: enabled")) && has(accounts("jetstream { max_file: 1G }")));
   assert.ok(!has(accounts("")) && !has(accounts("jetstream: disabled")));
 });
 
-Deno.test("JetStream is a switch or a map, of which some keys mean nothing here and others are refused", () => {
+Deno.test("jetstream is a switch or a map, in which some keys have no effect and others are refused", () => {
   const of = (text: string) => {
     const { jetstream, jetstreamDomain, jetstreamUnused } = natsOf(text);
     return [jetstream, jetstreamDomain, jetstreamUnused];

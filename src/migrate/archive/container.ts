@@ -1,7 +1,7 @@
-/** A tar archive in a Snappy frame stream: how NATS servers take back a stream with all its files. Nothing is compressed. */
+/** Writes a tar archive in Snappy framing, without compression: the format of nats-server's stream restore. */
 import { crcByTables, crcTables } from "../../protocol/crc_tables.ts";
 
-/** What a frame holds at most, and its head: kind, length and checksum. */
+/** The maximum content of a frame, and the size of its header: kind, length and checksum. */
 const FRAME_BYTES = 65_536;
 const FRAME_HEAD = 8;
 const STREAM_HEAD = new Uint8Array([0xff, 6, 0, 0, ...new TextEncoder().encode("sNaPpY")]);
@@ -12,12 +12,12 @@ const tables = crcTables(0x82f63b78);
 const TAR_BLOCK = 512;
 const encoder = new TextEncoder();
 
-/** What an archive begins with. */
+/** Returns the stream identifier that starts an archive. */
 export function beginning(): Uint8Array {
   return STREAM_HEAD;
 }
 
-/** What it ends with: two empty blocks. */
+/** Returns the two empty blocks that end an archive. */
 export function ending(): Uint8Array {
   return framed([new Uint8Array(2 * TAR_BLOCK)]);
 }
@@ -27,7 +27,7 @@ export function file(name: string, content: Uint8Array): Uint8Array {
   return framed([tarHead(name, content.length), content, new Uint8Array(rest === 0 ? 0 : TAR_BLOCK - rest)]);
 }
 
-/** `parts` behind one another, in frames. */
+/** Concatenates `parts` and splits them into frames. */
 function framed(parts: readonly Uint8Array[]): Uint8Array {
   const size = parts.reduce((sum, part) => sum + part.length, 0);
   const frames = new Uint8Array(size + Math.ceil(size / FRAME_BYTES) * FRAME_HEAD);
@@ -60,7 +60,7 @@ function writeHead(frames: Uint8Array, start: number, end: number): void {
   const view = new DataView(frames.buffer, start);
   view.setUint32(0, (end - start - FRAME_HEAD + CHECKSUM_BYTES) * 256 + UNCOMPRESSED, true);
   const checksum = crcByTables(tables, frames, start + FRAME_HEAD, end);
-  // Checksums of data that has checksums in it are less good: hence the format changes them.
+  // The format masks checksums, because a CRC is weak over data that contains CRCs.
   view.setUint32(4, (((checksum >>> 15) | (checksum << 17)) + 0xa282ead8) >>> 0, true);
 }
 

@@ -1,4 +1,4 @@
-/** HighwayHash with 64 bits, by which a NATS server tells that its files are whole. 64-bit words are two 32-bit halves here. */
+/** HighwayHash-64, the checksum of nats-server's files. Each 64-bit word is held as two 32-bit halves. */
 
 const PACKET = 32;
 /** Each word's lower half first. */
@@ -12,11 +12,11 @@ const V1 = 8;
 const MUL0 = 16;
 const MUL1 = 24;
 
-/** With one key, for as many hashes as are asked for. */
+/** Computes any number of hashes with one key. */
 export class HighwayHash {
   readonly #beginning = new Int32Array(32);
   readonly #state = new Int32Array(32);
-  /** What the next hash is over, and the same as 32-bit words. */
+  /** The pending input, as bytes and as 32-bit words. */
   #input = new Uint8Array(4 * 1024);
   #words = new Int32Array(this.#input.buffer);
   #size = 0;
@@ -33,10 +33,10 @@ export class HighwayHash {
     }
   }
 
-  /** Adds to what the next hash is over. */
+  /** Appends to the input of the next hash. */
   add(bytes: Uint8Array): void {
     const end = this.#size + bytes.length;
-    // The last packet is filled up in place.
+    // The last packet is padded in place.
     if (end + PACKET > this.#input.length) {
       const larger = new Uint8Array(Math.ceil((end + PACKET) / PACKET) * 2 * PACKET);
       larger.set(this.#input.subarray(0, this.#size));
@@ -70,7 +70,7 @@ export class HighwayHash {
     }
   }
 
-  /** The last packet, of `size` bytes from `start` on. */
+  /** Processes the last packet, of `size` bytes at `start`. */
   #finish(start: number, size: number): void {
     const state = this.#state;
     for (let i = 0; i < 8; i += 2) {

@@ -1,8 +1,10 @@
-/** The hashes are those of the library that NATS servers use. */
+/** The hashes match those of the library that nats-server uses. */
 import assert from "node:assert/strict";
 import { HighwayHash } from "./highway_hash.ts";
 
-/** Of so many bytes 1, 8, 15, …, with the key 0, 1, 2, …; from github.com/minio/highwayhash. */
+/**
+ * Hashes of the first `size` bytes of 1, 8, 15, … with the key 0, 1, 2, …; computed with github.com/minio/highwayhash.
+ */
 const KNOWN: readonly [size: number, hash: string][] = [
   [0, "536ec222de567a90"],
   [1, "55bc5f4a85c02f54"],
@@ -25,7 +27,7 @@ const KNOWN: readonly [size: number, hash: string][] = [
   [1000, "fab0ed53a3d8e26d"],
 ];
 
-Deno.test("texts of any length have the known hashes, in one piece and in several", () => {
+Deno.test("inputs of any length have the known hashes, whole or in pieces", () => {
   const hash = new HighwayHash(Uint8Array.from({ length: 32 }, (_, i) => i));
   const found = new Uint8Array(10);
   for (const [size, expected] of [...KNOWN, ...KNOWN.toReversed()]) {

@@ -1,11 +1,11 @@
-/** A file of a stream's messages, as NATS servers from 2.9 on read it. */
+/** Writes a stream's message block in the format of nats-server 2.9 and later. */
 import { HighwayHash } from "./highway_hash.ts";
 
 /** Length, sequence, time and the subject's length. */
 const HEAD = 22;
 const HASHED_HEAD = 16;
 const HASH = 8;
-/** In the upper half of a sequence under which there is nothing. */
+/** Set in the upper half of a sequence that has no message. */
 const MISSING = 0x80000000;
 const UPPER = 0x100000000;
 
@@ -16,7 +16,7 @@ export class MessageBlock {
   #view = new DataView(this.#bytes.buffer);
   #size = 0;
 
-  /** `key`: what the file's name makes it, 32 bytes. */
+  /** `key`: 32 bytes derived from the file's name. */
   constructor(subject: Uint8Array, key: Uint8Array) {
     this.#subject = subject;
     this.#hash = new HighwayHash(key);
@@ -34,7 +34,7 @@ export class MessageBlock {
     this.#write(Math.floor(sequence / UPPER), sequence, time, this.#subject, data);
   }
 
-  /** Nothing is under this sequence. */
+  /** Records that this sequence has no message. */
   addMissing(sequence: number): void {
     this.#write((Math.floor(sequence / UPPER) | MISSING) >>> 0, sequence, 0n, NOTHING, NOTHING);
   }

@@ -1,6 +1,6 @@
 /**
- * Writes the archives from which NATS servers restore streams, with the numbers and times that messages have elsewhere.
- * Knows the files of a stream and what they are packed in.
+ * Writes the archives from which nats-server restores a stream, preserving sequences and timestamps.
+ * Knows a stream's files and their container.
  * Must not know channels, connections or requests.
  */
 export { StreamArchive } from "./stream_archive.ts";

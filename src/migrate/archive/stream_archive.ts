@@ -1,4 +1,4 @@
-/** A stream as an archive, piece by piece: its configuration first, then files of messages. */
+/** Builds a stream's archive incrementally: the configuration first, then the message blocks. */
 import { createHash } from "node:crypto";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { beginning, ending, file } from "./container.ts";
@@ -31,7 +31,7 @@ export class StreamArchive {
     return [beginning(), file("meta.inf", meta), file("meta.sum", encoder.encode(hexOf(sum)))];
   }
 
-  /** Sequences ascend; between two of them nothing is. Answers what is complete with that, if anything is. */
+  /** Sequences must ascend, and may have gaps. Returns a completed file, if there is one. */
   add(sequence: Sequence, time: Nanos, data: Uint8Array): Uint8Array | undefined {
     for (let missing = this.#next ?? sequence; missing < sequence; missing++) this.#block.addMissing(missing);
     this.#block.add(sequence, time, data);
@@ -39,7 +39,7 @@ export class StreamArchive {
     return this.#block.size < BLOCK_BYTES ? undefined : this.#finishBlock();
   }
 
-  /** What was added since, complete or not. */
+  /** Completes and returns the current file. */
   cut(): Uint8Array | undefined {
     return this.#block.size === 0 ? undefined : this.#finishBlock();
   }
