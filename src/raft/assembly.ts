@@ -100,7 +100,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const identity = () => directory.member.identity;
   const recoveredEnd = { index: directory.wal.lastIndex, term: directory.wal.lastTerm };
   const node = makeNode(context, summary, (from, mark) => snapshotter.install(from, mark));
-  const digests = new StateDigests(replica.digestScheme ?? 0);
+  const digests = new StateDigests(replica.digestScheme);
   const isRecovered = ({ index, term }: Entry) => index <= recoveredEnd.index && term <= recoveredEnd.term;
   const applier: EntryApplier = new EntryApplier(
     replica,
@@ -109,7 +109,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
     firstMembership(summary, member.founders),
     {
       applied(entry, count, bytes) {
-        digests.note(entry.index, replica.digest ?? 0);
+        digests.note(entry.index, replica.digest);
         node.applied(entry);
         // The next start need not take it over again.
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);

@@ -3,7 +3,7 @@
  */
 import { sleep } from "../ports/clock.ts";
 import { FileFailed } from "../ports/files.ts";
-import type { DecisionObserver, Journal, MemberChange, Recalled, Replica, Role } from "../ports/journal.ts";
+import type { ClusterJournal, DecisionObserver, MemberChange, Recalled, Replica, Role } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
 import { JETSTREAM_VERSION, OPERATIONS_VERSION } from "../protocol/operations.ts";
@@ -186,7 +186,7 @@ export class Cluster {
   }
 
   async recall(
-    ...[channel, incarnation, from, to, visit]: Parameters<NonNullable<Journal["recall"]>>
+    ...[channel, incarnation, from, to, visit]: Parameters<ClusterJournal["recall"]>
   ): Promise<Recalled> {
     return await this.#running?.recall({ channel, incarnation, from, to }, visit) ?? { kind: "unknown" };
   }
@@ -195,7 +195,7 @@ export class Cluster {
     return this.#running?.membershipService.order(what, nodeId, force) ?? Promise.resolve(Text.notLeader);
   }
 
-  /** See {@link Journal.standsStill}. */
+  /** See {@link ClusterJournal.standsStill}. */
   standsStill(since: Millis): void {
     const lasting = this.#ports.clock.now() - since >= Math.min(STANDSTILL_MAX, this.#options.leaseTimeout / 2);
     if (!this.#stopped) this.#running?.node.standStill(lasting);
@@ -307,7 +307,7 @@ export class Cluster {
   /** The store is told, too, whose messages it holds. */
   #belongTo(identity: string): void {
     if (identity === "" || this.#inheritance.isOpen) return;
-    Promise.resolve(this.#replica?.belongTo?.(identity)).catch((error: unknown) => this.#failed(error));
+    Promise.resolve(this.#replica?.belongTo(identity)).catch((error: unknown) => this.#failed(error));
   }
 
   get #hasPast(): boolean {

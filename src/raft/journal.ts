@@ -4,10 +4,10 @@
  */
 import type { Files } from "../ports/files.ts";
 import {
+  type ClusterJournal,
   type ClusterPage,
   type DecisionObserver,
   type DeliveryNews,
-  type Journal,
   type MemberChange,
   NotAgreed,
   type Recalled,
@@ -53,7 +53,7 @@ function machineBoot(files: Files): string {
   }
 }
 
-export class RaftJournal implements Journal {
+export class RaftJournal implements ClusterJournal {
   readonly nodeId: string;
   /** So many batches are synced by followers and sent at the same time before others grow larger. */
   readonly commitsAtOnce = 12;
@@ -166,7 +166,7 @@ export class RaftJournal implements Journal {
     return this.#cluster.leadership.handOver(target);
   }
 
-  recall(...wanted: Parameters<NonNullable<Journal["recall"]>>): Promise<Recalled> {
+  recall(...wanted: Parameters<ClusterJournal["recall"]>): Promise<Recalled> {
     return this.#cluster.recall(...wanted);
   }
 

@@ -55,7 +55,7 @@ export class Leadership {
   }
 
   roleChange({ role, term, leader }: RoleChange): void {
-    this.#parts.replica()?.attend?.(role !== "follower" || leader === "");
+    this.#parts.replica()?.attend(role !== "follower" || leader === "");
     if (role !== "leader" || term !== this.#servedTerm) this.end();
     for (const resolve of this.#roleChanged.splice(0)) resolve();
   }
@@ -63,7 +63,7 @@ export class Leadership {
   /** `leading`: this node leads, and has applied its term's first entry. */
   turned(leading: boolean): void {
     const { term, isSpared } = this.#parts.running()!.node.raft;
-    if (isSpared !== this.#isSpared) this.#parts.replica()?.spare?.(this.#isSpared = isSpared);
+    if (isSpared !== this.#isSpared) this.#parts.replica()?.spare(this.#isSpared = isSpared);
     if (!leading || this.#servedTerm === term || this.#parts.stopped()) return;
     this.#servedTerm = term;
     void this.#begin();

@@ -1,6 +1,6 @@
 /** What this server does when it begins to lead, and when it ceases to. A server alone leads from its start to its end. */
 import type { Clock } from "../ports/clock.ts";
-import type { Journal } from "../ports/journal.ts";
+import { isClusterJournal, type Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
 import type { PackedMessages } from "../protocol/operations.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
@@ -43,7 +43,8 @@ export class LeaderRole implements ReplicaListener {
 
   constructor(parts: LeaderRoleParts) {
     this.#parts = parts;
-    if (parts.buffers !== undefined) parts.journal.observe?.(parts.buffers.observer);
+    const { journal, buffers } = parts;
+    if (buffers !== undefined && isClusterJournal(journal)) journal.observe(buffers.observer);
   }
 
   /** These publishes are acknowledged once more as soon as clients are served. */

@@ -2,7 +2,14 @@
  * Agreement with oneself: what is committed is applied at once, one batch after the other. When the store is full the
  * clients of that batch are refused and the server goes on; when the disk fails, the server stops.
  */
-import { type Journal, NotAgreed, PartlyStored, type Replica, type Role } from "../ports/journal.ts";
+import {
+  type BaseJournal,
+  NotAgreed,
+  PartlyStored,
+  type Replica,
+  type Role,
+  type StandaloneReplica,
+} from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
@@ -18,12 +25,12 @@ interface Gathering {
   readonly outcomes: Awaitable<readonly Outcome[]>;
 }
 
-export class SoloJournal implements Journal {
+export class SoloJournal implements BaseJournal {
   readonly nodeId = "";
   /** One: the next batch collects while this one is synced. */
   readonly commitsAtOnce = 1;
   readonly #onFatal: (failure: StoreFailed) => void;
-  #replica: Replica | undefined;
+  #replica: StandaloneReplica | undefined;
   #index: number;
   /** Settles when everything committed so far is applied; `undefined` when nothing is under way. */
   #tail: Promise<unknown> | undefined;

@@ -8,6 +8,7 @@ import { openRaftJournal, type RaftJournal } from "../../src/raft/mod.ts";
 import { systemClock } from "../../src/system/clock.ts";
 import { systemFiles } from "../../src/system/files.ts";
 import { systemRandom } from "../../src/system/random.ts";
+import { InertReplica } from "../support/inert_replica.ts";
 import { MemoryNet } from "../support/memory_bus.ts";
 
 const SIZE = 256;
@@ -23,7 +24,8 @@ function batchOf(count: number): Publish {
 }
 
 function counter(): Replica & { applied: number; leads: boolean } {
-  return {
+  return Object.assign(new InertReplica(), {
+    messageCount: 0,
     applied: 0,
     leads: false,
     apply(operations: readonly Operation[]) {
@@ -40,8 +42,8 @@ function counter(): Replica & { applied: number; leads: boolean } {
     snapshot: () => new Uint8Array(0),
     restore() {},
     holding: () => undefined,
-    readMessages: (_c, _from, to) => to + 1,
-  };
+    readMessages: (_channel: string, _from: number, to: number) => to + 1,
+  });
 }
 
 async function run(sync: boolean): Promise<void> {

@@ -6,6 +6,7 @@ import type { DeliveryFact, Operation } from "../../src/protocol/operations.ts";
 import type { Outcome } from "../../src/protocol/outcomes.ts";
 import type { Awaitable, Sequence } from "../../src/protocol/units.ts";
 import { openRaftJournal, type RaftJournal, type RaftOptions } from "../../src/raft/mod.ts";
+import { InertReplica } from "./inert_replica.ts";
 import { type MemoryBus, MemoryNet } from "./memory_bus.ts";
 import { MemoryFiles } from "./memory_files.ts";
 import { SeededRandom } from "./seeded_random.ts";
@@ -13,7 +14,7 @@ import { SocketNet, type SocketProcess } from "./socket_net.ts";
 import { ProcessClock, VirtualClock } from "./virtual_clock.ts";
 
 /** Remembers the client ids of the operations it is given. */
-export class ListReplica implements Replica {
+export class ListReplica extends InertReplica implements Replica {
   applied: string[] = [];
   learned: DeliveryFact[] = [];
   leading = false;
@@ -52,7 +53,7 @@ export class ListReplica implements Replica {
     return new TextEncoder().encode(JSON.stringify(this.applied));
   }
 
-  lacks(snapshot: Uint8Array): readonly Lack[] {
+  override lacks(snapshot: Uint8Array): readonly Lack[] {
     const { length: to } = JSON.parse(new TextDecoder().decode(snapshot)) as string[];
     const { length: held } = this.messages;
     if (!this.isCareful || held >= to) return [];

@@ -115,7 +115,7 @@ export class Inheritance {
     const { state } = predecessor;
     const entry = InheritedEntry.encode({
       from: this.#parts.directory.member.nodeId,
-      state: replica.snapshotOf!(state),
+      state: replica.snapshotOf(state),
       channels: state.channels.map(({ name, id, since }) => ({ name, id, since })),
       messages: predecessor.newestMessages(NEWEST_BYTES)
         .map(({ channel, first, lengths, bytes }) => ({ channel, first, lengths: [...lengths], bytes })),
@@ -139,9 +139,9 @@ export class Inheritance {
     const source = inheritedMessages(entry, predecessor, isOwn, others);
     while (!stopped()) {
       try {
-        if (predecessor !== undefined) replica.doubt?.();
+        if (predecessor !== undefined) replica.doubt();
         await replica.restore(entry.state, source);
-        await replica.settle?.();
+        await replica.settle();
         if (stopped()) return false;
         await this.end(replica);
         return true;
@@ -159,7 +159,7 @@ export class Inheritance {
     const { directory, log } = this.#parts;
     if (directory.member.inheritance === undefined) directory.updateMember({ inheritance: "settled" });
     if (!this.isOpen) return;
-    await replica.belongTo?.(directory.member.identity);
+    await replica.belongTo(directory.member.identity);
     const place = directory.endInheritance();
     log.notice(
       `the Go server's cluster log is not needed any more: it was set aside in ${place}. To go back to that server, stop ` +

@@ -92,7 +92,7 @@ export class Snapshotter {
    */
   get ownSource(): MessageSource {
     const { backfill, isDeleted, directory, replica } = this.#parts;
-    if (directory.member.doubtful || (replica.damages ?? []).length > 0) return backfill;
+    if (directory.member.doubtful || replica.damages.length > 0) return backfill;
     return {
       fetch: (channel, incarnation, from, to, take) => backfill.fetch(channel, incarnation, from, to, take, isDeleted),
       agrees: (channel, incarnation, first, last) => backfill.agrees(channel, incarnation, first, last),
@@ -105,10 +105,10 @@ export class Snapshotter {
     const { directory, node, replica } = this.#parts;
     const { snapshot } = directory;
     if (directory.member.renewal === "begun") {
-      if (!await this.#untilDone(() => replica.empty?.())) return false;
+      if (!await this.#untilDone(() => replica.empty())) return false;
       directory.updateMember({ renewal: undefined });
     }
-    if (directory.member.doubtful) replica.doubt?.();
+    if (directory.member.doubtful) replica.doubt();
     if (snapshot === undefined) return true;
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
@@ -145,7 +145,7 @@ export class Snapshotter {
       const { applier, replica, directory } = this.#parts;
       if (!this.#isUsable || !directory.member.doubtful) return;
       await applier.hold();
-      await this.#untilDone(() => replica.endDoubt?.());
+      await this.#untilDone(() => replica.endDoubt());
       await this.#untilDone(() => this.#noteCertain());
       applier.release();
     });
@@ -154,7 +154,7 @@ export class Snapshotter {
 
   /** The store holds what belongs to this node's state, and that for certain. */
   async #noteCertain(): Promise<void> {
-    await this.#parts.replica.settle?.();
+    await this.#parts.replica.settle();
     this.#parts.directory.updateMember({ doubtful: false });
   }
 
@@ -180,7 +180,7 @@ export class Snapshotter {
       const { identity } = directory.member;
       const mark: SnapshotMark = { index, term, membership: applier.membership, identity };
       const state = await replica.snapshot();
-      await replica.settle?.();
+      await replica.settle();
       if (this.#parts.stopped()) return;
       await directory.snapshots.write({ mark, state }, this.#parts.pinned);
       // Another node's may have been installed meanwhile.
@@ -245,10 +245,10 @@ export class Snapshotter {
     if (!node.update((raft) => raft.mayInstall(mark))) return this.#resume();
     // Cut short, this leaves a store that is partly one state's and partly the other's.
     directory.updateMember({ doubtful: true });
-    replica.doubt?.();
+    replica.doubt();
     this.wantedIndex = mark.index;
     if (!await this.#untilDone(() => replica.restore(snapshot.state, backfill))) return this.#giveUp();
-    await replica.settle?.();
+    await replica.settle();
     transfer.finish();
     await directory.snapshots.write(snapshot, this.#parts.pinned);
     // The next start goes on from it: the log of a node that has stopped is not written to any more.
@@ -267,7 +267,7 @@ export class Snapshotter {
   #noteDigest({ index }: SnapshotMark): void {
     const { digests, replica } = this.#parts;
     digests.clear();
-    digests.note(index, replica.digest ?? 0);
+    digests.note(index, replica.digest);
   }
 
   #giveUp(): void {

@@ -43,6 +43,7 @@ function node() {
       replaced() {},
     },
     replica: {
+      damages: [],
       restore(bytes: Uint8Array) {
         const state = new TextDecoder().decode(bytes);
         events.push(`begin ${state}`);

@@ -156,7 +156,7 @@ export class BulkService {
   #holding(channel: string, incarnation: number): { first: number; last: number } | Absence {
     const { replica, lifetimes } = this.#parts;
     const stateIndex = this.#parts.stateIndex();
-    const isKnown = incarnation === 0 || (replica.knows?.(channel, incarnation) ?? true);
+    const isKnown = incarnation === 0 || replica.knows(channel, incarnation);
     if (!isKnown && stateIndex >= incarnation) return "deleted";
     const view = isKnown ? "only" : lifetimes.view(channel, incarnation, stateIndex);
     if (view === "unclear") throw new Error("the state has not come to this channel yet");

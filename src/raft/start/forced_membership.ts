@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Files } from "../../ports/files.ts";
-import { type Journal, NotAgreed, type Replica, type Role } from "../../ports/journal.ts";
+import { type BaseJournal, NotAgreed, type Replica, type Role } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Predecessor } from "../../ports/predecessor.ts";
 import type { Random } from "../../ports/random.ts";
@@ -35,7 +35,7 @@ export function openForcedMembership(
   options: RaftOptions,
   members: readonly string[],
   ports: ForcedMembershipPorts,
-): Journal {
+): BaseJournal {
   const checked = checkOptions({ ...options, peers: [], bootstrap: false });
   for (const [i, name] of members.entries()) {
     if (!isNodeId(name)) throw new StartFailed(`cluster_force_members: ${JSON.stringify(name)} is no node ID`);
@@ -45,7 +45,7 @@ export function openForcedMembership(
   return new ForcedMembership(directory, members, checked.store.apart === true, ports);
 }
 
-class ForcedMembership implements Journal {
+class ForcedMembership implements BaseJournal {
   readonly nodeId: string;
   readonly commitsAtOnce = 1;
   readonly mayServe = false;
@@ -92,7 +92,7 @@ class ForcedMembership implements Journal {
     const identity = isDone ? old : forcedIdentity(old, this.#members);
     if (this.#isFirst && (!isDone || member.forcing)) await this.#goOn(identity, replica);
     else if (!isDone) directory.renew(new Nuid(random).next(), identity);
-    await replica.belongTo?.(identity);
+    await replica.belongTo(identity);
     directory.noteStopped();
     log.notice(
       isDone && !member.forcing
@@ -136,11 +136,11 @@ class ForcedMembership implements Journal {
     directory.beginForcing(identity);
     await applyPredecessor(predecessor, replica, log);
     const state = await replica.snapshot();
-    await replica.settle?.();
+    await replica.settle();
     // Its own log begins behind the snapshot.
     directory.wal.restart(1, Math.max(1, predecessor.term));
     await directory.replacePast(identity, state);
-    await replica.belongTo?.(identity);
+    await replica.belongTo(identity);
     const place = directory.endInheritance();
     directory.noteStopped();
     log.notice(
@@ -154,13 +154,13 @@ class ForcedMembership implements Journal {
     const { log } = this.#ports;
     refuseDamage(replica);
     directory.beginForcing(identity);
-    directory.chooseSnapshot((state) => replica.lacks?.(state) ?? [], true);
+    directory.chooseSnapshot((state) => replica.lacks(state), true);
     const summary = directory.summary();
     const { wal } = directory;
     await applyWholeLog(directory, replica, this.#ports);
     log.notice(`applied the log up to entry ${summary.lastIndex} of term ${wal.lastTerm}`);
     const state = await replica.snapshot();
-    await replica.settle?.();
+    await replica.settle();
     await directory.replacePast(identity, state);
   }
 }

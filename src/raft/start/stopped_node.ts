@@ -56,12 +56,12 @@ export function openStoppedNode(
       if (predecessor !== undefined) {
         const { members, term, last } = predecessor;
         await applyPredecessor(predecessor, replica, ports.log);
-        return await use({ ...common, members, learners: [], term, last, state: replica.records!(), isGo: true });
+        return await use({ ...common, members, learners: [], term, last, state: replica.records(), isGo: true });
       }
-      directory.chooseSnapshot((state) => replica.lacks?.(state) ?? [], true);
+      directory.chooseSnapshot((state) => replica.lacks(state), true);
       const { memberships } = directory.summary();
       const applied = await applyWholeLog(directory, replica, ports);
-      await replica.settle?.();
+      await replica.settle();
       const newest = memberships.at(-1) ?? applied;
       const { members } = newest.index > 0 ? newest.membership : foundersMembership(member.founders);
       const { wal, vote } = directory;
@@ -72,7 +72,7 @@ export function openStoppedNode(
         learners: members.filter(({ voter }) => !voter).map(({ id }) => id),
         term: vote.state.term,
         last: { index: wal.lastIndex, term: wal.lastTerm },
-        state: replica.records!(),
+        state: replica.records(),
         isGo: false,
       });
     },

@@ -14,7 +14,7 @@ import { type RaftDirectory, summarize } from "../disk/mod.ts";
 export function repairStore(directory: RaftDirectory, replica: Replica): void {
   const { report } = directory;
   const alone = isAlone(directory);
-  for (const { text, refusal, harmless, setAside } of replica.damages ?? []) {
+  for (const { text, refusal, harmless, setAside } of replica.damages) {
     const isLost = alone && !harmless && refusal === undefined;
     if (isLost) report.lost(text);
     else report.disagreed(text);
@@ -22,7 +22,7 @@ export function repairStore(directory: RaftDirectory, replica: Replica): void {
     else if (refusal === undefined) report.done("that is left as it is: no other node holds more");
     else throw new StartFailed(refusal.message, 1, { cause: refusal });
   }
-  directory.chooseSnapshot((state) => replica.lacks?.(state) ?? [], alone);
+  directory.chooseSnapshot((state) => replica.lacks(state), alone);
 }
 
 /** Where no other node is left that could hold the same: throws StartFailed with the store's own text. */

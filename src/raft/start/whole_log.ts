@@ -55,8 +55,8 @@ export async function applyWholeLog(
 /** Has the replica take over what a predecessor left on this node, whatever other nodes may know. */
 export async function applyPredecessor(predecessor: Predecessor, replica: Replica, log: Log): Promise<void> {
   const channels = predecessor.state.channels.map(({ name, id, since }) => ({ name, id, since }));
-  const entry = { from: "", state: replica.snapshotOf!(predecessor.state), channels, messages: [] };
-  replica.doubt?.();
+  const entry = { from: "", state: replica.snapshotOf(predecessor.state), channels, messages: [] };
+  replica.doubt();
   await replica.restore(entry.state, inheritedMessages(entry, predecessor, true, nobody(log)));
 }
 

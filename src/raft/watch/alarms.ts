@@ -88,7 +88,7 @@ export class Alarms {
   get #own(): Findings {
     const { node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#parts;
     const { leader, peers, membership } = node.raft.status();
-    const { failure = "", warnings = [] } = replica.troubles ?? {};
+    const { failure, warnings } = replica.troubles;
     const lost = membershipWatch.lostState;
     // A leader compares its clock with those of all members, and tells them.
     const apart = leader === "" || leader === nodeId ? clocks.apartFrom(nodeId) : [];

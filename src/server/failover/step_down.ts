@@ -1,6 +1,6 @@
 /** JetStream's step-down requests, which transfer the Raft leadership. */
 import type { Clock } from "../../ports/clock.ts";
-import type { Journal } from "../../ports/journal.ts";
+import { isClusterJournal, type Journal } from "../../ports/journal.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 import { type ApiError, ApiErrors, invalidJson, JsonFields, WrongField } from "../../protocol/jetstream/mod.ts";
 
@@ -16,7 +16,7 @@ export function stepDown(
   { journal, clock, clusterName }: StepDownDependencies,
   request: JsonFields,
 ): ApiError | { readonly success: true } {
-  if (journal.handOver === undefined) return ApiErrors.clusterRequired;
+  if (!isClusterJournal(journal)) return ApiErrors.clusterRequired;
   const placement = new JsonFields(request.value("placement") ?? {});
   const target = placement.text("preferred") || undefined;
   const unsuitable = (description: string) => ({ ...ApiErrors.noSuitablePeers, description });
@@ -26,17 +26,17 @@ export function stepDown(
     }
     if (!["", clusterName].includes(placement.text("cluster") ?? "")) return ApiErrors.noSuitablePeers;
   }
-  const candidates = journal.describe!().members
+  const candidates = journal.describe().members
     .filter(({ id, voter, silent }) => voter && id !== journal.nodeId && silent === undefined);
   if (!candidates.some(({ id }) => target === undefined || id === target)) return ApiErrors.noSuitablePeers;
-  clock.soon(() => void journal.handOver!(target));
+  clock.soon(() => void journal.handOver(target));
   return { success: true };
 }
 
 /** Returns the reply to `$JS.API.META.LEADER.STEPDOWN`. Only the leader of a cluster replies. */
 export function metaStepDown(dependencies: StepDownDependencies, request: string): string | undefined {
   const { journal } = dependencies;
-  if (journal.handOver === undefined || journal.role !== "Leader") return undefined;
+  if (!isClusterJournal(journal) || journal.role !== "Leader") return undefined;
   const result = stepDownOrError(dependencies, request.trim());
   const type = "io.nats.jetstream.api.v1.meta_leader_stepdown_response";
   return JSON.stringify("err_code" in result ? { type, error: result } : { type, ...result });

@@ -1,0 +1,104 @@
+/** What the journal of a cluster offers beyond committing operations. */
+import type { Operation } from "../protocol/operations.ts";
+import type { Outcome } from "../protocol/outcomes.ts";
+import type { RequestKey } from "../protocol/request_keys.ts";
+import type { Millis, Sequence } from "../protocol/units.ts";
+import type { MessageVisitor } from "./store.ts";
+
+export interface ClusterControl {
+  /** The directory that holds this node's log. */
+  readonly logPath: string;
+
+  /** Whether a majority's wall clocks are within a minute of this node's. Otherwise the leader must not expire messages. */
+  readonly clocksAgree: boolean;
+
+  /**
+   * The lowest operations version among the members. A member that has announced none since this process started counts
+   * as JETSTREAM_VERSION.
+   */
+  readonly operationsVersion: number;
+
+  /** The members that announced a release without JetStream. */
+  readonly outdatedMembers: readonly string[];
+
+  /** Resolves once no later leader can replay the requests with these keys; rejects with NotAgreed otherwise. */
+  commitReplies(keys: readonly RequestKey[]): Promise<void>;
+
+  /** Sets the observer, before the journal starts. */
+  observe(observer: DecisionObserver): void;
+
+  /** Confirms with a quorum that this node leads, and waits until it has applied everything committed before the call. */
+  confirm(): Promise<boolean>;
+
+  /** Called repeatedly while the disk has been stalled since `since`. A leader steps down if the stall lasts. */
+  standsStill(since: Millis): void;
+
+  /** Fetches from other nodes the messages `from` to at most `to`, which this node cannot read. */
+  recall(channel: string, incarnation: number, from: Sequence, to: Sequence, visit: MessageVisitor): Promise<Recalled>;
+
+  describe(): ClusterPage;
+
+  /** Transfers the leadership, to `target` if given. Resolves when the leader has changed or the attempt timed out. */
+  handOver(target?: string): Promise<void>;
+
+  /**
+   * On the leader, adds or removes a member. Returns the reason for a refusal. `force` admits a node that has never been
+   * seen, or allows a removal that leaves too few live voters.
+   */
+  changeMembers(what: MemberChange, nodeId: string, force: boolean): Promise<string | undefined>;
+}
+
+export type Role = "Leader" | "Follower" | "Candidate" | "Shutdown";
+
+export type MemberChange = "adding" | "removing";
+
+/** Learns from the replicated log which client requests have been decided. */
+export interface DecisionObserver {
+  /** Called after an entry is applied. `isRecovered` is true if the entry was created before this process started. */
+  applied(operations: readonly Operation[], outcomes: readonly Outcome[], isRecovered: boolean): void;
+  /** A leader committed these keys with `commitReplies`. */
+  replied(keys: readonly RequestKey[]): void;
+  /** Called repeatedly while this node's disk is full. The leader may then refuse requests without committing their keys. */
+  mayMissReplies(): void;
+}
+
+/**
+ * The result of fetching messages from other nodes. `found`: the messages before `next` were delivered. `lost`: no node
+ * has the messages before `next`. `unknown`: a node that may have them did not reply.
+ */
+export type Recalled =
+  | { readonly kind: "found" | "lost"; readonly next: Sequence }
+  | { readonly kind: "unknown" };
+
+/** A cluster as monitoring shows it. The property names are the JSON keys. */
+export interface ClusterPage {
+  readonly node_id: string;
+  readonly role: Role;
+  readonly term: number;
+  /** The number of terms that began since this node started. */
+  readonly elections: number;
+  /** Empty if unknown. */
+  readonly leader: string;
+  readonly identity: string;
+  /** Only the leader knows the replication progress of the other members. */
+  readonly members: readonly {
+    readonly id: string;
+    readonly voter: boolean;
+    readonly match?: number;
+    readonly state?: string;
+    readonly disk?: string;
+    /** Seconds since the last contact, for a member that does not respond. */
+    readonly silent?: number;
+    /** The status page URL that the member announced. */
+    readonly status_page?: string;
+  }[];
+  readonly last_index: number;
+  readonly commit: number;
+  readonly applied: number;
+  readonly snapshot_index: number;
+  readonly log_bytes: number;
+  /** Problems for operators. Every node that is in contact with the leader shows the same. */
+  readonly alarms: readonly string[];
+  /** Why clients are not served although there is a leader. */
+  readonly failure?: string;
+}

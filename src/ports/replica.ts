@@ -1,0 +1,134 @@
+/** The state machine that a journal drives, and what a cluster needs to repair and transfer its state. */
+import type { DeliveryFact, Operation } from "../protocol/operations.ts";
+import type { Outcome } from "../protocol/outcomes.ts";
+import type { Awaitable, Sequence } from "../protocol/units.ts";
+import type { InheritedState } from "./predecessor.ts";
+import type { Damage, MessageVisitor } from "./store.ts";
+
+/** The part of a replica that a standalone server's journal uses. */
+export interface StandaloneReplica {
+  /**
+   * Stores and applies the operations committed at `index`, and returns one outcome for each. Several entries that hold
+   * only publishes may come in one call, under the index of the last. Calls do not overlap. Rejects with StoreFailed or
+   * PartlyStored.
+   */
+  apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]>;
+
+  /**
+   * This node has become leader and has applied everything committed. Resolves when clients are served. `unfinished` is
+   * true if the previous leader did not transfer its leadership, so its last messages may be lost.
+   */
+  lead(unfinished?: boolean): Awaitable<void>;
+
+  /** This node is not the leader. It stops serving clients before the call returns. */
+  follow(): void;
+}
+
+export interface Replica extends StandaloneReplica {
+  /** A hash of all applied operations and their outcomes, equal on nodes that applied the same. 0 if unknown. */
+  readonly digest: number;
+  /** Identifies the hash function. Digests of different schemes are not comparable. */
+  readonly digestScheme: number;
+  /** The corrupt or missing data that the store found when it opened. */
+  readonly damages: readonly Damage[];
+  /** The number of messages in this node's store. */
+  readonly messageCount: number;
+  /** This server's health problems, which the other nodes report too. */
+  readonly troubles: Troubles;
+
+  /** Applies the leader's delivery reports. Never called with this node's own. */
+  learn(facts: readonly DeliveryFact[]): void;
+
+  /** The role or the leader has changed. `attentive` is false while another node leads, so no client waits for this one. */
+  attend(attentive: boolean): void;
+
+  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
+  spare(spared: boolean): void;
+
+  /** Returns the state as of the call, without messages. Operations may be applied while a large state is encoded. */
+  snapshot(): Awaitable<Uint8Array>;
+
+  /**
+   * Replaces the state with a snapshot's, and fetches the messages that the store lacks from `source`. Resolves when they
+   * are durable. A call after a failure resumes the work.
+   */
+  restore(snapshot: Uint8Array, source: MessageSource): Awaitable<void>;
+
+  /** Returns the messages that a snapshot covers and that are missing at the ends of the store's channels. */
+  lacks(snapshot: Uint8Array): readonly Lack[];
+
+  /** Makes all applied messages durable, whatever the store's sync setting. Called before the log is compacted. */
+  settle(): Awaitable<void>;
+
+  /** Deletes everything stored, before any operation is applied. A node whose state diverged starts this way. */
+  empty(): Awaitable<void>;
+
+  /** Converts a Go server's state into a snapshot. Each channel begins where it begins in this node's store. */
+  snapshotOf(state: InheritedState): Uint8Array;
+
+  /** Returns the state in the form that can be exported to the Go server. */
+  records(): InheritedState;
+
+  /**
+   * Marks the stored channels that the state does not know as unverified, because they may belong to another cluster.
+   * They are not served, and are kept only if a snapshot names them and {@link MessageSource.agrees}. Creating such a
+   * channel empties it.
+   */
+  doubt(): void;
+
+  /** Deletes the channels that are still unverified. */
+  endDoubt(): Awaitable<void>;
+
+  /** Records in the store the identity of its cluster, 32 hexadecimal digits. */
+  belongTo(identity: string): Awaitable<void>;
+
+  /** Whether the state, or the one that is being restored, has this incarnation of the channel. */
+  knows(channel: string, incarnation: number): boolean;
+
+  /** Returns the stored range of a channel, or `undefined` if the store has no such incarnation. */
+  holding(channel: string, incarnation: number): { readonly first: Sequence; readonly last: Sequence } | undefined;
+
+  /** Reads stored messages for another node's {@link MessageSource}, as MessageLog.read does. */
+  readMessages(
+    channel: string,
+    from: Sequence,
+    to: Sequence,
+    maxBytes: number,
+    visit: MessageVisitor,
+  ): Awaitable<Sequence>;
+}
+
+/** Messages `from` to `to` are missing at the end of a channel. */
+export interface Lack {
+  readonly channel: string;
+  readonly from: Sequence;
+  readonly to: Sequence;
+}
+
+/** A server's health problems, as text for operators. */
+export interface Troubles {
+  /** Why clients are not served or nothing is stored; empty if the server works. */
+  readonly failure: string;
+  readonly warnings: readonly string[];
+}
+
+/** Receives the messages that are fetched from other nodes. */
+export interface MessageSink {
+  take(...message: Parameters<MessageVisitor>): void;
+  /** All messages before this sequence have expired on every node. The next message waits for the result. */
+  expired(before: Sequence): Awaitable<void>;
+  /** Applies backpressure: called between chunks, and the next chunk waits for the result. */
+  room?(): Awaitable<void>;
+}
+
+/** The messages that other nodes hold. */
+export interface MessageSource {
+  /**
+   * Passes the messages `from` to `to` that any node still holds to `into`, in ascending order and stored form (MsgProto).
+   * A message that is neither passed nor expired is lost.
+   */
+  fetch(channel: string, incarnation: number, from: Sequence, to: Sequence, into: MessageSink): Promise<void>;
+
+  /** Whether other nodes hold the same messages `first` to `last` as this node's store. Waits for a node that can tell. */
+  agrees(channel: string, incarnation: number, first: Sequence, last: Sequence): Promise<boolean>;
+}
