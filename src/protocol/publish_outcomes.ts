@@ -1,5 +1,5 @@
 /** What became of each message of a publish. */
-import { type ApiError, notStored } from "./jetstream/mod.ts";
+import { type ApiError, ApiErrors, notStored } from "./jetstream/mod.ts";
 import { isRefusal, type Outcome } from "./outcomes.ts";
 import type { Sequence } from "./units.ts";
 
@@ -26,7 +26,10 @@ export class PublishOutcomes {
   /** Of the next message. */
   next(): Stored | ApiError {
     const outcome = this.#outcome;
-    if (isRefusal(outcome)) return notStored(outcome.text);
+    if (isRefusal(outcome)) {
+      const { streamSealed } = ApiErrors;
+      return outcome.text === streamSealed.description ? streamSealed : notStored(outcome.text);
+    }
     if (outcome.kind !== "published") throw new Error(`publishing ended as "${outcome.kind}"`);
     this.#index++;
     const exception = outcome.unstored?.[this.#exception];

@@ -62,7 +62,7 @@ export class RecentPublishes {
   }
 
   /** Remembers the guid, reply subject and client of each STAN publish. */
-  add({ count, bytes, bounds }: PackedMessages, now: Millis, _published?: unknown): void {
+  add({ count, bytes, bounds }: PackedMessages, now: Millis): void {
     if (this.#span <= 0) return;
     if (this.#told !== undefined) this.#tell({ count, bytes, bounds }, now);
     let slab = this.#slabs[this.#slabs.length - 1];

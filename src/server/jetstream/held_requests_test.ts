@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
+import { ReplyLog } from "../requests/mod.ts";
 import type { ApiOperation } from "./api.ts";
 import { type HeldRequest, HeldRequests } from "./held_requests.ts";
 
@@ -29,4 +31,29 @@ Deno.test("what only this server has heard is carried out however late, but mess
   requests.keepOnly(held(once, 1_000));
   requests.keepOnly(held({ ...repeatable, lasting }, 1_001));
   assert.deepEqual(requests.take(60_000).others.map(({ operation }) => operation), [once]);
+});
+
+Deno.test("the next leader replays neither an answered write nor a read whose reply subject is shared", async () => {
+  const clock = new VirtualClock();
+  const follower = new ReplyLog({}, clock);
+  const leader = new ReplyLog({
+    commitReplies: (keys) => Promise.resolve(keys.forEach((key) => follower.ledger.decided(key, 0))),
+  }, clock);
+  const create: ApiOperation = { ...repeatable, answer: "stream_create_response" };
+  const request = (operation: ApiOperation, at: number, inbox: number) => {
+    const { request } = held(operation, at);
+    return { operation, at, request: { ...request, reply: Uint8Array.of(inbox) } };
+  };
+  const [refused, late] = [request(create, 1, 1), request(create, 6, 6)];
+  const requests = new HeldRequests({ replies: follower, clock });
+  const reads = [request(repeatable, 3, 3), request(repeatable, 4, 3), request(repeatable, 5, 5)];
+  for (const each of [refused, request(create, 2, 2), ...reads]) requests.keep(each);
+  let sent = 0;
+  const previous = new HeldRequests({ replies: leader, clock });
+  for (const each of [refused, late]) previous.reply(create, each.request, true, () => sent++);
+  assert.equal(sent, 0, "a refusal waits for its commit");
+  await clock.settle();
+  assert.equal(sent, 2);
+  assert.deepEqual(times(requests.take(10).others), [2, 5]);
+  assert.ok(requests.takeAnswered(create, late.request));
 });

@@ -12,6 +12,7 @@ import type { TakeLate } from "../failover/mod.ts";
 import { isPlain, type PlainAnswers, type PublishBatch, type Publisher } from "../requests/mod.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
+import { type CapacityParts, refusalToGrow } from "./stream_capacity.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -21,6 +22,8 @@ const CLOSING_BRACE = 0x7d;
 const MAX_HEADER_BYTES = 65_535;
 /** An upper bound on what a STAN delivery adds to a message's subject, headers and data. */
 const STAN_ENVELOPE_BYTES = 64;
+/** What nats-server's size formula adds to a message's subject, headers and data. */
+const RECORD_OVERHEAD_BYTES = 30;
 
 export interface PublishParts {
   readonly machine: Machine;
@@ -28,6 +31,7 @@ export interface PublishParts {
   readonly clock: Clock;
   readonly publisher: Publisher;
   readonly domain: string;
+  readonly storeLimits?: CapacityParts["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
   readonly keep: ((message: Inbound, stream: TakeLate) => void) | undefined;
 }
@@ -145,7 +149,8 @@ export class StreamPublishes implements PlainAnswers {
     this.#refuse(known.stream, endpoint, message, notStored("too many publishes are waiting"));
   }
 
-  #refusalOf({ config, index }: Stream, message: Inbound): ApiError | undefined {
+  #refusalOf(stream: Stream, message: Inbound): ApiError | undefined {
+    const { config, index } = stream;
     const { sealed, max_msg_size: maxSize } = config;
     const { headersStart, payloadStart, payloadEnd, subjectStart, subjectEnd } = message;
     const size = payloadEnd - headersStart;
@@ -157,7 +162,8 @@ export class StreamPublishes implements PlainAnswers {
     // STAN clients can subscribe to a stream without an index, so the message must fit into a STAN delivery.
     const isDeliverable = index !== undefined ||
       size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#parts.bus.maxPayload;
-    return (maxSize > 0 && size > maxSize) || !isDeliverable ? ApiErrors.messageTooLarge : undefined;
+    if ((maxSize > 0 && size > maxSize) || !isDeliverable) return ApiErrors.messageTooLarge;
+    return refusalToGrow(this.#parts, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);
   }
 
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {

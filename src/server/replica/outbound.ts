@@ -161,19 +161,32 @@ export class Outbound {
         this.#attempt(effect.channel, 0, () => this.#recorder.note(effect.channel, effect.key, effect.text));
         return true;
       case "trim":
-        this.#recorder.evictBefore(effect.channel, effect.first, effect.ordered);
+        this.#recorder.trim(effect.channel, effect.first, effect.ordered);
         return true;
       case "repeated":
         this.#noteRepeated(effect);
         return true;
       case "stream changed":
-        this.#performers!.onStreams(effect);
+        this.#streamChanged(effect);
         return true;
       case "log":
         this.#log[effect.level](effect.text);
         return true;
       default:
         return false;
+    }
+  }
+
+  /**
+   * A committed configuration comes back at every restart, so one that this node cannot serve must not end it. Serving a stream
+   * changes no replicated state.
+   */
+  #streamChanged(effect: Extract<Effect, { kind: "stream changed" }>): void {
+    try {
+      this.#performers!.onStreams(effect);
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      this.#log.error(`The stream in channel "${effect.channel}" cannot be served: ${reason}. Update or delete it`);
     }
   }
 
