@@ -28,8 +28,9 @@ export function releaseRemoved(context: Context, operation: Operation): void {
     }
     return;
   }
+  const first = stream.contents.isComplete ? stream.contents.first || channel.last + 1 : channel.expiredBefore;
   for (const consumer of consumers.values()) {
-    releaseBefore(context, consumer, channel.expiredBefore);
+    releaseBefore(context, consumer, first);
     if (deleted !== undefined && !isLeft(stream, deleted)) evict(context, consumer, deleted);
   }
 }

@@ -28,8 +28,13 @@ export function pendingBehind(consumer: Consumer, log: MessageLog, sequence: Seq
 }
 
 /** Returns how many messages follow `sequence` in a channel-backed stream. */
-export function messagesBehind({ stream }: Channel, { first, last, count }: MessageLog, sequence: Sequence): number {
-  const next = Math.max(sequence + 1, first);
+export function messagesBehind(
+  { stream, last }: Channel,
+  { first, count }: MessageLog,
+  sequence: Sequence,
+): number {
+  // The store's end can be ahead of the stream's while a write is in flight.
+  const next = Math.max(sequence + 1, first, stream!.contents.first);
   const stored = Math.min(count, Math.max(0, last - next + 1));
   return Math.max(0, stored - stream!.holes.countFrom(next));
 }
