@@ -50,11 +50,14 @@ export interface ConsumerConfig extends Priorities {
   readonly pause_until?: string;
 }
 
+/** About 285 years. Go clients decode a duration as a 64-bit integer. */
+const DURATION_MAX: Nanos = 9_000_000_000_000_000_000n;
+
 /** The time that is left of the consumer's pause at `wall`, or 0. */
 export function pauseLeft({ pause_until: until }: Pick<ConsumerConfig, "pause_until">, wall: Nanos): Nanos {
   if (until === undefined) return 0n;
   const left = timeOf(until) - wall;
-  return left > 0n ? left : 0n;
+  return left < 0n ? 0n : left < DURATION_MAX ? left : DURATION_MAX;
 }
 
 /** The percentage of acks that are sampled, from 0 to 100. */
