@@ -1,7 +1,6 @@
 /** Reads the request of `STREAM.MSG.GET` and `DIRECT.GET`, and finds the single message that it selects. */
 import { NotAgreed } from "../../ports/journal.ts";
 import { type JsonFields, parseApiTime } from "../../protocol/jetstream/mod.ts";
-import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -67,23 +66,20 @@ export async function findMessage(
   if (!isLast && nextBySubject === "" && startTime === undefined) return readStored(parts, channel, sequence);
   const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
   const pattern = lastBySubject || nextBySubject || ">";
-  const { index, config } = channel.stream;
-  if (index !== undefined) {
-    return readIndexed(parts, channel, () => isLast ? index.lastOf(pattern) : index.firstOf(pattern, from));
+  const { contents, index } = channel.stream;
+  // Only a channel's store knows which of its messages are lost, and it skips them.
+  if (index === undefined && !isLast) {
+    const first = contents.firstOf(pattern, from);
+    return first === 0 ? undefined : readStored(parts, channel, first, channel.last);
   }
-  if (!subjectFilter(pattern)(config.subjects[0]!)) return undefined;
-  const { first, last } = messagesOf(parts, channel);
-  if (!isLast) return readStored(parts, channel, from, last);
-  let newest = last;
-  while (newest >= first && channel.stream.holes.has(newest)) newest--;
-  return readStored(parts, channel, newest);
+  return readCurrent(parts, channel, () => isLast ? contents.lastOf(pattern) : contents.firstOf(pattern, from));
 }
 
 /**
  * With an asynchronous store, a write can replace the message between the lookup and the read, and the index can name a
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
-async function readIndexed(
+async function readCurrent(
   parts: StreamParts,
   channel: StreamChannel,
   lookUp: () => Sequence,
