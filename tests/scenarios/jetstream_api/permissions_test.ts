@@ -134,6 +134,9 @@ async function checkOperations(owner: NatsConnection, { name, api, login }: Path
     if (operation !== EXTENSIBLE) {
       assert.notEqual(await outcomeOf(denied, `${subject}.x`, body), errorCode, `${what}, extended`);
     }
+    if (name === "on the server") {
+      assert.equal(await outcomeOf(denied, `$JS.hub.API.${operation}`, body), "denied", what);
+    }
     assert.ok(["no responders", 10039].includes(await outcomeOf(other, subject, body)), `${what}, in another account`);
     assert.equal(await outcomeOf(allowed, subject, body), errorCode, what);
     await Promise.all([allowed.close(), denied.close()]);
