@@ -66,6 +66,28 @@ export function readConsumerConfig(
   }
 }
 
+/** Reads the configuration in a backup. As with streams, only the types and the subjects are checked. */
+export function readStoredConsumerConfig(stored: unknown): ConsumerConfig | ApiError {
+  try {
+    const { ack_policy: policy, opt_start_time: start, pause_until: until } = (stored ?? {}) as Partial<ConsumerConfig>;
+    // Earlier releases stored any time that `Date.parse` accepts, and the server itself sets `flow_control`.
+    const lenient = {
+      opt_start_time: null,
+      pause_until: null,
+      ...(policy === "flow_control" && { ack_policy: "all" }),
+    };
+    const config = read(new JsonFields({ ...stored as object, ...lenient }), {});
+    const isTime = (time: unknown) =>
+      time === undefined || (typeof time === "string" && !Number.isNaN(Date.parse(time)));
+    if (!isTime(start) || !isTime(until)) throw new WrongField(isTime(start) ? "pause_until" : "opt_start_time");
+    return filtersProblem(config) ??
+      { ...config, ...Object.fromEntries(Object.entries(stored ?? {}).filter(([, value]) => value !== null)) };
+  } catch (error) {
+    if (error instanceof WrongField) return invalidJson(error);
+    throw error;
+  }
+}
+
 function read(fields: JsonFields, limits: NonNullable<StreamConfig["consumer_limits"]>): ConsumerConfig {
   const given = {
     ...pick(TEXTS, (name) => fields.text(name)),

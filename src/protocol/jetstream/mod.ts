@@ -6,9 +6,14 @@
 export * from "./api_error.ts";
 export { parseApiTime } from "./api_time.ts";
 export { type ConsumerConfig, pauseLeft, refusalToChangeConsumer, samplePercent } from "./consumer_config.ts";
-export { changedByLimits, consumerNamesProblem, readConsumerConfig } from "./consumer_request.ts";
+export {
+  changedByLimits,
+  consumerNamesProblem,
+  readConsumerConfig,
+  readStoredConsumerConfig,
+} from "./consumer_request.ts";
 export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
-export { readStreamConfig } from "./stream_request.ts";
+export { readStoredStreamConfig, readStreamConfig } from "./stream_request.ts";
 export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
 export { headersProblem, keywordRanges } from "./header_admission.ts";
 export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";

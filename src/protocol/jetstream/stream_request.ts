@@ -5,7 +5,7 @@ import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
-import { readOrigins } from "./origins.ts";
+import { type Origins, readOrigins } from "./origins.ts";
 import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
 
@@ -34,8 +34,11 @@ export function readStreamConfig(request: unknown, surroundings: StreamSurroundi
   try {
     const fields = new JsonFields(request);
     const isPedantic = fields.flag("pedantic");
-    const config = read(fields);
-    if ("err_code" in config) return config;
+    const origins = readOrigins(fields);
+    if ("err_code" in origins) return origins;
+    const config = read(fields, origins);
+    // Go clients decode this field as a 32-bit integer.
+    if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
       retentionProblem(config) ?? mirrorProblem(config) ?? unsupportedOption(fields) ??
@@ -47,16 +50,33 @@ export function readStreamConfig(request: unknown, surroundings: StreamSurroundi
   }
 }
 
-function read(fields: JsonFields): StreamConfig | ApiError {
+/**
+ * Reads the configuration in a backup. It checks only what applying the configuration relies on, because an earlier release
+ * accepted settings that a request can no longer have.
+ */
+export function readStoredStreamConfig(stored: unknown): StreamConfig | ApiError {
+  try {
+    const fields = new JsonFields(stored);
+    // The types of all origins are checked before any origin is refused.
+    const origins = readOrigins(fields);
+    const { mirror, sources } = "err_code" in origins ? stored as Origins : origins;
+    const config = read(fields, { ...(mirror && { mirror }), ...(sources && { sources }) });
+    if (!isName(config.name)) return invalidStream("invalid stream name");
+    return config.subjects.every(isSubject) ? config : invalidStream("invalid subject");
+  } catch (error) {
+    if (error instanceof WrongField) return invalidJson(error);
+    throw error;
+  }
+}
+
+function read(fields: JsonFields, origins: Origins): StreamConfig {
   const name = fields.text("name") ?? "";
   const description = fields.text("description") ?? "";
   const subjects = fields.texts("subjects") ?? [];
   const maxAge = fields.whole("max_age") ?? 0;
   const limit = (name: (typeof LIMITS)[number]): number => Math.max(-1, fields.whole(name) || -1);
-  const origins = readOrigins(fields);
-  if ("err_code" in origins) return origins;
   const hasOrigin = origins.mirror !== undefined || origins.sources !== undefined;
-  const config: StreamConfig = {
+  return {
     name,
     ...(description === "" ? {} : { description }),
     subjects: subjects.length === 0 && !hasOrigin ? [name] : subjects,
@@ -83,9 +103,6 @@ function read(fields: JsonFields): StreamConfig | ApiError {
     ...origins,
     ...readAdditions(fields),
   };
-  // Go clients decode this field as a 32-bit integer.
-  if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
-  return config;
 }
 
 function identityProblem({ name, description = "", metadata }: StreamConfig): ApiError | undefined {

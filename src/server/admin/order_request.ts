@@ -1,5 +1,6 @@
 /** What an operator's request says, read value by value. */
 import type { Inbound } from "../../ports/message_bus.ts";
+import { parseClientJson } from "../../protocol/client_json.ts";
 
 /** The request cannot be understood; the message is for the operator. */
 export class BadOrder extends Error {
@@ -43,7 +44,18 @@ export class OrderRequest {
     return value;
   }
 
-  /** None where it is absent. */
+  /** A text that holds JSON, parsed. */
+  json(name: string): unknown {
+    const text = this.text(name);
+    try {
+      return parseClientJson(text, text.length);
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      throw new BadOrder(`"${name}" is not valid JSON: ${error.message}`);
+    }
+  }
+
+  /** Empty if the field is absent. */
   texts(name: string): readonly string[] {
     const value = this.#values[name] ?? [];
     if (Array.isArray(value) && value.every((each) => typeof each === "string")) return value;
@@ -92,9 +104,10 @@ export class OrderRequest {
   }
 }
 
+/** Only the depth is limited: the pending list of a durable may be as long as `max_payload` allows. */
 function objectIn(payload: Uint8Array): Readonly<Record<string, unknown>> | undefined {
   try {
-    const values: unknown = JSON.parse(new TextDecoder().decode(payload));
+    const values: unknown = parseClientJson(new TextDecoder().decode(payload), payload.length);
     const isObject = typeof values === "object" && values !== null && !Array.isArray(values);
     return isObject ? values as Record<string, unknown> : undefined;
   } catch {

@@ -1,10 +1,18 @@
 /**
- * Orders by which copied channels come back: a channel with its numbering, its messages piece by piece, its durables. Each
- * can be given again, to another leader, too.
+ * The admin commands that restore a backup: a channel with its numbering, its messages in batches, and its durables. Each
+ * command is idempotent, also across a change of leader.
  */
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
-import type { Operation } from "../../protocol/operations.ts";
+import {
+  APART,
+  type ApiError,
+  readStoredConsumerConfig,
+  readStoredStreamConfig,
+  settingOfNewerRelease,
+  type StreamConfig,
+} from "../../protocol/jetstream/mod.ts";
+import { type Operation, OPERATIONS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -17,12 +25,12 @@ import { commit, settle } from "../requests/mod.ts";
 import { newInbox, type OrderParts } from "./order_parts.ts";
 import { BadOrder, type OrderRequest } from "./order_request.ts";
 
-/** Above it there would soon be no whole numbers left for messages. */
+/** Leaves room for 2^52 messages before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
 
 export function restorationOrders(parts: OrderParts): Orders {
   const busy = new Set<string>();
-  /** Whoever gets no answer asks again while the first order is under way: the two would add the same. */
+  /** A client may repeat a command that is still in flight, and both would append the same messages. */
   const alone =
     (order: (request: OrderRequest) => Promise<Result>) => async (request: OrderRequest): Promise<Result> => {
       const name = request.text("channel");
@@ -41,7 +49,7 @@ export function restorationOrders(parts: OrderParts): Orders {
   };
 }
 
-/** Makes the channel, whose messages will be numbered from `after` + 1 on. */
+/** Creates the channel, whose messages will be numbered from `after` + 1 on. */
 async function create(parts: OrderParts, request: OrderRequest): Promise<Result> {
   const { machine: { state }, recorder } = parts;
   const name = request.text("channel");
@@ -52,47 +60,90 @@ async function create(parts: OrderParts, request: OrderRequest): Promise<Result>
   if (outdated !== undefined) {
     return { kind: "refused", text: `node ${JSON.stringify(outdated)} is of an older release, which has no streams` };
   }
+  const config = request.has("stream") ? valid(readStoredStreamConfig(request.json("stream"))) : undefined;
+  const setting = config && versionOf(parts) < STRICT_STREAMS_VERSION
+    ? settingOfNewerRelease(config, undefined)
+    : undefined;
+  if (setting !== undefined) {
+    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
+  }
   const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };
   if (!state.channels.has(name)) {
     const outcomes = await commit(parts, [
       { kind: "create channel", channel: name, ...last > 0 ? { last } : {} },
-      ...request.has("stream")
-        ? [{ kind: "set stream", channel: name, config: request.text("stream"), created: parts.clock.wall() } as const]
-        : [],
+      ...config === undefined ? [] : streamCreation(parts, name, config),
     ]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refusal;
   }
   const channel = state.channels.get(name);
-  // An order that comes again finds what it made.
+  // A repeated command finds the channel that it created.
   if (channel !== undefined && channel.last === last && channel.subscriptions.size === 0 && isEmpty(parts, channel)) {
     return { kind: "done", what: { incarnation: channel.incarnation } };
   }
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
 }
 
+/** A configuration is validated before it is committed, because applying it must not throw. Throws BadOrder. */
+function valid<T extends object>(config: T | ApiError): T {
+  if ("err_code" in config) throw new BadOrder(`the configuration in the backup is invalid: ${config.description}`);
+  return config;
+}
+
+function versionOf({ journal }: OrderParts): number {
+  return journal.operationsVersion ?? OPERATIONS_VERSION;
+}
+
+function setStream(parts: OrderParts, channel: string, config: StreamConfig): Operation {
+  const version = versionOf(parts);
+  return { kind: "set stream", channel, config: JSON.stringify(config), created: parts.clock.wall(), version };
+}
+
+/** Sealing sets `discard: new`, with which a new stream would not be the channel that it was. */
+function streamCreation(parts: OrderParts, channel: string, config: StreamConfig): Operation[] {
+  const isSealedChannel = config.sealed && !channel.startsWith(APART) && versionOf(parts) >= STRICT_STREAMS_VERSION;
+  return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(parts, channel, each));
+}
+
+/** A sealed stream may hold more than its limits allow. */
+function unsealed(config: StreamConfig): StreamConfig {
+  return { ...config, sealed: false, discard: "old", max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1 };
+}
+
+/** A sealed stream refuses every message, so one log entry unseals it, appends and seals it again. */
+function despiteSeal(
+  parts: OrderParts,
+  { name, stream }: Channel,
+  operations: readonly Operation[],
+): readonly Operation[] {
+  if (stream?.config.sealed !== true || stream.version < STRICT_STREAMS_VERSION) return operations;
+  return [setStream(parts, name, unsealed(stream.config)), ...operations, setStream(parts, name, stream.config)];
+}
+
 function isEmpty({ recorder }: OrderParts, { name }: Channel): boolean {
   return (recorder.channels.get(name)?.messages.count ?? 0) === 0;
 }
 
-/** Adds copied messages behind `last_seq`, as far as they are not there yet. */
+/** Appends the messages after `last_seq` that the channel does not have yet. */
 async function append(parts: OrderParts, request: OrderRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const after = request.whole("last_seq");
   const copied = messagesIn(request.bytes);
   const present = channel.last - after;
-  // What an order before this one has stored ends with the time of its last message; lost ones have none.
+  // An earlier attempt left the time of its last message, give or take a nanosecond per message. Lost messages have none.
   const time = timeOf(copied, present);
-  const isOurs = present <= copied.length && (time === 0n || time === channel.lastTimestamp);
+  const drift = Math.abs(Number(channel.lastTimestamp - time));
+  const isOurs = present <= copied.length &&
+    (time === 0n || drift <= (channel.stream === undefined ? 0 : channel.last));
   if (!isOurs) return { kind: "done", what: { shared_since: after } };
   const operations = publishes(channel, copied.slice(present));
-  const outcomes = operations.length === 0 ? [] : await commit(parts, operations);
+  const outcomes = operations.length === 0 ? [] : await commit(parts, despiteSeal(parts, channel, operations));
   const refusal = outcomes.find(isRefusal);
   if (refusal !== undefined) return refusal;
-  const [first] = outcomes;
-  const isShifted = first?.kind === "published" && first.first !== after + present + 1;
+  const first = outcomes.find((outcome) => outcome.kind === "published");
+  const isShifted = first !== undefined && first.first !== after + present + 1;
   return { kind: "done", what: isShifted ? { shared_since: after } : {} };
 }
 
@@ -101,7 +152,7 @@ interface CopiedMessage {
   readonly fields: Uint8Array;
 }
 
-/** The time that the channel has after so many of them: it does not go back. */
+/** The channel's last timestamp after the first `count` messages. It never decreases. */
 function timeOf(copied: readonly CopiedMessage[], count: number): Nanos {
   return copied.slice(0, count).reduce((most, { timestamp }) => timestamp > most ? timestamp : most, 0n);
 }
@@ -125,17 +176,18 @@ function messagesIn(bytes: Uint8Array): CopiedMessage[] {
   return messages;
 }
 
-/** One publish for those of one time. */
+/** Messages that were published together share an operation. In a stream their times differ by a nanosecond each. */
 function publishes({ name: channel, last, stream }: Channel, messages: readonly CopiedMessage[]): Operation[] {
   const subject = new TextEncoder().encode(channel);
   const operations: Operation[] = [];
-  // Messages of a stream of many subjects keep theirs, and ask for nothing that their publishers asked for.
+  // In an indexed stream messages keep their subjects, and the mark keeps their publish conditions from being checked again.
   const hasSubjects = stream?.index !== undefined;
   const markOf = (i: number) => copyMark({ origin: "backup", after: last + i, sequence: last + i + 1 });
   for (let i = 0; i < messages.length;) {
     const { timestamp: time } = messages[i]!;
     const first = i;
-    while (i < messages.length && messages[i]!.timestamp === time) i++;
+    const isNext = (step: Nanos) => step === 0n || (step === 1n && stream !== undefined);
+    for (i++; i < messages.length && isNext(messages[i]!.timestamp - messages[i - 1]!.timestamp);) i++;
     const same = messages.slice(first, i);
     const packed = hasSubjects
       ? packStored(same.map(({ fields }) => fields), same.map((_, place) => markOf(first + place)))
@@ -145,7 +197,7 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
   return operations;
 }
 
-/** A durable that waits for its client, with what that had not acknowledged. */
+/** Restores an offline durable with its unacknowledged messages. */
 async function subscribe(parts: OrderParts, request: OrderRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
@@ -158,20 +210,21 @@ async function subscribe(parts: OrderParts, request: OrderRequest): Promise<Resu
     maxInFlight: request.whole("max_inflight", 1),
     ackWaitInSecs: request.whole("ack_wait", 1),
   };
+  const config = request.has("consumer") ? valid(readStoredConsumerConfig(request.json("config"))) : undefined;
   const clientId = request.has("client_id") ? request.text("client_id") : "";
-  // Should this server fail before the others know the rest, it gets too much rather than too little.
+  // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;
   const operations = durableRestoration(parts.machine.state, clientId, shape, start, newInbox(parts));
   const placed = await placeDurable(parts, channel, operations, { lastSent, pending });
-  if (placed.kind !== "done" || !request.has("consumer")) return placed;
+  if (placed.kind !== "done" || config === undefined) return placed;
   const consumer: Operation = {
     ...{ kind: "set consumer", channel: channel.name, consumer: request.text("consumer") },
-    ...{ group: request.text("group"), config: request.text("config"), start, created: parts.clock.wall() },
+    ...{ group: request.text("group"), config: JSON.stringify(config), start, created: parts.clock.wall() },
   };
   return (await commit(parts, [consumer])).find(isRefusal) ?? placed;
 }
 
-/** Has operations make a durable that waits for its client, and tells it what it was sent before. */
+/** Commits the operations that create an offline durable, and then sets its position and its pending messages. */
 export async function placeDurable(
   parts: OrderParts,
   channel: Channel,
@@ -189,6 +242,6 @@ export async function placeDurable(
   if (subscription?.offline !== true) return { kind: "refused", text: "its client is using it already" };
   machine.recollect(subscription, lastSent, pending);
   outbound.perform(machine.takeEffects());
-  // Behind what is reported of it: when this is agreed upon the others know.
+  // This entry follows the delivery report, so the followers have the report once it commits.
   return await settle(parts, channel) ? { kind: "done" } : { kind: "gone" };
 }
