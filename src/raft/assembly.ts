@@ -117,7 +117,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       },
       decided: (entry, operations, outcomes) => context.observer?.applied(operations, outcomes, isRecovered(entry)),
       replied: (entry, keys) => isRecovered(entry) ? undefined : context.observer?.replied(keys),
-      deleting: (index) => node.noteCommitted(index),
+      deleting: (index) => node.persistCommitIndex(index),
       inherit: (payload) => context.inheritance.apply(payload, replica, snapshotter.ownSource),
       full(reason) {
         if (reason !== undefined) log.error(fullStoreText(reason));
@@ -225,7 +225,7 @@ function makeLeaderProbe(context: AssemblyContext, node: RaftNode): LeaderProbe 
   return new LeaderProbe({
     ...{ transport, clock, direct },
     leader: () => leads(node, end) ? "" : node.raft.leader,
-    heardAt: () => node.leaderHeardAt,
+    heardAt: () => node.leaderContactAt,
     gone: (leader) => node.update((raft) => raft.leaderGone(leader)),
   }, { suspicious: Math.max(100, options.heartbeatTimeout * 0.15), silenced: options.leaseTimeout * 0.9 });
 }

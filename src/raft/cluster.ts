@@ -12,7 +12,7 @@ import type { DataKind, ProposalResult, RoleChange } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
 import type { Proposals } from "./node/mod.ts";
-import { decideStart, meet, refuseApart, rejoin, repairStore } from "./start/mod.ts";
+import { decideStart, meet, refuseStandaloneStore, rejoin, repairStore } from "./start/mod.ts";
 import { Notices } from "./watch/mod.ts";
 import { assemble, type Assembly, firstMembership } from "./assembly.ts";
 import { Leadership } from "./leadership.ts";
@@ -25,7 +25,7 @@ import { Roster } from "./roster.ts";
 import { type RaftJournalStatus, statusOf } from "./status.ts";
 
 /** So long a leader may stand still before another node leads: an election takes less. */
-const STANDSTILL_MAX: Millis = 300;
+const MAX_STALL: Millis = 300;
 
 export interface ClusterEvents {
   /** This node does not lead any more. */
@@ -107,7 +107,7 @@ export class Cluster {
       message: (message) => {
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
       },
-      batchEnded: () => this.#running?.node.endAnswers(),
+      batchEnded: () => this.#running?.node.endReplies(),
       dropped: (reason) => this.#notices.dropped(reason),
       identity: () => directory.member.identity,
       isMember: (id, incarnation) => this.#roster.has(id, incarnation),
@@ -197,8 +197,8 @@ export class Cluster {
 
   /** See {@link ClusterJournal.standsStill}. */
   standsStill(since: Millis): void {
-    const lasting = this.#ports.clock.now() - since >= Math.min(STANDSTILL_MAX, this.#options.leaseTimeout / 2);
-    if (!this.#stopped) this.#running?.node.standStill(lasting);
+    const lasting = this.#ports.clock.now() - since >= Math.min(MAX_STALL, this.#options.leaseTimeout / 2);
+    if (!this.#stopped) this.#running?.node.diskStalled(lasting);
   }
 
   get clocksAgree(): boolean {
@@ -218,7 +218,7 @@ export class Cluster {
     await Promise.race([running?.applier.hold(), sleep(this.#ports.clock, 1000)]);
     try {
       running?.node.stop();
-      this.#directory.noteStopped();
+      this.#directory.markStopped();
     } catch (error) {
       this.#ports.log.error(`cluster log: this stop is not an orderly one: ${(error as Error).message}`);
     }
@@ -241,7 +241,7 @@ export class Cluster {
     this.#replica = replica;
     const directory = this.#directory;
     if (directory.member.forcing) throw new StartFailed(`${directory.path}: ${FORCING_INTERRUPTED}`);
-    if (this.#options.store.apart === true) refuseApart(directory);
+    if (this.#options.store.apart === true) refuseStandaloneStore(directory);
     const links = await this.#network.open();
     if (directory.predecessor !== undefined && !this.#hasPast) {
       // Others may not be started before this one says that it is.

@@ -23,7 +23,7 @@ import type { RequestKey } from "../protocol/request_keys.ts";
 import type { Millis } from "../protocol/units.ts";
 import { DEFAULT_LIMITS, type ProposalRefusal } from "./core/mod.ts";
 import { RaftDirectory } from "./disk/mod.ts";
-import { CommitAnswer, encodeReplies, Proposals } from "./node/mod.ts";
+import { encodeReplies, PendingCommit, Proposals } from "./node/mod.ts";
 import { Cluster } from "./cluster.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
 import { type CheckedOptions, checkOptions, type RaftOptions } from "./raft_options.ts";
@@ -89,7 +89,7 @@ export class RaftJournal implements ClusterJournal {
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
-    const answer = new CommitAnswer(batches.length);
+    const answer = new PendingCommit(batches.length);
     batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, answer));
     this.#cluster.endBatch();
     return answer.promise;
@@ -102,7 +102,7 @@ export class RaftJournal implements ClusterJournal {
       if (result.reason === "disk full" && this.#cluster.areAllDisksFull) return;
       throw refusal(result.reason);
     }
-    const answer = new CommitAnswer(1);
+    const answer = new PendingCommit(1);
     this.#proposals.add(result.first, result.term, [], answer);
     await answer.promise;
   }

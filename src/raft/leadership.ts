@@ -11,7 +11,7 @@ import { leadershipLost, type Proposals } from "./node/mod.ts";
 import type { Assembly } from "./assembly.ts";
 import type { Network } from "./network.ts";
 
-export interface LeadershipParts {
+export interface LeadershipDependencies {
   readonly clock: Clock;
   readonly network: Network;
   readonly proposals: Proposals;
@@ -30,15 +30,15 @@ const HAND_OVER_TIMEOUT: Millis = 2000;
 const YIELD_TIMEOUT: Millis = 250;
 
 export class Leadership {
-  readonly #parts: LeadershipParts;
+  readonly #parts: LeadershipDependencies;
   /** The term in which the replica was told to lead; 0: it was told to follow. */
   #servedTerm = 0;
   /** Whether the replica was told that another one hears for it what clients publish. */
-  #isSpared = false;
+  #skipsPublishes = false;
   #roleChanged: (() => void)[] = [];
   #handingOver: Promise<void> | undefined;
 
-  constructor(parts: LeadershipParts) {
+  constructor(parts: LeadershipDependencies) {
     this.#parts = parts;
   }
 
@@ -62,8 +62,8 @@ export class Leadership {
 
   /** `leading`: this node leads, and has applied its term's first entry. */
   turned(leading: boolean): void {
-    const { term, isSpared } = this.#parts.running()!.node.raft;
-    if (isSpared !== this.#isSpared) this.#parts.replica()?.spare(this.#isSpared = isSpared);
+    const { term, skipsPublishes } = this.#parts.running()!.node.raft;
+    if (skipsPublishes !== this.#skipsPublishes) this.#parts.replica()?.spare(this.#skipsPublishes = skipsPublishes);
     if (!leading || this.#servedTerm === term || this.#parts.stopped()) return;
     this.#servedTerm = term;
     void this.#begin();

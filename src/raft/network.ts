@@ -16,7 +16,7 @@ const ANY_ADDRESS = "0.0.0.0";
 const NO_OFFER = new Uint8Array(0);
 const UNSIGNED = "it was not signed with this cluster's secret";
 
-export interface NetworkParts {
+export interface NetworkDependencies {
   readonly options: CheckedOptions;
   readonly ports: RaftPorts;
   readonly nodeId: string;
@@ -50,11 +50,11 @@ export interface Links {
 }
 
 export class Network {
-  readonly #parts: NetworkParts;
+  readonly #parts: NetworkDependencies;
   readonly #buses: MessageBus[] = [];
   #links: Links | undefined;
 
-  constructor(parts: NetworkParts) {
+  constructor(parts: NetworkDependencies) {
     this.#parts = parts;
   }
 

@@ -11,7 +11,7 @@ import { type Expiry, type Outbound, pendingTimes, type Recorder, type ReplicaLi
 import type { JetStream } from "./jetstream/mod.ts";
 import type { Deliverer, Publisher, Router } from "./requests/mod.ts";
 
-export interface LeaderRoleParts {
+export interface LeaderRoleDependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
   readonly journal: Journal;
@@ -37,11 +37,11 @@ export interface LeaderRoleParts {
 }
 
 export class LeaderRole implements ReplicaListener {
-  readonly #parts: LeaderRoleParts;
+  readonly #parts: LeaderRoleDependencies;
   /** Publishes whose acknowledgements may have died with an earlier leader. */
   #unsure: PackedMessages[] = [];
 
-  constructor(parts: LeaderRoleParts) {
+  constructor(parts: LeaderRoleDependencies) {
     this.#parts = parts;
     const { journal, buffers } = parts;
     if (buffers !== undefined && isClusterJournal(journal)) journal.observe(buffers.observer);

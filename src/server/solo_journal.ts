@@ -16,10 +16,10 @@ import type { Outcome } from "../protocol/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 
 /** Messages that are applied together, at least those of one commit. */
-const GATHERED_BYTES = 4 * 1024 * 1024;
+const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 /** Commits of messages that wait for the same moment. */
-interface Gathering {
+interface Batch {
   readonly operations: Operation[];
   bytes: number;
   readonly outcomes: Awaitable<readonly Outcome[]>;
@@ -36,7 +36,7 @@ export class SoloJournal implements BaseJournal {
   #tail: Promise<unknown> | undefined;
   #stopped = false;
   readonly #gathers: boolean;
-  #gathering: Gathering | undefined;
+  #gathering: Batch | undefined;
 
   /**
    * `firstIndex`: above every index used before a restart, so that channel incarnations never repeat. `gathers`: messages
@@ -72,7 +72,7 @@ export class SoloJournal implements BaseJournal {
   }
 
   async #gather(operations: readonly Operation[], tail: Promise<unknown>): Promise<readonly Outcome[]> {
-    if (this.#gathering === undefined || this.#gathering.bytes >= GATHERED_BYTES) {
+    if (this.#gathering === undefined || this.#gathering.bytes >= MAX_BATCH_BYTES) {
       const gathered: Operation[] = [];
       const applied = tail.then(() => {
         if (this.#gathering?.operations === gathered) this.#gathering = undefined;

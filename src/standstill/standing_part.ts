@@ -8,11 +8,11 @@ import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Network } from "../ports/network.ts";
 import type { Millis } from "../protocol/units.ts";
-import { PatientFiles } from "./patient_files.ts";
-import { StandingBus } from "./standing_bus.ts";
-import { StandingClock } from "./standing_clock.ts";
-import { standingNetwork } from "./standing_network.ts";
-import { Standstill } from "./standstill.ts";
+import { StallTolerantFiles } from "./stall_tolerant_files.ts";
+import { PausableBus } from "./pausable_bus.ts";
+import { PausableClock } from "./pausable_clock.ts";
+import { pausableNetwork } from "./pausable_network.ts";
+import { DiskStall } from "./disk_stall.ts";
 
 /** A disk that is busy for less is none that people have to look at. */
 const WORTH_TELLING: Millis = 1000;
@@ -31,7 +31,7 @@ export class StandingPart {
   readonly files: Files;
   readonly network: Network;
   readonly #machine: Machine;
-  readonly #standstill: Standstill;
+  readonly #stall: DiskStall;
   readonly #failed: (reason: string) => void;
   /** Is told again and again that this part stands still, since when; what it says then goes out. */
   onStandstill: ((since: Millis) => void) | undefined;
@@ -42,10 +42,10 @@ export class StandingPart {
     const { clock, files, network } = machine;
     this.#machine = machine;
     this.#failed = failed;
-    this.#standstill = new Standstill(clock);
-    this.clock = new StandingClock(clock, this.#standstill);
-    this.network = standingNetwork(network, this.#standstill);
-    this.files = new PatientFiles(files, clock, this.#standstill, {
+    this.#stall = new DiskStall(clock);
+    this.clock = new PausableClock(clock, this.#stall);
+    this.network = pausableNetwork(network, this.#stall);
+    this.files = new StallTolerantFiles(files, clock, this.#stall, {
       hangs: (since, path) => this.#hangs(since, path),
       answers: (since) => this.#answers(since),
       failed: ({ message }: FileFailed) => this.#failed(`the disk answers again, and has failed: ${message}`),
@@ -53,12 +53,12 @@ export class StandingPart {
   }
 
   get standsStill(): boolean {
-    return this.#standstill.isOn;
+    return this.#stall.isOn;
   }
 
   /** A connection to NATS for this part. */
   connected(bus: MessageBus): MessageBus {
-    return new StandingBus(bus, this.#standstill);
+    return new PausableBus(bus, this.#stall);
   }
 
   #hangs(since: Millis, path: string): void {
@@ -70,7 +70,7 @@ export class StandingPart {
         }: this node waits for it, and others serve its clients`,
       );
     }
-    this.#standstill.despite(() => this.onStandstill?.(since));
+    this.#stall.despite(() => this.onStandstill?.(since));
   }
 
   #answers(since: Millis): void {

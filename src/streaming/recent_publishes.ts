@@ -141,7 +141,7 @@ export class RecentPublishes {
     if (this.#told !== undefined && now > this.#told.until) this.#told = undefined;
     for (let i = 0; i < this.#slabs.length && this.#slabs.length > MIN_SLABS;) {
       const slab = this.#slabs[i]!;
-      if (!this.#isSpare(slab, now)) i++;
+      if (!this.#isReusable(slab, now)) i++;
       else {
         this.#forgotten = Math.max(this.#forgotten, slab.newest);
         this.#slabs.splice(i, 1);
@@ -149,15 +149,15 @@ export class RecentPublishes {
     }
   }
 
-  #isSpare({ newest, keptUntil }: Slab, now: Millis): boolean {
+  #isReusable({ newest, keptUntil }: Slab, now: Millis): boolean {
     return newest < now - this.#span && keptUntil < now;
   }
 
   /** An empty slab: one that is out of date, else a new one. */
   #nextSlab(now: Millis): Slab {
     const { length } = this.#slabs;
-    const isSpare = (slab: Slab) => this.#isSpare(slab, now);
-    const spare = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isSpare);
+    const isReusable = (slab: Slab) => this.#isReusable(slab, now);
+    const spare = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isReusable);
     let slab: Slab;
     if (spare >= 0) {
       [slab] = this.#slabs.splice(spare, 1) as [Slab];

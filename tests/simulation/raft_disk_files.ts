@@ -45,7 +45,7 @@ export function rot(disk: RaftDisk, random: SeededRandom, open: OpenFiles = open
     );
     return true;
   } catch (error) {
-    if ((error as Error).name === "UnsoundFiles") return false;
+    if ((error as Error).name === "CorruptState") return false;
     throw error;
   }
 }

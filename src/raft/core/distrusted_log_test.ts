@@ -97,7 +97,16 @@ const fromLeader = { from: "a", incarnation: "a0", to: "c", expected: "c0", iden
 
 /** The number by which `node` asks the leader of `term`. */
 function comparisonOf(node: Node, term: number): number {
-  node.raft.step({ kind: "heartbeat", ...fromLeader, term, commit: 2, commitTerm: 1, round: 1, sentAt: 0, heir: "" });
+  node.raft.step({
+    kind: "heartbeat",
+    ...fromLeader,
+    term,
+    commit: 2,
+    commitTerm: 1,
+    round: 1,
+    sentAt: 0,
+    successor: "",
+  });
   node.perform();
   const refusal = node.take().find((message) => message.kind === "append refusal");
   assert(
@@ -157,7 +166,7 @@ Deno.test("what was acknowledged before the end was lost is not counted any more
     commitTerm: 1,
     round: 9,
     sentAt: 0,
-    heir: "",
+    successor: "",
   });
   lost.perform();
   for (const message of lost.take()) a.raft.step({ ...message, identity: a.raft.identity });

@@ -4,7 +4,7 @@ import type { PreVote, PreVoteReply, Vote, VoteReason, VoteReply } from "./messa
 import type { NodeState } from "./node_state.ts";
 
 /** Answers a pre-vote; changes neither term nor vote. */
-export function answerPreVote(state: NodeState, message: PreVote): void {
+export function handlePreVote(state: NodeState, message: PreVote): void {
   const reason = preVoteReason(state, message);
   if (reason === "leader known" && message.hint && state.leader !== state.id) {
     state.outbox.notice({ kind: "check leader", leader: state.leader });
@@ -16,29 +16,29 @@ export function answerPreVote(state: NodeState, message: PreVote): void {
 }
 
 function preVoteReason(state: NodeState, message: PreVote): VoteReason {
-  const stranger = strangerReason(state, message);
+  const stranger = ineligibleReason(state, message);
   if (stranger !== undefined) return stranger;
   if (state.leaderIsAlive && !(message.hint && state.leaderIsSuspected)) return "leader known";
   const wanted = message.term + 1;
   const voted = wanted < state.term || (wanted === state.term && state.vote !== "" && state.vote !== message.from);
   if (voted) return "voted";
-  return hasWholeLog(state, message) ? "granted" : "log older";
+  return hasUpToDateLog(state, message) ? "granted" : "log older";
 }
 
 /** Answers a vote; a granted one is saved before the answer leaves. */
-export function answerVote(state: NodeState, message: Vote): void {
+export function handleVote(state: NodeState, message: Vote): void {
   answer(state, message, "vote reply", message.term, voteReason(state, message));
 }
 
 function voteReason(state: NodeState, message: Vote): VoteReason {
   if (message.term < state.term) return "voted";
-  const stranger = strangerReason(state, message);
+  const stranger = ineligibleReason(state, message);
   if (stranger !== undefined) return stranger;
   const waived = message.transfer || (message.hint && state.leaderIsSuspected);
   if (state.leaderIsAlive && !waived) return "leader known";
   if (message.term > state.term) state.transitions.follow(message.term, "");
   if (state.vote !== "" && state.vote !== message.from) return "voted";
-  if (!hasWholeLog(state, message)) return "log older";
+  if (!hasUpToDateLog(state, message)) return "log older";
   if (state.vote === "") state.saveTerm(state.term, message.from);
   return "granted";
 }
@@ -53,10 +53,10 @@ function answer(
 ): void {
   const { guardTicks, guardLeader } = state;
   state.answer(question.from, { kind, reason, forTerm, guardTicks, guardLeader }, question.incarnation);
-  if (reason !== "granted") tellIfRemoved(state, question);
+  if (reason !== "granted") notifyIfRemoved(state, question);
 }
 
-function hasWholeLog(state: NodeState, { lastIndex, lastTerm }: PreVote | Vote): boolean {
+function hasUpToDateLog(state: NodeState, { lastIndex, lastTerm }: PreVote | Vote): boolean {
   return state.log.isUpToDate(lastIndex, lastTerm) && state.reachesRequiredEnd(lastIndex, lastTerm);
 }
 
@@ -64,7 +64,7 @@ function hasWholeLog(state: NodeState, { lastIndex, lastTerm }: PreVote | Vote):
  * Why a vote is out of the question. A node that knows the cluster's identity votes only for those that have it in their
  * logs. One that was wiped is not even asked: questions are for the incarnation that is the member.
  */
-function strangerReason(state: NodeState, message: PreVote | Vote): VoteReason | undefined {
+function ineligibleReason(state: NodeState, message: PreVote | Vote): VoteReason | undefined {
   if (state.distrustLog) return "distrusted";
   if (state.identity !== "" && message.identity !== state.identity) return "not same cluster";
   return isMemberAsked(state, message) ? undefined : "blank";
@@ -87,7 +87,7 @@ function isMemberAsked(state: NodeState, message: PreVote | Vote): boolean {
  * Tells a node that a committed entry, which it lacks, took it out of the membership. One whose place another
  * incarnation took is not told: its name is wanted, and it may ask to be taken in again.
  */
-function tellIfRemoved(state: NodeState, message: PreVote | Vote): void {
+function notifyIfRemoved(state: NodeState, message: PreVote | Vote): void {
   const { index, membership } = state.log.committedMembership;
   if (state.identity === "" || message.identity !== state.identity || message.lastIndex >= index) return;
   if (memberOf(membership, message.from) !== undefined) return;

@@ -63,13 +63,13 @@ export class Follower implements Role {
   step(message: Message): void {
     switch (message.kind) {
       case "append":
-        this.#state.hearLeader(message.from);
+        this.#state.recordLeaderContact(message.from);
         return this.#append(message);
       case "heartbeat":
-        this.#state.hearLeader(message.from);
+        this.#state.recordLeaderContact(message.from);
         return this.#heartbeat(message);
       case "snapshot announce":
-        this.#state.hearLeader(message.from);
+        this.#state.recordLeaderContact(message.from);
         return this.#announce(message);
       case "timeout now":
         if (message.from !== this.#state.leader) return;
@@ -144,7 +144,7 @@ export class Follower implements Role {
     const state = this.#state;
     const { log, outbox } = state;
     const { commit, commitTerm } = message;
-    state.hearHeir(message.heir);
+    state.learnSuccessor(message.successor);
     const held = log.termAt(commit);
     const differs = held !== undefined && commitTerm !== 0 && held !== commitTerm;
     if ((commit > log.lastIndex || differs) && message.expected === state.incarnation) {
@@ -178,7 +178,7 @@ export class Follower implements Role {
     const { snapshot } = message;
     // A snapshot holds committed entries only: those that are here already are committed as well.
     if (log.termAt(snapshot.index) === snapshot.term) state.commitThrough(snapshot.index);
-    if (snapshot.index <= log.commit) return state.answerAnnounce(message.from, false);
+    if (snapshot.index <= log.commit) return state.replyToAnnounce(message.from, false);
     if (state.installing !== undefined) return;
     state.installing = snapshot;
     state.outbox.install(message.from, snapshot);

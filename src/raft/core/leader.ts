@@ -1,7 +1,7 @@
 /** The leader: appends, replicates, commits by counting, and proves that it still leads. */
 import { AppendOrder } from "./append_order.ts";
 import { assert } from "./assert.ts";
-import { Heir } from "./heir.ts";
+import { PreferredSuccessor } from "./preferred_successor.ts";
 import { Lease } from "./lease.ts";
 import {
   type ChangeResult,
@@ -21,7 +21,7 @@ import { announce, goBack, replicate, sendEmpty } from "./replication.ts";
 import type { Grant, Role } from "./role.ts";
 import { Transfer } from "./transfer.ts";
 
-/** An heir that is alive takes over within so many ticks. */
+/** A successor that is alive takes over within so many ticks. */
 export const YIELD_TICKS = 20;
 
 export class Leader implements Role {
@@ -34,7 +34,7 @@ export class Leader implements Role {
   readonly #changes: MembershipChanges;
   readonly #transfer: Transfer;
   readonly #order: AppendOrder;
-  readonly #heir: Heir;
+  readonly #successor: PreferredSuccessor;
   #uncommittedBytes = 0;
   #established = false;
   #heartbeatAt: number;
@@ -53,7 +53,7 @@ export class Leader implements Role {
     this.#changes = new MembershipChanges(state, this);
     this.#transfer = new Transfer(state, this.peers);
     this.#order = new AppendOrder(state, this.peers);
-    this.#heir = new Heir(state, this.peers);
+    this.#successor = new PreferredSuccessor(state, this.peers);
     this.#followMembership();
   }
 
@@ -112,15 +112,15 @@ export class Leader implements Role {
   }
 
   transfer(target: NodeId | undefined): TransferResult {
-    const result = this.#transfer.start(target ?? this.#heir.present);
+    const result = this.#transfer.start(target ?? this.#successor.present);
     if (result.kind === "started") this.lease.break();
     return result;
   }
 
-  /** Hands over to `heir` before anybody was served; `unfinished`: the leader before did not hand over. */
-  yieldTo(heir: NodeId, unfinished: boolean): TransferResult {
+  /** Hands over to `successor` before anybody was served; `unfinished`: the leader before did not hand over. */
+  yieldTo(successor: NodeId, unfinished: boolean): TransferResult {
     this.lease.break();
-    return this.#transfer.start(heir, { unfinished, within: YIELD_TICKS });
+    return this.#transfer.start(successor, { unfinished, within: YIELD_TICKS });
   }
 
   requestChange(change: MembershipChange): ChangeResult {
@@ -239,13 +239,13 @@ export class Leader implements Role {
     const state = this.#state;
     this.#heartbeatAt = state.now + state.timeouts.heartbeatInterval;
     const round = this.lease.startRound(this.termCommitted);
-    const heir = this.#heir.choose();
+    const successor = this.#successor.choose();
     for (const peer of this.peers.values()) {
       // Who has lost what it acknowledged is told by what it does not have.
       const commit = Math.min(state.log.commit, Math.max(peer.match, peer.lost));
       const commitTerm = state.log.termAt(commit) ?? 0;
       peer.sentRound = round;
-      state.tell(peer.id, { kind: "heartbeat", commit, commitTerm, round, sentAt: state.now, heir });
+      state.tell(peer.id, { kind: "heartbeat", commit, commitTerm, round, sentAt: state.now, successor });
     }
     this.lease.update();
   }

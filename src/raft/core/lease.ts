@@ -58,7 +58,7 @@ export class Lease {
 
   read(read: number): void {
     if (this.#waiting.length + this.#pending.length < MAX_READS) this.#waiting.push(read);
-    else this.#state.outbox.answerRead({ read, index: undefined });
+    else this.#state.outbox.resolveRead({ read, index: undefined });
   }
 
   /** Whether reads wait for a round and none is under way for others. */
@@ -95,14 +95,14 @@ export class Lease {
     const round = majorityOf(this.#state, this.#peers, this.#round, (peer) => peer.round) ?? 0;
     while (this.#pending.length > 0 && this.#pending[0]!.round <= round) {
       const { read, index } = this.#pending.shift()!;
-      this.#state.outbox.answerRead({ read, index });
+      this.#state.outbox.resolveRead({ read, index });
     }
   }
 
   /** Reads that cannot be answered any more. */
   end(): void {
-    for (const read of this.#waiting) this.#state.outbox.answerRead({ read, index: undefined });
-    for (const { read } of this.#pending) this.#state.outbox.answerRead({ read, index: undefined });
+    for (const read of this.#waiting) this.#state.outbox.resolveRead({ read, index: undefined });
+    for (const { read } of this.#pending) this.#state.outbox.resolveRead({ read, index: undefined });
     this.#waiting = [];
     this.#pending = [];
     this.#until = 0;

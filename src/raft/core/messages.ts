@@ -70,7 +70,7 @@ export type VoteReason =
   /** The voter cannot tell that it is the member that is asked: it may have been wiped. */
   | "blank";
 
-interface VoteAnswer extends Header {
+interface VoteResponse extends Header {
   readonly reason: VoteReason;
   /** The term that was asked about. */
   readonly forTerm: number;
@@ -83,11 +83,11 @@ interface VoteAnswer extends Header {
   readonly guardLeader: NodeId;
 }
 
-export interface PreVoteReply extends VoteAnswer {
+export interface PreVoteReply extends VoteResponse {
   readonly kind: "pre-vote reply";
 }
 
-export interface VoteReply extends VoteAnswer {
+export interface VoteReply extends VoteResponse {
   readonly kind: "vote reply";
 }
 
@@ -143,7 +143,7 @@ export interface Heartbeat extends Header {
   /** The leader's tick when it was sent, echoed: extends the lease. */
   readonly sentAt: number;
   /** Who hears for all what clients publish; empty: everybody has to. */
-  readonly heir: NodeId;
+  readonly successor: NodeId;
 }
 
 export interface HeartbeatReply extends Header {

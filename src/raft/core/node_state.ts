@@ -46,8 +46,8 @@ export class NodeState {
   /** A leader of whom this node has reason to think that it is gone. */
   suspectedLeader: NodeId = "";
   /** Who hears for all others what clients publish, as the last leader said last; empty: everybody has to. */
-  heir: NodeId = "";
-  heirToldAt = -Infinity;
+  successor: NodeId = "";
+  successorNamedAt = -Infinity;
   /** This node let another one stand for election since it heard a leader. */
   gaveWay = false;
   /** Somebody answers under the name of the leader that is thought to be gone: it was started again. */
@@ -142,22 +142,22 @@ export class NodeState {
   }
 
   /** A word from `leader`, valid in the present term. */
-  hearLeader(leader: NodeId): void {
+  recordLeaderContact(leader: NodeId): void {
     this.contact = this.now;
     this.gaveWay = false;
     this.suspectedLeader = "";
     this.guardUntil = this.now + this.leaseGuard;
     this.guardLeader = leader;
     if (this.leader === leader) return;
-    this.heir = "";
+    this.successor = "";
     this.leader = leader;
     this.reportRole();
   }
 
   /** The leader says who hears what clients publish. */
-  hearHeir(heir: NodeId): void {
-    this.heir = heir;
-    this.heirToldAt = this.now;
+  learnSuccessor(successor: NodeId): void {
+    this.successor = successor;
+    this.successorNamedAt = this.now;
   }
 
   reportRole(): void {
@@ -174,7 +174,7 @@ export class NodeState {
   }
 
   /** Tells the leader that `to` is how an announced snapshot was dealt with. */
-  answerAnnounce(to: NodeId, failed: boolean): void {
+  replyToAnnounce(to: NodeId, failed: boolean): void {
     const { commit, durable } = this.log;
     this.answer(to, { kind: "snapshot reply", match: Math.min(commit, durable), failed });
   }

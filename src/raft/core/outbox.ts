@@ -70,7 +70,7 @@ export class Outbox {
     this.#roleChange = change;
   }
 
-  answerRead(result: ReadResult): void {
+  resolveRead(result: ReadResult): void {
     this.#reads.push(result);
   }
 

@@ -147,8 +147,8 @@ export class Progress {
       if (match >= this.lost) this.lost = 0;
     }
     // Who has to hear of a loss says by this what is left, not that it has heard.
-    const isToHear = this.lost > 0 && this.probing;
-    if (this.state === "probe" && !isToHear) this.#replicate();
+    const awaitsLossNotice = this.lost > 0 && this.probing;
+    if (this.state === "probe" && !awaitsLossNotice) this.#replicate();
     else if (this.state === "snapshot" && match >= this.announced!.index) this.#replicate();
     this.next = Math.max(this.next, this.match + 1);
     return news;

@@ -2,9 +2,9 @@
 import { ApplyQueue } from "./apply_queue.ts";
 import { assert } from "./assert.ts";
 import { Candidate } from "./candidate.ts";
-import { answerPreVote, answerVote } from "./elections.ts";
+import { handlePreVote, handleVote } from "./elections.ts";
 import { Follower } from "./follower.ts";
-import { HEARING_TICKS } from "./heir.ts";
+import { BUFFERING_TICKS } from "./preferred_successor.ts";
 import { Leader } from "./leader.ts";
 import type { LogEnd } from "./log_end.ts";
 import { type ChangeResult, isSameNode, memberOf, type MembershipChange, type NodeId, votersOf } from "./membership.ts";
@@ -63,8 +63,8 @@ export class Raft {
     if (message.to !== state.id || message.from === state.id) return;
     if (!isOfSameCluster(state, message)) return;
     if (message.expected !== "" && message.expected !== state.incarnation) return;
-    if (message.kind === "pre-vote") return answerPreVote(state, message);
-    if (message.kind === "vote") return answerVote(state, message);
+    if (message.kind === "pre-vote") return handlePreVote(state, message);
+    if (message.kind === "vote") return handleVote(state, message);
     if (message.kind === "goodbye") return this.#goodbye(message);
     if (message.kind === "removed") return this.#removed(message);
     if (message.term < state.term) {
@@ -109,7 +109,7 @@ export class Raft {
   read(): number {
     const read = ++this.#lastRead;
     const leader = this.#leader;
-    if (leader === undefined) this.#state.outbox.answerRead({ read, index: undefined });
+    if (leader === undefined) this.#state.outbox.resolveRead({ read, index: undefined });
     else leader.lease.read(read);
     return read;
   }
@@ -120,19 +120,19 @@ export class Raft {
   }
 
   /** Whether another follower hears for this one what clients publish. */
-  get isSpared(): boolean {
-    const { role, leader, heir, id } = this.#state;
-    return role instanceof Follower && leader !== "" && heir !== "" && heir !== id;
+  get skipsPublishes(): boolean {
+    const { role, leader, successor, id } = this.#state;
+    return role instanceof Follower && leader !== "" && successor !== "" && successor !== id;
   }
 
   /**
    * A new leader lets another lead that has heard for it what clients published before; `false`: it has heard that itself.
    */
   yield(): boolean {
-    const { now, id, heir, heirToldAt } = this.#state;
-    this.#state.heir = "";
-    if (heir === "" || heir === id || now - heirToldAt >= HEARING_TICKS) return false;
-    return this.#leader?.yieldTo(heir, !this.#wasHandedOver).kind === "started";
+    const { now, id, successor, successorNamedAt } = this.#state;
+    this.#state.successor = "";
+    if (successor === "" || successor === id || now - successorNamedAt >= BUFFERING_TICKS) return false;
+    return this.#leader?.yieldTo(successor, !this.#wasHandedOver).kind === "started";
   }
 
   /** Asks for a change of membership; only at the leader. */
@@ -177,7 +177,7 @@ export class Raft {
    */
   mayInstall(snapshot: SnapshotMark): boolean {
     const may = this.#applyQueue.mayInstall(snapshot);
-    if (!may) this.#answerAnnounce(false);
+    if (!may) this.#replyToAnnounce(false);
     return may;
   }
 
@@ -185,13 +185,13 @@ export class Raft {
   snapshotInstalled(snapshot: SnapshotMark): void {
     this.#applyQueue.installed(snapshot);
     if (this.#state.role instanceof Follower) this.#state.role.restart();
-    this.#answerAnnounce(false);
+    this.#replyToAnnounce(false);
   }
 
   /** It could not be had, or is no longer of use. */
   snapshotFailed(): void {
     this.#applyQueue.installFailed();
-    this.#answerAnnounce(true);
+    this.#replyToAnnounce(true);
   }
 
   /** Twice NATS found no listener on the subject of `leader`. */
@@ -292,7 +292,7 @@ export class Raft {
   }
 
   /** A leader with little under way: the client that waits for it gains by every step that is done at once. */
-  get isCalmLeader(): boolean {
+  get isLightlyLoadedLeader(): boolean {
     return this.#leader?.isCalm ?? false;
   }
 
@@ -408,9 +408,9 @@ export class Raft {
   }
 
   /** Tells the leader how the installation went. */
-  #answerAnnounce(failed: boolean): void {
+  #replyToAnnounce(failed: boolean): void {
     const { leader, id } = this.#state;
-    if (leader !== "" && leader !== id) this.#state.answerAnnounce(leader, failed);
+    if (leader !== "" && leader !== id) this.#state.replyToAnnounce(leader, failed);
   }
 
   /** Cuts away what snapshot and followers can spare. */

@@ -115,7 +115,7 @@ Deno.test("two leaders in one term are a bug, and end the process", () => {
     commitTerm: 0,
     round: 1,
     sentAt: 0,
-    heir: "",
+    successor: "",
   };
   assert.throws(() => a.raft.step(message), RaftBug);
 });

@@ -20,7 +20,7 @@ Deno.test("entries of a disk that went back in time are not committed on the lea
     term: 3,
   } as const;
   // This node had acknowledged entries 2 to 4 of term 2 in their place.
-  c.raft.step({ kind: "heartbeat", ...header, commit: 4, commitTerm: 2, round: 1, sentAt: 0, heir: "" });
+  c.raft.step({ kind: "heartbeat", ...header, commit: 4, commitTerm: 2, round: 1, sentAt: 0, successor: "" });
   c.perform();
   assert.equal(c.raft.status().commit, 1);
   assert.ok(c.raft.distrustsLog, "it may have voted for somebody since");

@@ -9,8 +9,8 @@ import type { CheckedOptions } from "../raft_options.ts";
 import { type Snapshot, Snapshots } from "../snapshots/mod.ts";
 
 /** What is wrong with a node's files: `message` names the file and, where there is one, the offset. */
-export class UnsoundFiles extends Error {
-  override readonly name = "UnsoundFiles";
+export class CorruptState extends Error {
+  override readonly name = "CorruptState";
 }
 
 export interface NodeFiles {
@@ -28,7 +28,7 @@ export interface Expected {
   readonly log: boolean;
 }
 
-/** Opens what is in `directory`, made when missing. Throws UnsoundFiles; FileFailed when it cannot even be looked at. */
+/** Opens what is in `directory`, made when missing. Throws CorruptState; FileFailed when it cannot even be looked at. */
 export function openNodeFiles(
   files: Files,
   directory: string,
@@ -37,13 +37,13 @@ export function openNodeFiles(
   report: (line: string) => void,
 ): NodeFiles {
   if (expected.log && !holdsLog(files, directory) && !holdsSnapshot(files, directory)) {
-    throw new UnsoundFiles(`cluster log ${directory}/log is empty, although this node is a member of a cluster`);
+    throw new CorruptState(`cluster log ${directory}/log is empty, although this node is a member of a cluster`);
   }
   if (!files.exists(`${directory}/vote`) && holdsLog(files, directory)) {
-    throw new UnsoundFiles(`${directory}/vote, which holds term and vote, is missing`);
+    throw new CorruptState(`${directory}/vote, which holds term and vote, is missing`);
   }
   const vote = checked(() => new HardStateFile(files, `${directory}/vote`));
-  if (vote.wasDamaged) {
+  if (vote.wasRepaired) {
     report(`one of the two copies in ${directory}/vote was damaged, and is made anew from the other`);
   }
   let wal: Wal | undefined;
@@ -77,17 +77,17 @@ function holdsSnapshot(files: Files, directory: string): boolean {
 function checkTogether(wal: Wal, snapshot: Snapshot | undefined, directory: string): void {
   if (wal.damage !== undefined) {
     const { path, offset, reason } = wal.damage;
-    throw new UnsoundFiles(`cluster log ${path} is damaged at offset ${offset}: ${reason}`);
+    throw new CorruptState(`cluster log ${path} is damaged at offset ${offset}: ${reason}`);
   }
   const behind = snapshot?.mark.index ?? 0;
   if (wal.baseIndex > behind) {
-    throw new UnsoundFiles(
+    throw new CorruptState(
       `cluster log ${wal.directory} begins after entry ${wal.baseIndex}, but no snapshot up to there can be read in ` +
         `${directory}/snapshots`,
     );
   }
   if (wal.lastIndex < wal.commitHint && wal.lastIndex < behind) {
-    throw new UnsoundFiles(
+    throw new CorruptState(
       `cluster log ${wal.directory} ends at entry ${wal.lastIndex} although entry ${wal.commitHint} was committed`,
     );
   }
@@ -98,8 +98,8 @@ function checked<T>(run: () => T): T {
   try {
     return run();
   } catch (error) {
-    if (error instanceof FileFailed && error.code === "other") throw new UnsoundFiles(error.message, { cause: error });
-    if (error instanceof Malformed) throw new UnsoundFiles(error.message, { cause: error });
+    if (error instanceof FileFailed && error.code === "other") throw new CorruptState(error.message, { cause: error });
+    if (error instanceof Malformed) throw new CorruptState(error.message, { cause: error });
     throw error;
   }
 }

@@ -17,7 +17,7 @@ import { type MemberRecord, newMember, readMember, writeMember } from "../member
 import type { CheckedOptions } from "../raft_options.ts";
 import { chooseSnapshot, type Snapshot, type Snapshots } from "../snapshots/mod.ts";
 import { summarize } from "./log_summary.ts";
-import { holdsLog, type NodeFiles, openNodeFiles, UnsoundFiles } from "./node_files.ts";
+import { CorruptState, holdsLog, type NodeFiles, openNodeFiles } from "./node_files.ts";
 import { copyMemberFile, emptyQuarantine, quarantinePath, quarantineState, STATE_FILES } from "./quarantine.ts";
 import { StartReport } from "./start_report.ts";
 
@@ -212,7 +212,7 @@ export class RaftDirectory {
   }
 
   /** Says that this stop is an orderly one. */
-  noteStopped(): void {
+  markStopped(): void {
     if (this.#stateLoss === undefined) this.updateMember({ stopped: true });
   }
 
@@ -259,12 +259,12 @@ export class RaftDirectory {
       if (known !== undefined) return known;
     } catch (error) {
       if (!(error instanceof FileFailed) || error.code !== "other") throw error;
-      return noteLoss(error.message, DAMAGE_REMEDY);
+      return noteLoss(error.message, CORRUPTION_REMEDY);
     }
     if (this.#options.predecessors?.isIn(this.path) === true) return undefined;
     const left = STATE_FILES.filter((name) => files.exists(`${this.path}/${name}`));
     if (left.length > 0) {
-      return noteLoss(`${this.path} holds ${left.join(", ")}, but the file member is missing`, DAMAGE_REMEDY);
+      return noteLoss(`${this.path} holds ${left.join(", ")}, but the file member is missing`, CORRUPTION_REMEDY);
     }
     if (!store.recovered) return undefined;
     const text = `streaming state was recovered but cluster log path ${JSON.stringify(logPath)} is empty`;
@@ -287,7 +287,7 @@ export class RaftDirectory {
     if (known?.renewal === "due") {
       this.#stateLoss = {
         text: `${this.path}: ${DIVERGED_TEXT}`,
-        remedy: DAMAGE_REMEDY,
+        remedy: CORRUPTION_REMEDY,
         identity: this.#member.identity,
       };
       return;
@@ -296,8 +296,8 @@ export class RaftDirectory {
       if (known?.settingAside === true) this.#openEmpty();
       else this.#openFiles(expectsLog);
     } catch (error) {
-      if (!(error instanceof UnsoundFiles)) throw error;
-      this.#stateLoss = { text: error.message, remedy: DAMAGE_REMEDY, identity: this.#member.identity };
+      if (!(error instanceof CorruptState)) throw error;
+      this.#stateLoss = { text: error.message, remedy: CORRUPTION_REMEDY, identity: this.#member.identity };
       this.report.read(`${this.path}: node ${this.#member.nodeId}`);
       return;
     }
@@ -377,7 +377,7 @@ export class RaftDirectory {
 }
 
 const DIVERGED_TEXT = "the state of this node had gone its own way, and is not used any more";
-const DAMAGE_REMEDY =
+const CORRUPTION_REMEDY =
   "Where other nodes have everything, move this directory and the store's away: this one then joins them anew. Where there " +
   "are none, keep both: started without -clustered, and with server.dat removed, it goes on with what its store has.";
 const LOST_REMEDY =

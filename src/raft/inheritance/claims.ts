@@ -22,7 +22,7 @@ export function claimOf({ inheritance }: MemberRecord, predecessor: Predecessor 
 }
 
 /** Whose log counts, as far as can be told. */
-export interface Heir {
+export interface PreferredSuccessor {
   readonly nodeId: string;
   /** The members of the former cluster, by that log. */
   readonly members: readonly string[];
@@ -33,7 +33,9 @@ export interface Heir {
 }
 
 /** Of those that are there, this node the first of them, the one with the furthest log; where several have it, the first. */
-export function chooseHeir(present: Iterable<Claim & { readonly nodeId: string }>): Heir | undefined {
+export function chooseSuccessor(
+  present: Iterable<Claim & { readonly nodeId: string }>,
+): PreferredSuccessor | undefined {
   const claims = [...present].filter(({ inheritance }) => inheritance === OPEN);
   const [first] = claims;
   if (first === undefined) return undefined;

@@ -7,9 +7,9 @@ import type { Log } from "../../ports/log.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
-import { chooseHeir, type Claim, type Heir } from "./claims.ts";
+import { chooseSuccessor, type Claim, type PreferredSuccessor } from "./claims.ts";
 
-export interface FoundingParts {
+export interface FoundingDependencies {
   readonly self: Claim & { readonly nodeId: string };
   readonly discovery: Discovery;
   readonly clock: Clock;
@@ -29,31 +29,31 @@ const REPORT_INTERVAL: Millis = 10_000;
  * Answers which nodes found the cluster; none where it exists and this node only has to be heard. `undefined`: stopped
  * meanwhile.
  */
-export async function findFounders(parts: FoundingParts): Promise<readonly string[] | undefined> {
+export async function findFounders(parts: FoundingDependencies): Promise<readonly string[] | undefined> {
   const { self, discovery, clock } = parts;
   const end = clock.now() + ABSENCE_TIMEOUT;
   let reportAt = end;
   while (!parts.stopped()) {
-    const isEnough = (found: ReadonlyMap<string, Presence>) => heirAmong(self, found).missing.length === 0;
+    const isEnough = (found: ReadonlyMap<string, Presence>) => successorAmong(self, found).missing.length === 0;
     const found = await discovery.survey(SURVEY_DURATION, isEnough);
     const settled = [...found.values()].filter(({ identity }) => identity !== "");
     if (settled.some(({ inheritance }) => inheritance !== 0)) return [];
     const other = settled.find(({ nodeId, leader }) => leader === nodeId);
     if (other !== undefined) throw new StartFailed(otherClusterText(other.nodeId));
-    const heir = heirAmong(self, found);
+    const successor = successorAmong(self, found);
     const hasWaited = clock.now() >= end;
-    if (heir.missing.length === 0 || (heir.isCertain && hasWaited)) return [...heir.members].sort();
+    if (successor.missing.length === 0 || (successor.isCertain && hasWaited)) return [...successor.members].sort();
     if (clock.now() >= reportAt) {
       reportAt = clock.now() + REPORT_INTERVAL;
-      parts.log.notice(waitingText(heir));
+      parts.log.notice(waitingText(successor));
     }
     await sleep(clock, hasWaited ? SURVEY_INTERVAL : FIRST_INTERVAL);
   }
   return undefined;
 }
 
-function heirAmong(self: FoundingParts["self"], found: ReadonlyMap<string, Presence>): Heir {
-  return chooseHeir([self, ...found.values()])!;
+function successorAmong(self: FoundingDependencies["self"], found: ReadonlyMap<string, Presence>): PreferredSuccessor {
+  return chooseSuccessor([self, ...found.values()])!;
 }
 
 /** This node may be the last that knows the former state: that must not get lost on joining. */
@@ -65,7 +65,7 @@ function otherClusterText(leader: string): string {
     "to do without it, move this node's directories away";
 }
 
-export function waitingText({ members, missing }: Heir): string {
+export function waitingText({ members, missing }: PreferredSuccessor): string {
   return `the state of the Go cluster ${members.join(", ")} is taken over once a majority of these nodes is there: ` +
     `waiting for ${missing.join(", ")}, where this server has to run, too`;
 }

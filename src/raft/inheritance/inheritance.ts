@@ -13,12 +13,12 @@ import type { Millis } from "../../protocol/units.ts";
 import type { Message } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
-import { chooseHeir, claimOf, type Heir, SETTLED } from "./claims.ts";
+import { chooseSuccessor, claimOf, type PreferredSuccessor, SETTLED } from "./claims.ts";
 import { waitingText } from "./founding.ts";
 import { InheritedEntry } from "./inherited_entry.ts";
 import { inheritedMessages } from "./inherited_messages.ts";
 
-export interface InheritanceParts {
+export interface InheritanceDependencies {
   readonly directory: RaftDirectory;
   readonly clock: Clock;
   readonly log: Log;
@@ -26,7 +26,7 @@ export interface InheritanceParts {
 }
 
 /** What a leader needs to bring it in. */
-export interface LeaderParts {
+export interface LeaderDependencies {
   readonly discovery: Discovery;
   readonly replica: Replica;
   /** Answers whether it was taken. */
@@ -46,12 +46,12 @@ const LARGEST_ENTRY = 60 * 1024 * 1024;
 const RETRY_INTERVAL: Millis = 1000;
 
 export class Inheritance {
-  readonly #parts: InheritanceParts;
+  readonly #parts: InheritanceDependencies;
   /** Nodes that know of it. */
   readonly #knowing = new Set<string>();
   #ended: (() => void)[] = [];
 
-  constructor(parts: InheritanceParts) {
+  constructor(parts: InheritanceDependencies) {
     this.#parts = parts;
   }
 
@@ -78,24 +78,24 @@ export class Inheritance {
   }
 
   /** This node leads: before it serves clients the state has to be there. Answers whether it is. */
-  async settle(leader: LeaderParts): Promise<boolean> {
+  async settle(leader: LeaderDependencies): Promise<boolean> {
     const { directory, clock, log } = this.#parts;
     const { member, predecessor } = directory;
     let reportAt = 0;
     while (this.isOpen && !leader.isOver()) {
       const self = { nodeId: member.nodeId, ...claimOf(directory.member, predecessor) };
-      const heirAmong = (found: ReadonlyMap<string, Presence>) => chooseHeir([self, ...found.values()])!;
-      const heir: Heir = heirAmong(
-        await leader.discovery.survey(SURVEY_DURATION, (found) => heirAmong(found).missing.length === 0),
+      const successorAmong = (found: ReadonlyMap<string, Presence>) => chooseSuccessor([self, ...found.values()])!;
+      const successor: PreferredSuccessor = successorAmong(
+        await leader.discovery.survey(SURVEY_DURATION, (found) => successorAmong(found).missing.length === 0),
       );
       if (leader.isOver()) break;
-      if (!heir.isCertain) {
-        if (clock.now() >= reportAt) log.notice(waitingText(heir));
+      if (!successor.isCertain) {
+        if (clock.now() >= reportAt) log.notice(waitingText(successor));
         if (clock.now() >= reportAt) reportAt = clock.now() + REPORT_INTERVAL;
         await sleep(clock, SURVEY_INTERVAL);
-      } else if (heir.nodeId !== member.nodeId) {
-        log.notice(`node ${JSON.stringify(heir.nodeId)} holds the furthest log of the Go cluster: it is to lead`);
-        await leader.handOver(heir.nodeId);
+      } else if (successor.nodeId !== member.nodeId) {
+        log.notice(`node ${JSON.stringify(successor.nodeId)} holds the furthest log of the Go cluster: it is to lead`);
+        await leader.handOver(successor.nodeId);
         if (!leader.isOver()) await sleep(clock, SURVEY_INTERVAL);
       } else {
         const ended = new Promise<void>((resolve) => this.#ended.push(resolve));

@@ -23,7 +23,7 @@ export interface LinkPorts {
   readonly encrypted: boolean;
 }
 
-export interface DirectLinksParts extends LinkPorts {
+export interface DirectLinksDependencies extends LinkPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -84,7 +84,7 @@ const MAX_PEERS = 100;
 const ACCEPT_PAUSE: Millis = 1000;
 
 export class DirectLinks {
-  readonly #parts: DirectLinksParts;
+  readonly #parts: DirectLinksDependencies;
   readonly #key: LinkKey;
   readonly #peers = new Map<string, Peer>();
   readonly #refusals: LimitedLog;
@@ -96,7 +96,7 @@ export class DirectLinks {
   /** What this node tells of itself with its presence. */
   offer: Uint8Array;
 
-  constructor(parts: DirectLinksParts) {
+  constructor(parts: DirectLinksDependencies) {
     this.#parts = parts;
     this.#key = new LinkKey(parts.random);
     this.#refusals = new LimitedLog(parts.log, parts.clock, "refused direct links");

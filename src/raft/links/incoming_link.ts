@@ -8,7 +8,7 @@ import type { RecordSeal } from "./record_seal.ts";
 const YIELD_BYTES = 256 * 1024;
 const ANSWER = new Uint8Array(1);
 
-export interface IncomingLinkParts {
+export interface IncomingLinkDependencies {
   readonly connection: Connection;
   readonly clock: Clock;
   /** Absent where the link is not encrypted. */
@@ -22,11 +22,11 @@ export interface IncomingLinkParts {
 }
 
 export class IncomingLink {
-  readonly #parts: IncomingLinkParts;
+  readonly #parts: IncomingLinkDependencies;
   #isClosed = false;
   #isAnswering = false;
 
-  constructor(parts: IncomingLinkParts) {
+  constructor(parts: IncomingLinkDependencies) {
     this.#parts = parts;
     void this.#read();
   }

@@ -9,7 +9,7 @@ import type { RecordSeal } from "./record_seal.ts";
 const MAX_WAITING = 8 * 1024 * 1024;
 const QUESTION = new Uint8Array(0);
 
-export interface OutgoingLinkParts {
+export interface OutgoingLinkDependencies {
   readonly connection: Connection;
   readonly clock: Clock;
   /** Absent where the link is not encrypted. */
@@ -19,14 +19,14 @@ export interface OutgoingLinkParts {
 }
 
 export class OutgoingLink {
-  readonly #parts: OutgoingLinkParts;
+  readonly #parts: OutgoingLinkDependencies;
   #filling = new FrameBuffer();
   #sending = new FrameBuffer();
   #isWriting = false;
   #isClosed = false;
   #askedAt: Millis | undefined;
 
-  constructor(parts: OutgoingLinkParts) {
+  constructor(parts: OutgoingLinkDependencies) {
     this.#parts = parts;
     void this.#read();
   }

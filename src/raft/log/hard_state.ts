@@ -23,7 +23,7 @@ const FORMAT = 1;
 export class HardStateFile {
   readonly #file: OpenFile;
   /** One of the copies could not be read, and was made anew from the other one. */
-  readonly wasDamaged: boolean;
+  readonly wasRepaired: boolean;
   #counter = 0;
   #state: SavedVote = { term: 0, vote: "" };
 
@@ -32,7 +32,7 @@ export class HardStateFile {
     if (!files.exists(path)) create(files, path);
     this.#file = files.open(path, { mode: "existing" });
     try {
-      this.wasDamaged = this.#recover(path);
+      this.wasRepaired = this.#recover(path);
     } catch (cause) {
       this.#file.close();
       throw cause;
@@ -75,8 +75,8 @@ export class HardStateFile {
 
   #rewrite(): void {
     const bytes = encode(this.#counter, this.#state);
-    const damagedFirst = decode(this.#read(0))?.counter !== this.#counter;
-    for (const at of damagedFirst ? [0, SECOND_COPY_AT] : [SECOND_COPY_AT, 0]) {
+    const isFirstCorrupt = decode(this.#read(0))?.counter !== this.#counter;
+    for (const at of isFirstCorrupt ? [0, SECOND_COPY_AT] : [SECOND_COPY_AT, 0]) {
       this.#file.writeAt(bytes, at);
       this.#file.syncNow();
     }

@@ -46,10 +46,10 @@ Deno.test("one damaged copy loses nothing, two are told", () => {
     file.writeAt(Uint8Array.of(0xff, 0xff), at + 20);
     file.close();
   };
-  assert.equal(new HardStateFile(files, "/raft/vote").wasDamaged, false);
+  assert.equal(new HardStateFile(files, "/raft/vote").wasRepaired, false);
   damage(0);
   const mended = new HardStateFile(files, "/raft/vote");
-  assert.deepEqual([mended.state, mended.wasDamaged], [{ term: 7, vote: "b" }, true]);
+  assert.deepEqual([mended.state, mended.wasRepaired], [{ term: 7, vote: "b" }, true]);
   damage(4096);
   assert.deepEqual(new HardStateFile(files, "/raft/vote").state, { term: 7, vote: "b" });
   damage(0);

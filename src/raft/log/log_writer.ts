@@ -77,7 +77,7 @@ export class LogWriter {
   }
 
   /** Up to here the log on the disk holds what the core goes by: beyond, on a full disk, there may be what it took back. */
-  get settledThrough(): number {
+  get writtenThrough(): number {
     const waiting = this.#queue.find(({ entries, restartLogAt }) => entries.length > 0 || restartLogAt !== undefined);
     if (waiting === undefined) return Infinity;
     return waiting.restartLogAt === undefined ? waiting.entries[0]!.index - 1 : 0;
@@ -96,7 +96,7 @@ export class LogWriter {
   sync(blocking: boolean): void {
     if (this.#stopped || this.#written === this.#durable || this.#syncing) return;
     if (!this.#mustSync) return this.#tell(this.#written);
-    if (!blocking || !this.#mayBlock()) return void this.#syncBeside();
+    if (!blocking || !this.#mayBlock()) return void this.#syncInBackground();
     this.#membersChanged = false;
     try {
       this.#block(() => this.#wal.syncNow());
@@ -110,7 +110,7 @@ export class LogWriter {
   #block(sync: () => void): void {
     const begun = this.#clock.now();
     sync();
-    this.#noteSync(begun);
+    this.#recordSyncTime(begun);
     this.#averageSync += (this.#lastSync - this.#averageSync) * (this.#averageSync > MAX_BLOCKING_SYNC ? 0.5 : 0.125);
   }
 
@@ -118,8 +118,8 @@ export class LogWriter {
    * Notes how far the log is durable and committed, and makes room for more. To be called now and then. Throws FileFailed.
    */
   maintain(commit: number): void {
-    this.#wal.mark(Math.min(commit, this.settledThrough));
-    if (this.#sync && this.#disk === "ok") this.#wal.fillAhead();
+    this.#wal.mark(Math.min(commit, this.writtenThrough));
+    if (this.#sync && this.#disk === "ok") this.#wal.preallocate();
   }
 
   /** Blocks until everything written is durable; for an orderly end. */
@@ -130,7 +130,7 @@ export class LogWriter {
     if (this.#wal.damage !== undefined) return;
     this.#wal.syncNow();
     this.#wal.mark(0);
-    this.#wal.cutFilling();
+    this.#wal.trimPreallocation();
   }
 
   /** Nothing is written any more. */
@@ -198,7 +198,7 @@ export class LogWriter {
     });
   }
 
-  async #syncBeside(): Promise<void> {
+  async #syncInBackground(): Promise<void> {
     this.#syncing = true;
     try {
       while (this.#mustSync && !this.#stopped) {
@@ -206,7 +206,7 @@ export class LogWriter {
         this.#membersChanged = false;
         const begun = this.#clock.now();
         await this.#wal.sync();
-        this.#noteSync(begun);
+        this.#recordSyncTime(begun);
         if (!this.#stopped) this.#tell(written);
       }
     } catch (error) {
@@ -217,7 +217,7 @@ export class LogWriter {
     if (!this.#stopped && this.#written > this.#durable) this.#tell(this.#written);
   }
 
-  #noteSync(begun: Millis): void {
+  #recordSyncTime(begun: Millis): void {
     const took = this.#clock.now() - begun;
     this.#lastSync = took;
     if (took > SLOW_SYNC) this.#events.slow(took);

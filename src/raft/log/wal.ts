@@ -11,7 +11,7 @@ import { WalCache, type WalEntry } from "./wal_cache.ts";
 import { BASE, ENTRY, MARK, recordSize, RESTART, SEGMENT_HEADER, writeRecord } from "./wal_format.ts";
 import type { WalIndex } from "./wal_index.ts";
 import { readRun } from "./wal_reader.ts";
-import { lossOf, recoverWal, type WalDamage } from "./wal_recovery.ts";
+import { lossOf, recoverWal, type WalCorruption } from "./wal_recovery.ts";
 import { type Segment, WalSegments } from "./wal_segments.ts";
 
 export type { WalEntry } from "./wal_cache.ts";
@@ -30,11 +30,11 @@ export interface WalOptions {
 /** A new segment begins behind this many bytes, unless the options say otherwise. */
 export const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** Room for the bytes of a write: so much at first; more than the second is given back when little is written again. */
-const ROOM = 64 * 1024, KEPT_ROOM = 1024 * 1024;
+const BUFFER_BYTES = 64 * 1024, MAX_IDLE_BUFFER_BYTES = 1024 * 1024;
 const NO_PAYLOAD = new Uint8Array(0);
 
 export class Wal {
-  readonly damage: WalDamage | undefined;
+  readonly damage: WalCorruption | undefined;
   /**
    * Set if the log is readable but may have lost its newest synced records. The caller must persist that fact before it
    * writes to the log, because the next sync moves the watermark.
@@ -61,7 +61,7 @@ export class Wal {
   #failed: unknown;
   #isClosed = false;
   #commit: number;
-  #slab = new Uint8Array(ROOM);
+  #slab = new Uint8Array(BUFFER_BYTES);
 
   /** Opens the log in `directory`, made when missing. Throws FileFailed; damage is told by {@link damage}. */
   constructor(files: Files, readonly directory: string, readonly options: WalOptions) {
@@ -79,7 +79,7 @@ export class Wal {
     this.endedInZeros = last !== undefined && last.end > last.size;
     this.#cache = new WalCache(options.cacheEntries ?? 512);
     this.#segments = new WalSegments(files, directory, recovered.segments);
-    if (this.damage === undefined) this.#settleRecovered();
+    if (this.damage === undefined) this.#syncRecovered();
   }
 
   get baseIndex(): number {
@@ -180,8 +180,8 @@ export class Wal {
     }
     const start = segment.size;
     this.#write(segment, slab.subarray(0, at), chain, durably);
-    this.#noteEntries(entries, stored, segment.number, start);
-    if (durably) this.#noteSynced(segment, segment.size);
+    this.#indexEntries(entries, stored, segment.number, start);
+    if (durably) this.#advanceSynced(segment, segment.size);
   }
 
   /** Blocks until everything written is durable, marks too. Throws FileFailed; the log is dead then. */
@@ -196,7 +196,7 @@ export class Wal {
       throw cause;
     }
     this.#cuttingOff = false;
-    this.#noteSynced(segment, upTo);
+    this.#advanceSynced(segment, upTo);
   }
 
   /** As {@link syncNow} without blocking; what is written meanwhile needs another sync. One at a time. */
@@ -238,15 +238,15 @@ export class Wal {
     return this.#segments.tidy();
   }
 
-  /** See {@link WalSegments.fillAhead}. Throws FileFailed, but not for want of room. */
-  fillAhead(): void {
-    if (this.damage === undefined && this.#failed === undefined) this.#segments.fillAhead();
+  /** See {@link WalSegments.preallocate}. Throws FileFailed, but not for want of room. */
+  preallocate(): void {
+    if (this.damage === undefined && this.#failed === undefined) this.#segments.preallocate();
   }
 
   /** Leaves nothing behind the last record; not durable. Throws FileFailed. */
-  cutFilling(): void {
+  trimPreallocation(): void {
     const { active } = this.#segments;
-    if (active !== undefined && this.#failed === undefined) this.#segments.cutFilling(active);
+    if (active !== undefined && this.#failed === undefined) this.#segments.trimPreallocation(active);
   }
 
   /** Entries are read from the disk from now on; those to come are kept again. */
@@ -268,7 +268,7 @@ export class Wal {
   }
 
   /** What was read may never have been synced by the process that wrote it: sync it before anything builds on it. */
-  #settleRecovered(): void {
+  #syncRecovered(): void {
     const active = this.#segments.active;
     if (active === undefined) return;
     active.file.syncNow();
@@ -287,11 +287,11 @@ export class Wal {
     } finally {
       this.#syncing = undefined;
     }
-    if (segment === this.#segments.active && !this.#isClosed) this.#noteSynced(segment, upTo);
+    if (segment === this.#segments.active && !this.#isClosed) this.#advanceSynced(segment, upTo);
   }
 
   /** The watermark leaves out trailing marks, whose loss is harmless. */
-  #noteSynced(segment: Segment, upTo: number): void {
+  #advanceSynced(segment: Segment, upTo: number): void {
     this.#synced = Math.max(this.#synced, upTo);
     this.#watermark.record(segment.number, Math.min(this.#synced, this.#wanted));
   }
@@ -330,7 +330,7 @@ export class Wal {
     if (!(cause instanceof FileFailed) || cause.code !== "full") this.#failed = cause;
   }
 
-  #noteEntries(entries: readonly WalEntry[], stored: readonly Uint8Array[], segment: number, start: number): void {
+  #indexEntries(entries: readonly WalEntry[], stored: readonly Uint8Array[], segment: number, start: number): void {
     this.#wanted = this.#segments.active!.size;
     this.#index.truncateAfter(entries[0]!.index - 1);
     this.#cache.truncateAfter(entries[0]!.index - 1);
@@ -350,7 +350,7 @@ export class Wal {
       return active;
     }
     // Marks too: the next segment's header tells the chain at the very end of this one, behind which there must be nothing.
-    this.#cuttingOff ||= this.#segments.cutFilling(active);
+    this.#cuttingOff ||= this.#segments.trimPreallocation(active);
     this.#wanted = active.size;
     this.syncNow();
     return this.#newSegment();
@@ -381,7 +381,9 @@ export class Wal {
   #room(size: number): Uint8Array {
     if (size > 4 * 1024 * 1024) return new Uint8Array(size);
     if (size > this.#slab.length) this.#slab = new Uint8Array(Math.max(size, this.#slab.length * 2));
-    else if (this.#slab.length > KEPT_ROOM && size <= ROOM) this.#slab = new Uint8Array(ROOM);
+    else if (this.#slab.length > MAX_IDLE_BUFFER_BYTES && size <= BUFFER_BYTES) {
+      this.#slab = new Uint8Array(BUFFER_BYTES);
+    }
     return this.#slab;
   }
 

@@ -20,7 +20,7 @@ import {
 import { WalIndex } from "./wal_index.ts";
 
 /** Where the log can no longer be read, though it once was on the disk. */
-export interface WalDamage {
+export interface WalCorruption {
   readonly path: string;
   readonly offset: number;
   readonly reason: string;
@@ -46,7 +46,7 @@ export interface RecoveredWal {
   readonly torn: number;
   /** Whether the last segment says that the log has a sync watermark. */
   readonly hasWatermark: boolean;
-  readonly damage: WalDamage | undefined;
+  readonly damage: WalCorruption | undefined;
 }
 
 const NAME = /^(\d{8})\.wal$/;
@@ -83,7 +83,7 @@ class Recovery {
   #pruned = false;
   /** The newest base that a record told. */
   #told = 0;
-  #damage: WalDamage | undefined;
+  #damage: WalCorruption | undefined;
 
   constructor(readonly files: Files, readonly directory: string) {}
 

@@ -78,7 +78,7 @@ export class WalSegments {
    * Keeps zeros behind what the active segment holds: a sync is quicker where a file does not grow. To be called now and
    * then. Who writes nothing needs none, and who writes much has used them up before they are worth it.
    */
-  fillAhead(): void {
+  preallocate(): void {
     const { active } = this;
     if (active === undefined) return;
     const grown = active.size - this.#sizeBefore;
@@ -91,12 +91,12 @@ export class WalSegments {
       active.file.writeAt(FILLING, end);
     } catch (cause) {
       if (!(cause instanceof FileFailed) || cause.code !== "full") throw cause;
-      this.cutFilling(active);
+      this.trimPreallocation(active);
     }
   }
 
   /** Takes zeros behind `segment` away; answers whether there were any. Not durable before the next sync. */
-  cutFilling(segment: Segment): boolean {
+  trimPreallocation(segment: Segment): boolean {
     if (segment.end === segment.size) return false;
     segment.file.truncate(segment.size);
     segment.end = segment.size;

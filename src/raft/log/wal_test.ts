@@ -117,7 +117,7 @@ Deno.test("a torn tail is cut; what was synced is there, whatever part of the re
         wal.cut(random.between(wal.baseIndex + 1, durable));
         if (random.chance(0.5)) wal.tidy();
         durable = Math.max(durable, next - 1);
-      } else if (random.chance(0.5)) wal.fillAhead();
+      } else if (random.chance(0.5)) wal.preallocate();
       else wal.mark(Math.min(durable, wal.commitHint + 1));
     }
     const left = files.afterCrash((change) => {
@@ -177,11 +177,11 @@ Deno.test("room is made ahead where the log grows steadily, and used after a cra
   const sizeOf = (of: MemoryFiles) => of.tree(path)[0]!.size;
   const wal = open(files);
   wal.append([entry(1, 1)]);
-  wal.fillAhead();
+  wal.preallocate();
   const filled = sizeOf(files);
   assert.ok(filled > 200_000, `${filled}`);
   wal.append([entry(2, 1)]);
-  wal.fillAhead();
+  wal.preallocate();
   wal.syncNow();
   assert.equal(sizeOf(files), filled, "there was room");
   const left = files.afterCrash(() => 0);
@@ -190,7 +190,7 @@ Deno.test("room is made ahead where the log grows steadily, and used after a cra
   again.append([entry(3, 1)]);
   again.syncNow();
   assert.equal(sizeOf(left), filled);
-  again.cutFilling();
+  again.trimPreallocation();
   again.close();
   assert.ok(sizeOf(left) < 1_000);
   assert.equal(open(left).lastIndex, 3);
@@ -201,14 +201,14 @@ Deno.test("no room is made for a burst, nor on a full disk, and none is left in 
   const wal = open(files, { segmentBytes: 100_000 });
   wal.append([entry(1, 1)]);
   files.capacity = files.used + 1_000;
-  wal.fillAhead();
+  wal.preallocate();
   assert.ok(files.tree("/raft/log/00000001.wal")[0]!.size < 200);
   files.capacity = Infinity;
   wal.append([entry(2, 1, "x".repeat(90_000))]);
-  wal.fillAhead();
+  wal.preallocate();
   assert.ok(files.tree("/raft/log/00000001.wal")[0]!.size < 91_000);
   wal.append([entry(3, 1)]);
-  wal.fillAhead();
+  wal.preallocate();
   wal.append([entry(4, 1, "x".repeat(20_000))]);
   assert.ok(files.tree("/raft/log/00000001.wal")[0]!.size < 100_000);
   wal.syncNow();

@@ -58,7 +58,7 @@ export async function requestMembership(
   }
 }
 
-export interface JoinParts {
+export interface JoinDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly log: Log;
@@ -67,7 +67,7 @@ export interface JoinParts {
 
 /** Asks until a leader has taken the node in, `enough` says so, or it is refused for good: the answer is the reason then. */
 export async function joinCluster(
-  { bus, clock, log, clusterId }: JoinParts,
+  { bus, clock, log, clusterId }: JoinDependencies,
   applicant: () => Applicant,
   enough: () => boolean,
 ): Promise<string | undefined> {

@@ -9,7 +9,7 @@ import { type ChangeResult, isNodeId, memberOf, type MembershipChange, type Raft
 import { addSubject, joinSubject, removeSubject } from "../wire/mod.ts";
 import { JOIN_VERSION, JoinReply, JoinRequest, sumOf } from "./join_request.ts";
 
-export interface MembershipServiceParts {
+export interface MembershipServiceDependencies {
   readonly bus: MessageBus;
   readonly operators: MessageBus;
   readonly clock: Clock;
@@ -36,11 +36,11 @@ const CHANGE_TIMEOUT: Millis = 2000;
 const SILENCE_TICKS = 200;
 
 export class MembershipService {
-  readonly #parts: MembershipServiceParts;
+  readonly #parts: MembershipServiceDependencies;
   readonly #subscriptions: BusSubscription[];
   #operators: BusSubscription[] = [];
 
-  constructor(parts: MembershipServiceParts) {
+  constructor(parts: MembershipServiceDependencies) {
     this.#parts = parts;
     this.#subscriptions = [parts.bus.subscribe(joinSubject(parts.clusterId), (inbound) => this.#join(inbound))];
   }

@@ -40,8 +40,8 @@ const RETRY_INTERVAL: Millis = 500;
 const RUN_ENTRIES = 256;
 const RUN_BYTES = 1024 * 1024;
 /** Entries that no client waits for are applied after so long at the latest, or when so much has come together. */
-const GATHERING_TIME: Millis = 50;
-const GATHERED_BYTES = 256 * 1024;
+const MAX_BATCH_DELAY: Millis = 50;
+const MAX_BATCH_BYTES = 256 * 1024;
 
 /** What operators are told meanwhile. */
 export function fullStoreText(reason: StoreFailed): string {
@@ -59,7 +59,7 @@ export class EntryApplier {
   #unfinished: readonly Applied[] | undefined;
   /** Set while entries are gathered; and what they hold. */
   #gathering: Cancel | undefined;
-  #gatheredBytes = 0;
+  #batchedBytes = 0;
   /** The store took nothing at the last try. */
   #isFull = false;
   #running = false;
@@ -105,19 +105,19 @@ export class EntryApplier {
   gather(entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#queue.push(entry);
-      this.#gatheredBytes += entryBytes(entry);
+      this.#batchedBytes += entryBytes(entry);
     }
     const mayWait = entries.every(({ kind }) => kind === "operations" || kind === "facts");
-    const isMuch = this.#queue.length - this.#next >= RUN_ENTRIES || this.#gatheredBytes >= GATHERED_BYTES;
+    const isMuch = this.#queue.length - this.#next >= RUN_ENTRIES || this.#batchedBytes >= MAX_BATCH_BYTES;
     if (!mayWait || isMuch) return this.hurry();
-    this.#gathering ??= this.#clock.wakeAt(this.#clock.now() + GATHERING_TIME, () => this.hurry());
+    this.#gathering ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => this.hurry());
   }
 
   /** Applies what was gathered: a client or a reader may wait for it from now on. */
   hurry(): void {
     this.#gathering?.();
     this.#gathering = undefined;
-    this.#gatheredBytes = 0;
+    this.#batchedBytes = 0;
     if (this.#next < this.#queue.length) this.#run();
   }
 
@@ -141,7 +141,7 @@ export class EntryApplier {
       this.#proposals.replaced(covered, term);
     }
     this.#hasRoom();
-    this.#noteApplied(index);
+    this.#advanceApplied(index);
   }
 
   /** Answers when everything up to `index` is applied, or nothing is applied any more. */
@@ -197,10 +197,10 @@ export class EntryApplier {
   #done(run: readonly Applied[]): void {
     const last = run[run.length - 1]!.entry;
     this.#events.applied(last, run.length, run.reduce((sum, { entry }) => sum + entryBytes(entry), 0));
-    this.#noteApplied(last.index);
+    this.#advanceApplied(last.index);
   }
 
-  #noteApplied(applied: number): void {
+  #advanceApplied(applied: number): void {
     this.#applied = applied;
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;

@@ -4,7 +4,7 @@
  * Must not know: how a node starts, joins or is watched, or what operations mean.
  */
 export { EntryApplier, fullStoreText } from "./entry_applier.ts";
-export { CommitAnswer, leadershipLost, Proposals } from "./proposals.ts";
+export { leadershipLost, PendingCommit, Proposals } from "./proposals.ts";
 export { encodeReplies } from "./reply_records.ts";
 export { RaftNode } from "./raft_node.ts";
 export { Snapshotter } from "./snapshotter.ts";

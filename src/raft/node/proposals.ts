@@ -14,11 +14,11 @@ export function leadershipLost(): NotAgreed {
 interface Waiting {
   readonly term: number;
   readonly operations: readonly Operation[];
-  readonly answer: CommitAnswer;
+  readonly answer: PendingCommit;
 }
 
 /** Collects the outcomes of the entries that one commit became. */
-export class CommitAnswer {
+export class PendingCommit {
   readonly promise: Promise<readonly Outcome[]>;
   #resolve: (outcomes: readonly Outcome[]) => void = () => {};
   #reject: (error: NotAgreed) => void = () => {};
@@ -48,7 +48,7 @@ export class Proposals {
   /** Index and term of this node's own reports: it knows what they say. */
   readonly #reports = new Map<number, number>();
 
-  add(index: number, term: number, operations: readonly Operation[], answer: CommitAnswer): void {
+  add(index: number, term: number, operations: readonly Operation[], answer: PendingCommit): void {
     this.#operations.set(index, { term, operations, answer });
   }
 

@@ -29,7 +29,7 @@ import { LogWriter } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { entryFrom, type Transport } from "../wire/mod.ts";
 import type { EntryApplier } from "./entry_applier.ts";
-import { type Mood, Ticker } from "./ticker.ts";
+import { type Activity, Ticker } from "./ticker.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
@@ -61,7 +61,7 @@ export interface NodeEvents {
   failed(error: unknown): void;
 }
 
-export interface NodeParts {
+export interface NodeDependencies {
   readonly options: CheckedOptions;
   readonly directory: RaftDirectory;
   readonly summary: LogSummary;
@@ -77,7 +77,7 @@ export interface NodeParts {
 
 export class RaftNode {
   readonly raft: Raft;
-  readonly #parts: NodeParts;
+  readonly #parts: NodeDependencies;
   readonly #writer: LogWriter;
   #applier: EntryApplier | undefined;
   /** Messages that wait for a write, in order. */
@@ -102,18 +102,18 @@ export class RaftNode {
   #disks = { log: "ok" as DiskState, store: "ok" as DiskState };
   readonly #reads = new Map<number, (index: number | undefined) => void>();
   /** When the leader was last heard. */
-  leaderHeardAt: Millis;
+  leaderContactAt: Millis;
 
-  constructor(parts: NodeParts) {
+  constructor(parts: NodeDependencies) {
     this.#parts = parts;
     const { clock, directory, options } = parts;
-    this.leaderHeardAt = clock.now();
+    this.leaderContactAt = clock.now();
     this.#nextTurn = new AtTurnEnd(clock, () => this.turn());
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
     this.#writer = new LogWriter(directory.wal, directory.vote, clock, options.sync, {
       stored: (ticket) => {
         this.raft.stored(ticket);
-        this.#tellIdentity();
+        this.#reportIdentity();
         this.schedule();
         this.#endWait();
       },
@@ -151,7 +151,7 @@ export class RaftNode {
   /** A message came in; before {@link start} it is lost, as if this node were not there yet. */
   receive(message: Message): void {
     if (this.#stopped || this.#applier === undefined) return;
-    if (message.from === this.raft.leader) this.leaderHeardAt = this.#parts.clock.now();
+    if (message.from === this.raft.leader) this.leaderContactAt = this.#parts.clock.now();
     if (ELECTION_MESSAGES.has(message.kind)) this.#ticker.alert();
     try {
       this.raft.tick(this.#ticks());
@@ -176,9 +176,9 @@ export class RaftNode {
   }
 
   /** Entry `index` is committed: notes that durably, unless the disk is full. Throws FileFailed. */
-  noteCommitted(index: number): void {
+  persistCommitIndex(index: number): void {
     const { wal } = this.#parts.directory;
-    wal.mark(Math.min(index, this.#writer.settledThrough));
+    wal.mark(Math.min(index, this.#writer.writtenThrough));
     wal.syncNow();
   }
 
@@ -233,7 +233,7 @@ export class RaftNode {
    * The disk does not answer, and this node stands still until it does: whoever leads has no lease from now on. If that is
    * `lasting`, it steps down, and says nothing but that: all else may build on what the disk has not done.
    */
-  standStill(lasting: boolean): void {
+  diskStalled(lasting: boolean): void {
     if (this.raft.role !== "leader") return;
     if (!lasting) return this.raft.stall();
     this.raft.resign();
@@ -264,14 +264,14 @@ export class RaftNode {
   }
 
   /** As {@link endBatch}, for answers. */
-  endAnswers(): void {
+  endReplies(): void {
     this.#endWait();
     this.endBatch();
   }
 
   /** With little under way a client waits for just what came now: does at once what the core owes. */
   #endWait(): void {
-    if (this.#nextTurn.isDue && this.raft.isCalmLeader) this.turn();
+    if (this.#nextTurn.isDue && this.raft.isLightlyLoadedLeader) this.turn();
   }
 
   /** Does now what the core owes. */
@@ -283,7 +283,7 @@ export class RaftNode {
       for (let rounds = 0; this.raft.hasReady && rounds < 64 && !this.#stopped; rounds++) {
         this.#perform(this.raft.takeReady());
       }
-      this.#noteTrust();
+      this.#persistTrust();
     } catch (error) {
       this.#parts.events.failed(error);
       return;
@@ -302,7 +302,7 @@ export class RaftNode {
     this.#stopped = true;
     this.#ticker.stop();
     this.#writer.finish();
-    this.#answerReads();
+    this.#abandonReads();
   }
 
   /** Stops without touching the disk again. */
@@ -310,11 +310,11 @@ export class RaftNode {
     this.#stopped = true;
     this.#ticker.stop();
     this.#writer.abandon();
-    this.#answerReads();
+    this.#abandonReads();
   }
 
   /** A log that is not trusted stays so over a restart. */
-  #noteTrust(): void {
+  #persistTrust(): void {
     const { directory, options } = this.#parts;
     const distrusted = this.raft.mayLackEntries;
     if (distrusted === directory.member.distrusted) return;
@@ -331,7 +331,7 @@ export class RaftNode {
     this.#send(ready.messages);
     if (leads) this.#parts.transport.push();
     this.#writer.write(ready, !leads);
-    this.#tellIdentity();
+    this.#reportIdentity();
     this.#writer.sync(!leads);
     this.#sendDurable();
     // A leader waits for what a follower has to say of this: before anything is applied.
@@ -341,7 +341,7 @@ export class RaftNode {
     this.#apply(ready.committed);
     for (const asked of ready.fetches) this.raft.fetched(asked, this.#read(asked));
     if (ready.install !== undefined) events.install(ready.install.from, ready.install.snapshot);
-    for (const read of ready.reads) this.#answerRead(read.read, read.index);
+    for (const read of ready.reads) this.#resolveRead(read.read, read.index);
     for (const notice of ready.notices) events.notice(notice);
     this.#commit = ready.commit;
   }
@@ -361,7 +361,7 @@ export class RaftNode {
   }
 
   /** A member that knows its cluster without a log has lost it: the log that tells it is durable first. */
-  #tellIdentity(): void {
+  #reportIdentity(): void {
     if (this.#identity === undefined || this.#identity.after > this.#writer.durable) return;
     const { identity } = this.#identity;
     this.#identity = undefined;
@@ -383,17 +383,17 @@ export class RaftNode {
       .map((entry) => entryFrom(entry.kind, entry.index, entry.term, entry.payload));
   }
 
-  #answerRead(read: number, index: number | undefined): void {
+  #resolveRead(read: number, index: number | undefined): void {
     this.#reads.get(read)?.(index);
     this.#reads.delete(read);
   }
 
-  #answerReads(): void {
+  #abandonReads(): void {
     for (const resolve of this.#reads.values()) resolve(undefined);
     this.#reads.clear();
   }
 
-  #tick(): Mood {
+  #tick(): Activity {
     const { directory, events } = this.#parts;
     this.raft.tick(this.#ticks());
     try {
@@ -405,10 +405,10 @@ export class RaftNode {
       return "alone";
     }
     this.turn();
-    const mood = this.#mood();
-    this.#restingTicks = mood === "idle" ? this.#restingTicks + 1 : 0;
+    const activity = this.#activity();
+    this.#restingTicks = activity === "idle" ? this.#restingTicks + 1 : 0;
     if (this.#restingTicks === RESTING_TICKS) this.#forgetCached();
-    return mood;
+    return activity;
   }
 
   /** Who needs entries from now on reads them from the disk. */
@@ -417,7 +417,7 @@ export class RaftNode {
     this.#parts.directory.wal.forgetCached();
   }
 
-  #mood(): Mood {
+  #activity(): Activity {
     const { clock, options } = this.#parts;
     const wasBusy = this.#commit !== this.#commitAtTick;
     this.#commitAtTick = this.#commit;
@@ -425,7 +425,7 @@ export class RaftNode {
     if (wasBusy) return "busy";
     if (this.raft.role === "leader") return this.raft.hasUncommitted ? "busy" : "idle";
     // A heartbeat that is missing may be the first of many.
-    const isHeard = clock.now() - this.leaderHeardAt < 3 * options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT;
+    const isHeard = clock.now() - this.leaderContactAt < 3 * options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT;
     return isHeard ? "idle" : "alone";
   }
 

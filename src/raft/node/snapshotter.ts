@@ -15,7 +15,7 @@ import type { EntryApplier } from "./entry_applier.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { StateDigests } from "./state_digests.ts";
 
-export interface SnapshotterParts {
+export interface SnapshotterDependencies {
   readonly options: CheckedOptions;
   readonly directory: RaftDirectory;
   readonly node: RaftNode;
@@ -41,7 +41,7 @@ const RETRY_INTERVAL: Millis = 1000;
 const MAX_RETRY_INTERVAL: Millis = 60_000;
 
 export class Snapshotter {
-  readonly #parts: SnapshotterParts;
+  readonly #parts: SnapshotterDependencies;
   #lastIndex: number;
   #entries: number;
   #bytes = 0;
@@ -52,12 +52,12 @@ export class Snapshotter {
   #isTaking = false;
   #isUsable = false;
   #replacing: Promise<void> = Promise.resolve();
-  #isEndingDoubt = false;
+  #isVerifying = false;
   /** When one that failed may be tried again, whatever has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
 
-  constructor(parts: SnapshotterParts) {
+  constructor(parts: SnapshotterDependencies) {
     this.#parts = parts;
     this.#lastIndex = parts.directory.snapshot?.mark.index ?? 0;
     this.#entries = 0;
@@ -113,8 +113,8 @@ export class Snapshotter {
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
     if (!await this.#untilDone(() => replica.restore(snapshot.state, this.ownSource))) return false;
-    this.#noteDigest(snapshot.mark);
-    return !directory.member.doubtful || await this.#untilDone(() => this.#noteCertain());
+    this.#recordDigest(snapshot.mark);
+    return !directory.member.doubtful || await this.#untilDone(() => this.#markVerified());
   }
 
   /** The state is what some snapshot, or the beginning, says: entries may be applied to it. */
@@ -139,21 +139,21 @@ export class Snapshotter {
    * a start would look at everything again.
    */
   async endDoubt(): Promise<void> {
-    if (this.#isEndingDoubt) return;
-    this.#isEndingDoubt = true;
+    if (this.#isVerifying) return;
+    this.#isVerifying = true;
     await this.#exclusively(async () => {
       const { applier, replica, directory } = this.#parts;
       if (!this.#isUsable || !directory.member.doubtful) return;
       await applier.hold();
       await this.#untilDone(() => replica.endDoubt());
-      await this.#untilDone(() => this.#noteCertain());
+      await this.#untilDone(() => this.#markVerified());
       applier.release();
     });
-    this.#isEndingDoubt = false;
+    this.#isVerifying = false;
   }
 
   /** The store holds what belongs to this node's state, and that for certain. */
-  async #noteCertain(): Promise<void> {
+  async #markVerified(): Promise<void> {
     await this.#parts.replica.settle();
     this.#parts.directory.updateMember({ doubtful: false });
   }
@@ -255,7 +255,7 @@ export class Snapshotter {
     if (this.#parts.stopped()) return;
     directory.updateMember({ doubtful: false });
     this.#lastIndex = mark.index;
-    this.#noteDigest(mark);
+    this.#recordDigest(mark);
     this.#drawLimits();
     applier.replaced(mark);
     node.update((raft) => raft.snapshotInstalled(mark));
@@ -264,7 +264,7 @@ export class Snapshotter {
     this.#becomeUsable();
   }
 
-  #noteDigest({ index }: SnapshotMark): void {
+  #recordDigest({ index }: SnapshotMark): void {
     const { digests, replica } = this.#parts;
     digests.clear();
     digests.note(index, replica.digest);

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
 import { Abandoned, type Snapshot } from "../snapshots/mod.ts";
-import { Snapshotter, type SnapshotterParts } from "./snapshotter.ts";
+import { Snapshotter, type SnapshotterDependencies } from "./snapshotter.ts";
 
 function snapshotOf(index: number): Snapshot {
   const membership = { index: 0, membership: { members: [] } };
@@ -72,7 +72,7 @@ function node() {
     stopped: () => state.stopped,
     failed: (error: unknown) => events.push(`failed: ${error}`),
   };
-  const snapshotter = new Snapshotter(parts as unknown as SnapshotterParts);
+  const snapshotter = new Snapshotter(parts as unknown as SnapshotterDependencies);
   const settle = async () => {
     for (let i = 0; i < 50; i++) await Promise.resolve();
   };

@@ -15,19 +15,19 @@ const ALERT_INTERVAL: Millis = 10;
 const ALERT_DURATION: Millis = 500;
 
 /** `alone`: no leader is heard; `idle`: one is, or this node leads, and nothing else happens. */
-export type Mood = "alone" | "busy" | "idle";
+export type Activity = "alone" | "busy" | "idle";
 
 export class Ticker {
   readonly #clock: Clock;
-  readonly #intervals: Readonly<Record<Mood, Millis>>;
-  readonly #tick: () => Mood;
+  readonly #intervals: Readonly<Record<Activity, Millis>>;
+  readonly #tick: () => Activity;
   #alertUntil: Millis = 0;
   #isRunning = false;
   #cancel: Cancel = () => {};
   #isIdle = false;
 
   /** `tick` answers how things are. A pause of `stall` would count as one in which the process stood still. */
-  constructor(clock: Clock, heartbeatTimeout: Millis, stall: Millis, tick: () => Mood) {
+  constructor(clock: Clock, heartbeatTimeout: Millis, stall: Millis, tick: () => Activity) {
     this.#clock = clock;
     const busy = Math.max(ALERT_INTERVAL, Math.min(CALM_INTERVAL, heartbeatTimeout / 20));
     const idle = Math.max(busy, Math.min(IDLE_INTERVAL, heartbeatTimeout / 10, stall / 4));
@@ -64,14 +64,14 @@ export class Ticker {
   }
 
   #run(): void {
-    const mood = this.#tick();
+    const activity = this.#tick();
     if (!this.#isRunning) return;
-    this.#wakeAfter(this.#clock.now() < this.#alertUntil ? "alone" : mood);
+    this.#wakeAfter(this.#clock.now() < this.#alertUntil ? "alone" : activity);
   }
 
-  #wakeAfter(mood: Mood): void {
-    this.#isIdle = mood === "idle";
-    const interval = this.#intervals[mood];
+  #wakeAfter(activity: Activity): void {
+    this.#isIdle = activity === "idle";
+    const interval = this.#intervals[activity];
     this.#cancel = this.#clock.wakeAt(this.#clock.now() + interval, () => this.#run());
   }
 }

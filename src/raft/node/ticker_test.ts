@@ -1,15 +1,15 @@
 /** How often a node looks at the clock. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { type Mood, Ticker } from "./ticker.ts";
+import { type Activity, Ticker } from "./ticker.ts";
 
 Deno.test("it ticks often while no leader is heard, seldom while there is nothing to do", async () => {
   const clock = new VirtualClock();
-  let mood: Mood = "alone";
+  let activity: Activity = "alone";
   let ticks = 0;
   const ticker = new Ticker(clock, 1_000, 400, () => {
     ticks++;
-    return mood;
+    return activity;
   });
   const ticksIn = async (millis: number) => {
     ticks = 0;
@@ -18,10 +18,10 @@ Deno.test("it ticks often while no leader is heard, seldom while there is nothin
   };
   ticker.start();
   assert.equal(await ticksIn(600), 60);
-  mood = "busy";
+  activity = "busy";
   await clock.advance(10);
   assert.equal(await ticksIn(600), 20);
-  mood = "idle";
+  activity = "idle";
   await clock.advance(30);
   assert.equal(await ticksIn(600), 6);
   ticker.hurry();

@@ -10,7 +10,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { BulkClient } from "./bulk_client.ts";
 import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 
-export interface BackfillParts {
+export interface BackfillDependencies {
   readonly client: BulkClient;
   /** This node's own. */
   readonly replica: Pick<Replica, "readMessages">;
@@ -31,7 +31,7 @@ export type IsDeleted = (channel: string, incarnation: number) => boolean;
 const RETRY_INTERVAL: Millis = 500;
 const PIECE_BYTES = 512 * 1024;
 /** So often others are waited for that have not applied what is wanted; where nobody leads they may never do. */
-const PATIENT_ROUNDS = 20;
+const WAIT_ROUNDS = 20;
 /** Who gave no answer for the same messages so often is asked only when nobody else has them. */
 const MAX_SILENCES = 5;
 
@@ -69,11 +69,11 @@ class Failures {
 }
 
 export class Backfill implements MessageSource {
-  readonly #parts: BackfillParts;
+  readonly #parts: BackfillDependencies;
   /** Grows when what was asked for is not needed any more. */
   #generation = 0;
 
-  constructor(parts: BackfillParts) {
+  constructor(parts: BackfillDependencies) {
     this.#parts = parts;
   }
 
@@ -92,7 +92,7 @@ export class Backfill implements MessageSource {
     const { jumped } = failures;
     while (next <= to) {
       if (this.#isOver(generation)) throw new Abandoned("stopped while fetching messages");
-      const asOf = rounds < PATIENT_ROUNDS ? this.#parts.wantedIndex() : 0;
+      const asOf = rounds < WAIT_ROUNDS ? this.#parts.wantedIndex() : 0;
       const suffices = hasAll(next, to, failures);
       const { holders, complete, deleted } = await this.#holders(channel, incarnation, asOf, suffices);
       if (deleted) return this.#deleted(channel, to, into);
@@ -119,7 +119,7 @@ export class Backfill implements MessageSource {
       if (begin > next) {
         // A node that has come as far lacks only what has expired for all.
         if (holders.some(({ last }) => last >= to)) await into.expired(begin);
-        else this.#noteLost(channel, next, begin - 1);
+        else this.#reportLost(channel, next, begin - 1);
         next = begin;
       }
       if (holder === undefined) return;
@@ -134,7 +134,7 @@ export class Backfill implements MessageSource {
     }
   }
 
-  #noteLost(channel: string, from: Sequence, to: Sequence): void {
+  #reportLost(channel: string, from: Sequence, to: Sequence): void {
     const lost = `channel ${JSON.stringify(channel)}: no node holds messages ${from} to ${to} any more`;
     this.#parts.log.warn(lost);
     this.#parts.lost?.(lost);
@@ -230,7 +230,7 @@ export class Backfill implements MessageSource {
     let next = from;
     const mayGoOnAt = (sequence: Sequence): boolean => {
       if (sequence > next && next !== hole) return false;
-      if (sequence > next) this.#noteLost(channel, next, sequence - 1);
+      if (sequence > next) this.#reportLost(channel, next, sequence - 1);
       return true;
     };
     let answer = ask(next);

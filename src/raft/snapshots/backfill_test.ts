@@ -6,7 +6,7 @@ import { silentLog } from "../../ports/log.ts";
 import type { Transport } from "../wire/mod.ts";
 import { Backfill } from "./backfill.ts";
 import { BulkClient } from "./bulk_client.ts";
-import { BulkAnswer, decodeRequest } from "./bulk_format.ts";
+import { BulkReply, decodeRequest } from "./bulk_format.ts";
 import { digestOf } from "./message_digest.ts";
 
 const B = { id: "b", incarnation: "", voter: true };
@@ -35,7 +35,7 @@ class Holder {
     const { request } = decodeRequest(bytes);
     const evicted = this.evicts.get(++this.#requests) ?? 0;
     while (this.held[0]! <= evicted) this.held.shift();
-    const answer = new BulkAnswer("ok");
+    const answer = new BulkReply("ok");
     if (request.what === "messages" && request.from === this.damaged) return Promise.resolve({ kind: "timeout" });
     if (request.what === "holding") {
       answer.writer.number(this.held[0]!);
@@ -145,7 +145,7 @@ function agree(own: Reader, first: number, last: number): Promise<boolean> {
   const ask = async (id: string, bytes: Uint8Array) => {
     if (id === "b") return { kind: "timeout" };
     const { request } = decodeRequest(bytes);
-    const answer = new BulkAnswer("ok");
+    const answer = new BulkReply("ok");
     if (request.what === "digest") {
       const { next, digest } = await digestOf(theirs, "foo", request.from, request.to, request.max);
       answer.writer.number(next);

@@ -2,9 +2,9 @@
 import type { Millis } from "../../protocol/units.ts";
 import type { MembershipAt, SnapshotMark } from "../core/mod.ts";
 import type { ByteReader, Transport } from "../wire/mod.ts";
-import { type BulkRequest, encodeRequest, readAnswer } from "./bulk_format.ts";
+import { type BulkRequest, encodeRequest, readReply } from "./bulk_format.ts";
 
-export interface BulkClientParts {
+export interface BulkClientDependencies {
   readonly transport: Pick<Transport, "ask">;
   readonly clusterId: string;
   readonly nodeId: string;
@@ -20,11 +20,11 @@ export interface BulkClientParts {
 const ANSWER_TIMEOUT: Millis = 2000;
 
 export class BulkClient {
-  readonly #parts: BulkClientParts;
+  readonly #parts: BulkClientDependencies;
   /** The snapshot that another node told of last: it may know more of the cluster than this node does. */
   announced: SnapshotMark | undefined;
 
-  constructor(parts: BulkClientParts) {
+  constructor(parts: BulkClientDependencies) {
     this.#parts = parts;
   }
 
@@ -44,7 +44,7 @@ export class BulkClient {
     const answer = await transport.ask(id, encodeRequest(clusterId, identity, request), ANSWER_TIMEOUT);
     if (answer.kind !== "reply") return undefined;
     try {
-      const { status, body } = readAnswer(answer.payload);
+      const { status, body } = readReply(answer.payload);
       if (status === "ok") return body;
       return status !== "gone" ? undefined : body.done || body.byte() !== 1 ? "gone" : "deleted";
     } catch {

@@ -3,7 +3,7 @@ import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { Transport } from "../wire/mod.ts";
 import { BulkClient } from "./bulk_client.ts";
-import { BulkAnswer } from "./bulk_format.ts";
+import { BulkReply } from "./bulk_format.ts";
 import { SnapshotTransfer } from "./snapshot_transfer.ts";
 import type { MembershipAt } from "../core/mod.ts";
 
@@ -19,7 +19,7 @@ async function asked(
   const transport = {
     ask(id: string) {
       asked.push(id);
-      return Promise.resolve({ kind: "reply", payload: new BulkAnswer("gone").take() });
+      return Promise.resolve({ kind: "reply", payload: new BulkReply("gone").take() });
     },
   };
   const stopped = () => false;

@@ -86,7 +86,7 @@ export function decodeRequest(bytes: Uint8Array): { clusterId: string; identity:
 }
 
 /** An answer under construction. */
-export class BulkAnswer {
+export class BulkReply {
   readonly writer = new ByteWriter();
 
   constructor(status: BulkStatus) {
@@ -100,7 +100,7 @@ export class BulkAnswer {
 }
 
 /** Throws Malformed. */
-export function readAnswer(bytes: Uint8Array): { status: BulkStatus; body: ByteReader } {
+export function readReply(bytes: Uint8Array): { status: BulkStatus; body: ByteReader } {
   const body = new ByteReader(bytes);
   if (body.u32() !== crc32c(bytes, 4)) throw new Malformed("checksum of an answer", 0);
   const status = STATUS[body.byte()];

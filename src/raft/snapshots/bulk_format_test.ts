@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Malformed } from "../../protocol/varint.ts";
-import { BulkAnswer, type BulkRequest, decodeRequest, encodeRequest, readAnswer } from "./bulk_format.ts";
+import { BulkReply, type BulkRequest, decodeRequest, encodeRequest, readReply } from "./bulk_format.ts";
 
 const text = fc.string({ maxLength: 40 });
 const number = fc.maxSafeNat();
@@ -47,12 +47,12 @@ Deno.test("noise is no request, and a changed answer is no answer", () => {
       fc.nat(),
       fc.integer({ min: 1, max: 255 }),
       (body, where, change) => {
-        const answer = new BulkAnswer("ok");
+        const answer = new BulkReply("ok");
         answer.writer.bytes(body);
         const bytes = answer.take();
-        assert.equal(readAnswer(bytes).status, "ok");
+        assert.equal(readReply(bytes).status, "ok");
         bytes[where % bytes.length]! ^= change;
-        assert.throws(() => readAnswer(bytes), Malformed);
+        assert.throws(() => readReply(bytes), Malformed);
       },
     ),
   );

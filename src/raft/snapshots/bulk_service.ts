@@ -4,13 +4,13 @@ import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { isLater } from "../../protocol/units.ts";
 import { nodeSubject } from "../wire/mod.ts";
-import { BulkAnswer, type BulkRequest, decodeRequest } from "./bulk_format.ts";
+import { BulkReply, type BulkRequest, decodeRequest } from "./bulk_format.ts";
 import type { ChannelLifetimes } from "./channel_lifetimes.ts";
 import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 import { BUSY_PIECE_BYTES, Pace } from "./pace.ts";
 import { encodeSnapshot, type Snapshots } from "./snapshots.ts";
 
-export interface BulkServiceParts {
+export interface BulkServiceDependencies {
   readonly bus: MessageBus;
   readonly clusterId: string;
   readonly nodeId: string;
@@ -32,7 +32,7 @@ function unreadable(): void {}
 type Absence = "gone" | "deleted";
 
 function gone(how: Absence): Uint8Array {
-  const answer = new BulkAnswer("gone");
+  const answer = new BulkReply("gone");
   if (how === "deleted") answer.writer.byte(1);
   return answer.take();
 }
@@ -40,17 +40,17 @@ function gone(how: Absence): Uint8Array {
 type RangeRequest = Extract<BulkRequest, { what: "messages" | "digest" }>;
 
 /** Kept free in an answer for its own fields. */
-const SPARE_BYTES = 2048;
+const REPLY_OVERHEAD_BYTES = 2048;
 
 export class BulkService {
-  readonly #parts: BulkServiceParts;
+  readonly #parts: BulkServiceDependencies;
   readonly #subscription: BusSubscription;
   readonly #pace: Pace;
   #closed = false;
   /** The snapshot that is being served, as sent. */
   #image: { readonly index: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
 
-  constructor(parts: BulkServiceParts) {
+  constructor(parts: BulkServiceDependencies) {
     this.#parts = parts;
     this.#pace = new Pace(() => parts.work());
     const subject = nodeSubject(parts.clusterId, parts.nodeId, "s");
@@ -75,7 +75,7 @@ export class BulkService {
         inbound.buffer.slice(inbound.payloadStart, inbound.payloadEnd),
       );
       const ours = clusterId === this.#parts.clusterId && identity === this.#parts.identity();
-      if (!ours) return void this.#parts.bus.publish(reply, new BulkAnswer("refused").take());
+      if (!ours) return void this.#parts.bus.publish(reply, new BulkReply("refused").take());
       if (request.what === "holding") this.#answer(reply, request);
       else this.#answerInTime(reply, request);
     } catch {
@@ -118,7 +118,7 @@ export class BulkService {
         if (stateIndex > 0 && stateIndex < (request.asOf ?? 0)) throw new Error("the state has not come that far yet");
         const holding = this.#holding(request.channel, request.incarnation);
         if (typeof holding === "string") return gone(holding);
-        const answer = new BulkAnswer("ok");
+        const answer = new BulkReply("ok");
         answer.writer.number(holding.first);
         answer.writer.number(holding.last);
         return answer.take();
@@ -132,8 +132,8 @@ export class BulkService {
 
   #snapshot(index: number, term: number, offset: number, max: number): Uint8Array {
     const bytes = this.#imageOf(index, term);
-    if (bytes === undefined || offset > bytes.length) return new BulkAnswer("gone").take();
-    const answer = new BulkAnswer("ok");
+    if (bytes === undefined || offset > bytes.length) return new BulkReply("gone").take();
+    const answer = new BulkReply("ok");
     answer.writer.number(bytes.length);
     answer.writer.bytes(bytes.subarray(offset, offset + this.#room(max)));
     if (offset + this.#room(max) >= bytes.length) this.#image = undefined;
@@ -182,7 +182,7 @@ export class BulkService {
       return true;
     });
     const finish = (readTo: number) => {
-      const answer = new BulkAnswer("ok");
+      const answer = new BulkReply("ok");
       answer.writer.number(stoppedAt ?? readTo);
       for (const { sequence, bytes } of found) {
         answer.writer.number(sequence);
@@ -198,13 +198,13 @@ export class BulkService {
     const holding = this.#holding(channel, incarnation);
     if (typeof holding === "string") return gone(holding);
     const { next, digest } = await digestOf(replica, channel, from, to, Math.min(max, DIGEST_BYTES));
-    const answer = new BulkAnswer("ok");
+    const answer = new BulkReply("ok");
     answer.writer.number(next);
     answer.writer.u32(digest);
     return answer.take();
   }
 
   #room(max: number): number {
-    return Math.max(1024, Math.min(max, this.#parts.bus.maxPayload - SPARE_BYTES));
+    return Math.max(1024, Math.min(max, this.#parts.bus.maxPayload - REPLY_OVERHEAD_BYTES));
   }
 }

@@ -5,8 +5,8 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { encodeOperations } from "../../protocol/operation_codec.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { Wal } from "../log/mod.ts";
-import { type BulkRequest, encodeRequest, readAnswer } from "./bulk_format.ts";
-import { BulkService, type BulkServiceParts } from "./bulk_service.ts";
+import { type BulkRequest, encodeRequest, readReply } from "./bulk_format.ts";
+import { BulkService, type BulkServiceDependencies } from "./bulk_service.ts";
 import { ChannelLifetimes } from "./channel_lifetimes.ts";
 
 const NOTHING = "nothing";
@@ -80,7 +80,7 @@ async function answer(wal: Wal, stateIndex: number, known: number | undefined, i
       holding: (_: string, asked: number) => (known ?? asked) === asked ? { first: 1, last: 3 } : undefined,
     },
   };
-  const service = new BulkService(parts as unknown as BulkServiceParts);
+  const service = new BulkService(parts as unknown as BulkServiceDependencies);
   const request: BulkRequest = { what: "holding", channel: "foo", incarnation };
   const asked = net.connect("client").request("_STAN.raft.c.n.a.s", encodeRequest("c", "x", request), 100);
   let isOver = false;
@@ -89,7 +89,7 @@ async function answer(wal: Wal, stateIndex: number, known: number | undefined, i
   service.close();
   const reply = await asked;
   if (reply.kind !== "reply") return "silence";
-  const { status, body } = readAnswer(reply.payload);
+  const { status, body } = readReply(reply.payload);
   if (status === "gone") return body.done ? "gone" : "deleted";
   return `${body.number()} to ${body.number()}`;
 }

@@ -5,7 +5,7 @@ import type { BulkClient } from "./bulk_client.ts";
 import { PartialSnapshot } from "./partial_snapshot.ts";
 import { decodeSnapshot, type Snapshot, type Snapshots } from "./snapshots.ts";
 
-export interface SnapshotTransferParts {
+export interface SnapshotTransferDependencies {
   readonly client: BulkClient;
   readonly snapshots: Pick<Snapshots, "files" | "directory">;
   readonly clusterId: string;
@@ -18,11 +18,11 @@ const PIECE_BYTES = 512 * 1024;
 const MAX_SNAPSHOT_BYTES = 1024 * 1024 * 1024;
 
 export class SnapshotTransfer {
-  readonly #parts: SnapshotTransferParts;
+  readonly #parts: SnapshotTransferDependencies;
   /** What is here of the snapshot that is, or was, being fetched. */
   #partial: PartialSnapshot | undefined;
 
-  constructor(parts: SnapshotTransferParts) {
+  constructor(parts: SnapshotTransferDependencies) {
     this.#parts = parts;
   }
 

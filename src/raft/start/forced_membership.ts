@@ -16,8 +16,8 @@ import { RaftDirectory } from "../disk/mod.ts";
 import { drawIdentity } from "../members/mod.ts";
 import { checkOptions, type RaftOptions } from "../raft_options.ts";
 import { crc32c } from "../wire/mod.ts";
-import { refuseApart } from "./apart.ts";
-import { refuseDamage } from "./store_repair.ts";
+import { refuseStandaloneStore } from "./standalone_store.ts";
+import { refuseCorruptStore } from "./store_repair.ts";
 import { applyPredecessor, applyWholeLog } from "./whole_log.ts";
 
 export interface ForcedMembershipPorts {
@@ -78,7 +78,7 @@ class ForcedMembership implements BaseJournal {
       const { text } = directory.stateLoss;
       throw new StartFailed(`${text}; the first node of the list needs a sound log: name another one first`);
     }
-    if (this.#isApart && (!this.#isFirst || directory.predecessor !== undefined)) refuseApart(directory);
+    if (this.#isApart && (!this.#isFirst || directory.predecessor !== undefined)) refuseStandaloneStore(directory);
     if (directory.predecessor !== undefined) return await this.#inherit(directory.predecessor, replica);
     const old = member.identity !== "" ? member.identity : directory.stateLoss?.identity ?? "";
     if (old === "") throw new StartFailed(`${directory.path}: this node was no member of a cluster: start it as usual`);
@@ -93,7 +93,7 @@ class ForcedMembership implements BaseJournal {
     if (this.#isFirst && (!isDone || member.forcing)) await this.#goOn(identity, replica);
     else if (!isDone) directory.renew(new Nuid(random).next(), identity);
     await replica.belongTo(identity);
-    directory.noteStopped();
+    directory.markStopped();
     log.notice(
       isDone && !member.forcing
         ? `the membership was forced with this list before: nothing to do`
@@ -131,7 +131,7 @@ class ForcedMembership implements BaseJournal {
           `("nats-streaming-server inspect" tells); the others join it once their directories are moved away`,
       );
     }
-    refuseDamage(replica);
+    refuseCorruptStore(replica);
     const identity = drawIdentity(Number(clock.wall() / 1_000_000n), (bytes) => random.fill(bytes));
     directory.beginForcing(identity);
     await applyPredecessor(predecessor, replica, log);
@@ -142,7 +142,7 @@ class ForcedMembership implements BaseJournal {
     await directory.replacePast(identity, state);
     await replica.belongTo(identity);
     const place = directory.endInheritance();
-    directory.noteStopped();
+    directory.markStopped();
     log.notice(
       `node ${this.nodeId} goes on with the Go cluster's state alone: start it, then the others. ${place} has the old log`,
     );
@@ -152,7 +152,7 @@ class ForcedMembership implements BaseJournal {
   async #goOn(identity: string, replica: Replica): Promise<void> {
     const directory = this.#directory;
     const { log } = this.#ports;
-    refuseDamage(replica);
+    refuseCorruptStore(replica);
     directory.beginForcing(identity);
     directory.chooseSnapshot((state) => replica.lacks(state), true);
     const summary = directory.summary();

@@ -6,7 +6,7 @@
 export { openForcedMembership } from "./forced_membership.ts";
 export { openStoppedNode, type StoppedNode } from "./stopped_node.ts";
 export { rejoin } from "./rejoin.ts";
-export { meet } from "./meeting.ts";
+export { meet } from "./peer_discovery.ts";
 export { decideStart } from "./start_decision.ts";
-export { refuseApart } from "./apart.ts";
+export { refuseStandaloneStore } from "./standalone_store.ts";
 export { repairStore } from "./store_repair.ts";

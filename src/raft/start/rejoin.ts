@@ -13,7 +13,7 @@ import type { Millis } from "../../protocol/units.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import { type Applicant, type Discovery, listedIncarnation, type Presence, requestMembership } from "../members/mod.ts";
 
-export interface RejoinParts {
+export interface RejoinDependencies {
   readonly clusterId: string;
   readonly boot: string;
   readonly discovery: Discovery;
@@ -34,7 +34,7 @@ const RETRY_INTERVAL: Millis = 100;
  * Has the cluster take this node in anew, then begins anew on the disk. Throws StartFailed with what is wrong, why nobody
  * helps, and what the operator can do.
  */
-export async function rejoin(directory: RaftDirectory, parts: RejoinParts): Promise<void> {
+export async function rejoin(directory: RaftDirectory, parts: RejoinDependencies): Promise<void> {
   const { text, remedy, identity } = directory.stateLoss!;
   const { nodeId, removedAt } = directory.member;
   directory.report.disagreed(text);
@@ -47,7 +47,7 @@ export async function rejoin(directory: RaftDirectory, parts: RejoinParts): Prom
 }
 
 /** Answers `undefined` once the cluster has taken the applicant in, else why it has not. */
-async function findCluster(parts: RejoinParts, applicant: Applicant): Promise<string | undefined> {
+async function findCluster(parts: RejoinDependencies, applicant: Applicant): Promise<string | undefined> {
   const { discovery, clock } = parts;
   const { identity } = applicant;
   if (identity === "") return "it is not known of which cluster the state is: no other node can help";
@@ -82,7 +82,11 @@ type Answer =
   | { readonly kind: "taken in" }
   | { readonly kind: "refused" | "retry"; readonly reason: string };
 
-async function askLeader({ bus, clusterId }: RejoinParts, applicant: Applicant, leader: Presence): Promise<Answer> {
+async function askLeader(
+  { bus, clusterId }: RejoinDependencies,
+  applicant: Applicant,
+  leader: Presence,
+): Promise<Answer> {
   if (listedIncarnation(leader.members, applicant.nodeId) === "") {
     // Whoever comes first would be bound as the founder, a voter at once, though its former self may have voted.
     const reason = `node ${JSON.stringify(leader.nodeId)} leads, but does not know yet which node ` +

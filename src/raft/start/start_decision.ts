@@ -13,7 +13,7 @@ const SURVEY_DURATION: Millis = 150;
 /** How long a node looks that would found a cluster without others: NATS servers may have to find each other first. */
 const FOUNDING_TIMEOUT: Millis = 2000;
 
-export interface StartParts {
+export interface StartDependencies {
   readonly options: CheckedOptions;
   readonly nodeId: string;
   readonly boot: string;
@@ -36,7 +36,7 @@ export interface StartDecision {
 const JOIN_DECISION: StartDecision = { founders: [], term: 0 };
 
 /** Throws StartFailed. */
-export async function decideStart(parts: StartParts): Promise<StartDecision> {
+export async function decideStart(parts: StartDependencies): Promise<StartDecision> {
   const { options } = parts;
   if (options.peers.length > 0) return await form(parts);
   return options.bootstrap ? { founders: await bootstrap(parts), term: 0 } : JOIN_DECISION;
@@ -46,7 +46,7 @@ export async function decideStart(parts: StartParts): Promise<StartDecision> {
  * Where any node knows a cluster this one has to be taken in: it may have been one of its founders, and have forgotten what
  * it said then. Where none does, all founders have to be there, or silent for a while: who knew would have answered.
  */
-async function form({ options, discovery, nodeId, clock }: StartParts): Promise<StartDecision> {
+async function form({ options, discovery, nodeId, clock }: StartDependencies): Promise<StartDecision> {
   const end = clock.now() + FOUNDING_TIMEOUT;
   for (;;) {
     // Where others know a cluster they are not answer enough: a process that runs under this node's name has to be heard,
@@ -66,7 +66,9 @@ function allAreNew(found: ReadonlyMap<string, Presence>, peers: readonly string[
   return names.size === found.size && peers.every((peer) => names.has(peer));
 }
 
-async function bootstrap({ options, discovery, nodeId, boot, log, bus }: StartParts): Promise<readonly string[]> {
+async function bootstrap(
+  { options, discovery, nodeId, boot, log, bus }: StartDependencies,
+): Promise<readonly string[]> {
   const alive = (found: ReadonlyMap<string, Presence>) =>
     [...found.values()].find((one) => one.identity !== "" || one.founders !== "");
   const rival = (found: ReadonlyMap<string, Presence>) => [...found.values()].find((one) => one.bootstrapping);

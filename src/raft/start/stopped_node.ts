@@ -9,8 +9,8 @@ import { foundersMembership } from "../core/mod.ts";
 import { RaftDirectory } from "../disk/mod.ts";
 import { checkOptions, type RaftOptions } from "../raft_options.ts";
 import type { ForcedMembershipPorts } from "./forced_membership.ts";
-import { notInLog } from "./apart.ts";
-import { refuseDamage } from "./store_repair.ts";
+import { notInLog } from "./standalone_store.ts";
+import { refuseCorruptStore } from "./store_repair.ts";
 import { applyPredecessor, applyWholeLog } from "./whole_log.ts";
 
 /** What a stopped node holds. */
@@ -51,7 +51,7 @@ export function openStoppedNode(
       const { predecessor, stateLoss, member } = directory;
       if (stateLoss !== undefined) throw new StartFailed(`${stateLoss.text}. ${stateLoss.remedy}`);
       if (options.store.apart === true) throw new StartFailed(notInLog(member.nodeId));
-      refuseDamage(replica);
+      refuseCorruptStore(replica);
       const common = { nodeId: member.nodeId, directory: directory.path };
       if (predecessor !== undefined) {
         const { members, term, last } = predecessor;
@@ -65,7 +65,7 @@ export function openStoppedNode(
       const newest = memberships.at(-1) ?? applied;
       const { members } = newest.index > 0 ? newest.membership : foundersMembership(member.founders);
       const { wal, vote } = directory;
-      directory.noteStopped();
+      directory.markStopped();
       await use({
         ...common,
         members: members.map(({ id }) => id),

@@ -26,7 +26,7 @@ export function repairStore(directory: RaftDirectory, replica: Replica): void {
 }
 
 /** Where no other node is left that could hold the same: throws StartFailed with the store's own text. */
-export function refuseDamage({ damages = [] }: Replica): void {
+export function refuseCorruptStore({ damages = [] }: Replica): void {
   for (const { refusal, harmless, setAside } of damages) {
     if (harmless) setAside();
     else if (refusal !== undefined) throw new StartFailed(refusal.message, 1, { cause: refusal });

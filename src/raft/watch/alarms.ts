@@ -21,7 +21,7 @@ export interface Findings {
   readonly silent: readonly (readonly [id: NodeId, seconds: number])[];
 }
 
-export interface AlarmParts {
+export interface AlarmDependencies {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly node: RaftNode;
@@ -43,12 +43,12 @@ const TELLING_INTERVAL: Millis = 500;
 const ALARMS_MAX = 50;
 
 export class Alarms {
-  readonly #parts: AlarmParts;
+  readonly #parts: AlarmDependencies;
   readonly #heard = new Map<NodeId, { readonly findings: Findings; readonly at: Millis }>();
   #told = "";
   #toldAt: Millis = -Infinity;
 
-  constructor(parts: AlarmParts) {
+  constructor(parts: AlarmDependencies) {
     this.#parts = parts;
   }
 

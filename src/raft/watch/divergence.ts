@@ -11,7 +11,7 @@ import { type NodeId, quorumOf } from "../core/mod.ts";
 import { type MemberRecord, memberText, type Presence } from "../members/mod.ts";
 import type { StateDigests } from "../node/mod.ts";
 
-export interface DivergenceParts {
+export interface DivergenceDependencies {
   readonly digests: StateDigests;
   readonly clock: Clock;
   readonly log: Log;
@@ -38,11 +38,11 @@ interface Comparison {
 }
 
 export class Divergence {
-  readonly #parts: DivergenceParts;
+  readonly #parts: DivergenceDependencies;
   readonly #comparisons = new Map<NodeId, Comparison>();
   #lastWarning = "";
 
-  constructor(parts: DivergenceParts) {
+  constructor(parts: DivergenceDependencies) {
     this.#parts = parts;
   }
 

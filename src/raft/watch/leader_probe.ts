@@ -9,7 +9,7 @@ import type { Millis } from "../../protocol/units.ts";
 import type { DirectLinks } from "../links/mod.ts";
 import type { Transport } from "../wire/mod.ts";
 
-export interface LeaderProbeParts {
+export interface LeaderProbeDependencies {
   readonly transport: Transport;
   readonly clock: Clock;
   /** Absent where there are none. */
@@ -37,14 +37,14 @@ const URGENT_INTERVAL: Millis = 10;
 const URGENT_DURATION: Millis = 200;
 
 export class LeaderProbe {
-  readonly #parts: LeaderProbeParts;
+  readonly #parts: LeaderProbeDependencies;
   readonly #times: ProbeTimes;
   #cancel: Cancel = () => {};
   #isProbing = false;
   #isUrgent = false;
   #stopped = false;
 
-  constructor(parts: LeaderProbeParts, times: ProbeTimes) {
+  constructor(parts: LeaderProbeDependencies, times: ProbeTimes) {
     this.#parts = parts;
     this.#times = times;
     this.#schedule();

@@ -13,7 +13,7 @@ import type { RaftDirectory } from "../disk/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
 import type { RaftNode } from "../node/mod.ts";
 
-export interface LogComparisonParts {
+export interface LogComparisonDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly discovery: Discovery;
@@ -27,13 +27,13 @@ const SURVEY_DURATION: Millis = 200;
 const ABSENCE_TIMEOUT: Millis = 30_000;
 
 export class LogComparison {
-  readonly #parts: LogComparisonParts;
+  readonly #parts: LogComparisonDependencies;
   readonly #startedAt: Millis;
   /** No log that is shorter than the longest may lead. */
   #mustBeLongest = false;
   #hasReportedWait = false;
 
-  constructor(parts: LogComparisonParts) {
+  constructor(parts: LogComparisonDependencies) {
     this.#parts = parts;
     this.#startedAt = parts.clock.now();
   }

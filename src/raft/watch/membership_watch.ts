@@ -13,7 +13,7 @@ import type { RaftNode } from "../node/mod.ts";
 import { LogComparison } from "./log_comparison.ts";
 import { type LostState, lostState } from "./lost_majority.ts";
 
-export interface MembershipWatchParts {
+export interface MembershipWatchDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly discovery: Discovery;
@@ -39,7 +39,7 @@ const BUSY_ROUNDS = 30;
 const NOBODY: ReadonlyMap<string, Presence> = new Map();
 
 export class MembershipWatch {
-  readonly #parts: MembershipWatchParts;
+  readonly #parts: MembershipWatchDependencies;
   #cancel: Cancel = () => {};
   #warnedAt: Millis;
   #isJoining = false;
@@ -52,7 +52,7 @@ export class MembershipWatch {
   #commit = 0;
   #busyRounds = 0;
 
-  constructor(parts: MembershipWatchParts) {
+  constructor(parts: MembershipWatchDependencies) {
     this.#parts = parts;
     this.#warnedAt = parts.clock.now();
     this.#logComparison = new LogComparison(parts);

@@ -9,7 +9,7 @@ import { type Membership, type MembershipAt, type Notice, votersOf } from "../co
 import type { RaftDirectory } from "../disk/mod.ts";
 import { type Presence, younger } from "../members/mod.ts";
 
-export interface NoticesParts {
+export interface NoticesDependencies {
   readonly log: Log;
   readonly clock: Clock;
   readonly clusterId: string;
@@ -31,13 +31,13 @@ const REMOVAL_GRACE: Millis = 50;
 const AGE_TOLERANCE: Millis = 200;
 
 export class Notices {
-  readonly #parts: NoticesParts;
+  readonly #parts: NoticesDependencies;
   readonly #logged = new Set<string>();
   readonly #contacts = new Map<string, { readonly incarnation: string; readonly at: Millis }>();
   #members = "";
   #isConfirming = false;
 
-  constructor(parts: NoticesParts) {
+  constructor(parts: NoticesDependencies) {
     this.#parts = parts;
   }
 

@@ -52,7 +52,7 @@ interface Peer {
 }
 
 /** Kept free below NATS' largest payload: subjects and headers count too. */
-const SPARE_BYTES = 1024;
+const REPLY_OVERHEAD_BYTES = 1024;
 
 const encoder = new TextEncoder();
 
@@ -111,7 +111,7 @@ export class Transport {
     const bytes = encodeMessage(message, { clusterId, fromBoot: boot, toBoot: peer.boot, maxPayload: bus.maxPayload });
     if (!onControl && this.#isHeard(peer) && this.#options.shortWay?.send(message.to, bytes)) return;
     const subject = peer.subjects[onControl ? "c" : "d"];
-    const limit = Math.min(bus.maxPayload, peer.maxPayload) - SPARE_BYTES;
+    const limit = Math.min(bus.maxPayload, peer.maxPayload) - REPLY_OVERHEAD_BYTES;
     if (bytes.length <= limit) return void bus.publish(subject, bytes);
     this.#chunked++;
     for (const piece of cutIntoChunks(bytes, this.#options.nodeId, boot, this.#chunked, limit)) {

@@ -203,7 +203,7 @@ function writeBody(into: ByteWriter, message: Message): readonly Uint8Array[] {
       into.number(message.round);
       into.number(message.sentAt + 1);
       into.number(message.commitTerm);
-      into.text(message.heir);
+      into.text(message.successor);
       break;
     case "heartbeat reply":
       return writeHeartbeatReply(into, message);
@@ -331,7 +331,7 @@ function readHeartbeat(r: ByteReader, header: Header, end: number): Message {
   const fields = { commit: r.number(), round: r.number(), sentAt: r.number() - 1 };
   // Nodes of earlier versions do not tell these.
   const commitTerm = r.at < end ? r.number() : 0;
-  return { kind: "heartbeat", ...header, ...fields, commitTerm, heir: r.at < end ? r.text() : "" };
+  return { kind: "heartbeat", ...header, ...fields, commitTerm, successor: r.at < end ? r.text() : "" };
 }
 
 function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {

@@ -103,7 +103,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
       commitTerm: number,
       round: number,
       sentAt: fc.integer({ min: -1 }),
-      heir: id,
+      successor: id,
     }),
   ),
   fc.tuple(

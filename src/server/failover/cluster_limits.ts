@@ -9,7 +9,7 @@ import type { Machine } from "../../streaming/mod.ts";
 
 type Limits = Pick<SetLimits, "maxChannels" | "channels">;
 
-export interface ClusterLimitsParts {
+export interface ClusterLimitsDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly log: Log;
@@ -18,12 +18,12 @@ export interface ClusterLimitsParts {
 }
 
 export class ClusterLimits {
-  readonly #parts: ClusterLimitsParts;
+  readonly #parts: ClusterLimitsDependencies;
   /** The limits in force at the last look, and those that were compared with this node's own. */
   #inForceBefore: unknown;
   #compared: unknown;
 
-  constructor(parts: ClusterLimitsParts) {
+  constructor(parts: ClusterLimitsDependencies) {
     this.#parts = parts;
     // The limits that a state begins with were not agreed upon.
     this.#compared = parts.machine.state.limits;

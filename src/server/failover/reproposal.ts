@@ -14,7 +14,7 @@ import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { packStored, type Recorder, splitStored } from "../replica/mod.ts";
 
-export interface ReproposalParts {
+export interface ReproposalDependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
   readonly journal: Journal;
@@ -34,7 +34,7 @@ const STORE_RETRY_INTERVAL: Millis = 1000;
  */
 export async function repropose(
   names: readonly string[],
-  parts: ReproposalParts,
+  parts: ReproposalDependencies,
   stopped: () => boolean,
 ): Promise<void> {
   const { machine, recorder, log } = parts;
@@ -60,7 +60,7 @@ async function reproposeFrom(
   channel: string,
   from: Sequence,
   messages: MessageLog,
-  parts: ReproposalParts,
+  parts: ReproposalDependencies,
   stopped: () => boolean,
 ): Promise<void> {
   const { last } = messages;
@@ -137,7 +137,7 @@ class Batch {
  */
 async function agree(
   operations: readonly Operation[],
-  { journal, clock, log }: ReproposalParts,
+  { journal, clock, log }: ReproposalDependencies,
   stopped: () => boolean,
 ): Promise<boolean> {
   while (!stopped()) {

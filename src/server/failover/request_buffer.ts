@@ -108,14 +108,14 @@ export class RequestBuffer {
     this.#held.push({ request, message: copy, at: now, known, connection });
     this.#bytes += copy.buffer.length;
     let surplus = 0;
-    while (surplus < this.#held.length && this.#isSurplus(surplus, now)) {
+    while (surplus < this.#held.length && this.#isEvictable(surplus, now)) {
       this.#bytes -= this.#held[surplus++]!.message.buffer.length;
     }
     if (surplus > 0) this.#held = this.#held.slice(surplus);
   }
 
   /** Whether the oldest but `before` is not to be kept. */
-  #isSurplus(before: number, now: Millis): boolean {
+  #isEvictable(before: number, now: Millis): boolean {
     return this.#held[before]!.at < now - AGE_MAX || this.#held.length - before > REQUESTS_MAX ||
       this.#bytes > BYTES_MAX;
   }

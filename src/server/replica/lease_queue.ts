@@ -10,7 +10,7 @@ const LEASE_CHECK_INTERVAL: Millis = 10;
 /** Clients do not wait for an answer that comes later than this. */
 const ANSWER_TIMEOUT: Millis = 2_000;
 /** With more than these in the queue answers are left out, as they would be without a leader. */
-const ANSWERS_MAX = 10_000;
+const MAX_REPLIES = 10_000;
 
 /** Whether this server leads, and whether it has a lease as well. */
 interface Leadership {
@@ -54,7 +54,7 @@ export class LeaseQueue {
       if (this.#waiting.size > 0) this.#runWaiting();
       return act();
     }
-    if (!leading || (until < Infinity && this.#waiting.size >= ANSWERS_MAX)) return;
+    if (!leading || (until < Infinity && this.#waiting.size >= MAX_REPLIES)) return;
     if (!this.#waiting.has(act)) this.#waiting.set(act, until);
     this.#checkLater();
   }

@@ -11,7 +11,7 @@ import type { Publisher } from "./publisher.ts";
 /** Deleted with one agreement at most. */
 const AT_ONCE = 32;
 
-export interface IdleChannelParts {
+export interface IdleChannelDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly publisher: Publisher;
@@ -21,11 +21,11 @@ export interface IdleChannelParts {
 }
 
 export class IdleChannels {
-  readonly #parts: IdleChannelParts;
+  readonly #parts: IdleChannelDependencies;
   #waiting: DeleteChannel[] = [];
   #isBusy = false;
 
-  constructor(parts: IdleChannelParts) {
+  constructor(parts: IdleChannelDependencies) {
     this.#parts = parts;
   }
 

@@ -32,7 +32,7 @@ export interface PlainAnswers {
   reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void;
 }
 
-export interface PublishAnswersParts {
+export interface PublishAnswersDependencies {
   readonly journal: Journal;
   readonly bus: MessageBus;
   readonly clock: Clock;
@@ -56,7 +56,7 @@ export class PublishAnswers {
   /** The subject acknowledged to last: most acks of a batch go to the same one. */
   #ackSubject = new Uint8Array(0);
 
-  constructor({ journal, bus, clock, log, refusals, info }: PublishAnswersParts) {
+  constructor({ journal, bus, clock, log, refusals, info }: PublishAnswersDependencies) {
     this.#journal = journal;
     this.#bus = bus;
     this.#clock = clock;

@@ -5,7 +5,7 @@
 import { PublishBatch } from "./publish_batch.ts";
 
 /** Batches whose buffers are kept for later use, as long as there is some. */
-const SPARE_BATCHES = 8;
+const POOLED_BATCHES = 8;
 /** New channels in one batch at most. */
 const NEW_CHANNELS = 64;
 
@@ -91,7 +91,7 @@ export class PublishQueue {
   release(batch: PublishBatch): void {
     batch.reset();
     this.#isUsed = true;
-    if (this.#spare.length < SPARE_BATCHES) this.#spare.push(batch);
+    if (this.#spare.length < POOLED_BATCHES) this.#spare.push(batch);
   }
 
   #empty(): PublishBatch {

@@ -21,7 +21,12 @@ import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol
 import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.ts";
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
-import { type PlainAnswers, PublishAnswers, type PublishAnswersParts, requestedMessage } from "./publish_answers.ts";
+import {
+  type PlainAnswers,
+  PublishAnswers,
+  type PublishAnswersDependencies,
+  requestedMessage,
+} from "./publish_answers.ts";
 import type { PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
@@ -38,7 +43,7 @@ const DELIVERY_OVERHEAD = 10 + 11 + 2 + 6;
  * would be busy with what they send, and come to the answers of other nodes late. Some publishers give up when nothing is
  * acknowledged for 0.2 s.
  */
-const ANSWER_TIME: Millis = 50;
+const MAX_REPLY_DELAY: Millis = 50;
 
 export class Publisher {
   readonly #machine: Machine;
@@ -63,7 +68,7 @@ export class Publisher {
   #known: KnownPublishes | undefined;
   /** Batches that are not answered yet, in their order. */
   readonly #underWay = new Set<PublishBatch>();
-  /** The oldest of them had waited for longer than {@link ANSWER_TIME} when input was last handled. */
+  /** The oldest of them had waited for longer than {@link MAX_REPLY_DELAY} when input was last handled. */
   #isLate = false;
   /** Commits may be done at once, and then the next ones follow from a loop that is running. */
   #isSending = false;
@@ -74,7 +79,7 @@ export class Publisher {
 
   /** `batchMessages`: messages in one batch at most, 1 to 65,535 (option `io_batch_size`). */
   constructor(
-    parts: PublishAnswersParts & {
+    parts: PublishAnswersDependencies & {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
@@ -214,7 +219,7 @@ export class Publisher {
   /** Commits what was gathered, unless enough is under way already: then it goes on gathering. */
   batchEnded(): void {
     const [oldest] = this.#underWay;
-    this.#isLate = oldest !== undefined && this.#clock.now() - oldest.began > ANSWER_TIME;
+    this.#isLate = oldest !== undefined && this.#clock.now() - oldest.began > MAX_REPLY_DELAY;
     if (this.#isSending) return;
     this.#isSending = true;
     const { underWay } = this.#allowance;

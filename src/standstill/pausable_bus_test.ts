@@ -3,10 +3,10 @@ import { messageBusConformance } from "../../tests/conformance/message_bus.ts";
 import { type MemoryBus, MemoryNet } from "../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { systemClock } from "../system/mod.ts";
-import { StandingBus } from "./standing_bus.ts";
-import { Standstill } from "./standstill.ts";
+import { PausableBus } from "./pausable_bus.ts";
+import { DiskStall } from "./disk_stall.ts";
 
-messageBusConformance("StandingBus", () => {
+messageBusConformance("PausableBus", () => {
   const clock = systemClock();
   const net = new MemoryNet(clock);
   const buses: MemoryBus[] = [];
@@ -14,7 +14,7 @@ messageBusConformance("StandingBus", () => {
     open() {
       const bus = net.connect(`bus-${buses.length}`);
       buses.push(bus);
-      return Promise.resolve(new StandingBus(bus, new Standstill(clock)));
+      return Promise.resolve(new PausableBus(bus, new DiskStall(clock)));
     },
     async close() {
       for (const bus of buses) await bus.close();
@@ -27,8 +27,8 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 Deno.test("what comes and what is said during a standstill goes on its way afterwards, in order", async () => {
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);
-  const standstill = new Standstill(clock);
-  const [bus, other] = [new StandingBus(net.connect("standing"), standstill), net.connect("other")];
+  const stall = new DiskStall(clock);
+  const [bus, other] = [new PausableBus(net.connect("standing"), stall), net.connect("other")];
   const heard: string[] = [];
   const hear =
     (to: string) => ({ buffer, payloadStart, payloadEnd }: Parameters<Parameters<typeof bus.subscribe>[1]>[0]) =>
@@ -36,13 +36,13 @@ Deno.test("what comes and what is said during a standstill goes on its way after
   bus.subscribe("in", hear("standing"));
   const left = bus.subscribe("in", hear("left"));
   other.subscribe("out", hear("other"));
-  standstill.begin();
+  stall.begin();
   for (const text of ["1", "2"]) other.publish(bytes("in"), bytes(text));
   bus.publish(bytes("out"), bytes("3"));
   await clock.advance(1_000);
   assert.deepEqual(heard, []);
   left.unsubscribe();
-  standstill.end();
+  stall.end();
   await clock.settle();
   assert.deepEqual(heard, ["standing 1", "standing 2", "other 3"]);
 });
@@ -58,7 +58,7 @@ Deno.test("what the bus beneath can do beyond the necessary, it can do during st
     relax() {},
     onTopology() {},
   };
-  const bus = new StandingBus(Object.assign(plain, abilities), new Standstill(clock));
+  const bus = new PausableBus(Object.assign(plain, abilities), new DiskStall(clock));
   const missing = Object.keys(abilities).filter((name) => typeof Reflect.get(bus, name) !== "function");
   assert.deepEqual(missing, []);
   assert.equal(bus.isHeardAfar?.(bytes("anyone")), true);

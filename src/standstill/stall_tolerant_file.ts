@@ -1,7 +1,7 @@
 /** One of the patient files: what was asked of it shows, whether the disk has done it or not. */
 import type { OpenFile, Unanswered } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
-import type { PatientFiles } from "./patient_files.ts";
+import type { StallTolerantFiles } from "./stall_tolerant_files.ts";
 
 /** So long a call to the disk holds the whole process. */
 export const PATIENCE: Millis = 100;
@@ -11,15 +11,15 @@ const NOTHING = new Uint8Array(0);
 /** What the disk has not done yet: bytes in a place, or another end of the file. */
 export type Pending = { readonly at: Offset; readonly bytes: Uint8Array } | { readonly end: Offset };
 
-export class PatientFile implements OpenFile {
-  readonly #files: PatientFiles;
+export class StallTolerantFile implements OpenFile {
+  readonly #files: StallTolerantFiles;
   /** Absent until the disk has made it. */
   inner: OpenFile | undefined;
   /** In order. */
   readonly #pending: Set<Pending>;
 
   /** `pending`: of whoever had this file open before. */
-  constructor(files: PatientFiles, readonly path: string, inner?: OpenFile, pending = new Set<Pending>()) {
+  constructor(files: StallTolerantFiles, readonly path: string, inner?: OpenFile, pending = new Set<Pending>()) {
     this.#files = files;
     this.inner = inner;
     this.#pending = pending;
@@ -92,7 +92,7 @@ export class PatientFile implements OpenFile {
   }
 
   sync(): Promise<void> {
-    return this.#files.standstill.beside(() => this.#files.watchedSync(this.inner!));
+    return this.#files.stall.beside(() => this.#files.watchedSync(this.inner!));
   }
 
   close(): void {

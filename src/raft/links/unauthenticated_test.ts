@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SocketNet } from "../../../tests/support/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";
-import { DirectLinks, type DirectLinksParts, type Offering } from "./direct_links.ts";
+import { DirectLinks, type DirectLinksDependencies, type Offering } from "./direct_links.ts";
 import { addressesOf, LinkOffer } from "./link_offer.ts";
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
@@ -18,7 +18,7 @@ class World {
   readonly a: Process;
   readonly b: Process;
 
-  constructor(ofA: Partial<DirectLinksParts> = {}, ofB: Partial<DirectLinksParts> = {}) {
+  constructor(ofA: Partial<DirectLinksDependencies> = {}, ofB: Partial<DirectLinksDependencies> = {}) {
     this.a = new Process(this, "a", "00000000000000aa", ofA);
     this.b = new Process(this, "b", "00000000000000bb", ofB);
   }
@@ -49,7 +49,7 @@ class Process {
   readonly log = new RecordingLog();
   readonly links: DirectLinks;
 
-  constructor(world: World, readonly nodeId: string, readonly boot: string, options: Partial<DirectLinksParts>) {
+  constructor(world: World, readonly nodeId: string, readonly boot: string, options: Partial<DirectLinksDependencies>) {
     const clock = new ProcessClock(world.clock);
     this.links = new DirectLinks({
       ...{ clock, network: world.sockets.process(nodeId, clock), nodeId, boot, log: this.log },

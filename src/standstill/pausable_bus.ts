@@ -12,13 +12,13 @@ import type {
   WayToNats,
 } from "../ports/message_bus.ts";
 import type { Millis } from "../protocol/units.ts";
-import type { Standstill } from "./standstill.ts";
+import type { DiskStall } from "./disk_stall.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
-export class StandingBus implements MessageBus {
+export class PausableBus implements MessageBus {
   readonly #inner: MessageBus;
-  readonly #standstill: Standstill;
+  readonly #stall: DiskStall;
   #heldBytes = 0;
   #batchEnded: () => void = () => {};
   readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
@@ -31,9 +31,9 @@ export class StandingBus implements MessageBus {
   readonly holdBack?: NonNullable<MessageBus["holdBack"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
 
-  constructor(inner: MessageBus, standstill: Standstill) {
+  constructor(inner: MessageBus, stall: DiskStall) {
     this.#inner = inner;
-    this.#standstill = standstill;
+    this.#stall = stall;
     if (inner.publishAs !== undefined) this.publishAs = this.#publishAs;
     if (inner.isHeard !== undefined) this.isHeard = (subject) => inner.isHeard!(subject);
     if (inner.hasLiteralSubscriber !== undefined) {
@@ -45,10 +45,10 @@ export class StandingBus implements MessageBus {
     if (inner.caughtUp !== undefined) this.caughtUp = (subject) => inner.caughtUp!(subject);
     if (inner.holdBack !== undefined) this.holdBack = (ready) => inner.holdBack!(ready);
     if (inner.onTopology !== undefined) {
-      this.onTopology = (listener) => inner.onTopology!(() => standstill.enter(listener));
+      this.onTopology = (listener) => inner.onTopology!(() => stall.enter(listener));
     }
     inner.onBatchEnd(() => {
-      if (!standstill.isOn) this.#batchEnded();
+      if (!stall.isOn) this.#batchEnded();
     });
   }
 
@@ -71,7 +71,7 @@ export class StandingBus implements MessageBus {
   subscribe(subject: string, handler: Handler): BusSubscription {
     let isActive = true;
     const subscription = this.#inner.subscribe(subject, (message) => {
-      if (!this.#standstill.isOn) return handler(message);
+      if (!this.#stall.isOn) return handler(message);
       this.#hold(message, (copy) => isActive && handler(copy));
     });
     return {
@@ -98,7 +98,7 @@ export class StandingBus implements MessageBus {
       payloadEnd: size,
       noResponders: message.noResponders,
     };
-    this.#standstill.enter(() => {
+    this.#stall.enter(() => {
       this.#heldBytes -= size;
       take(copy);
       this.#batchEnded();
@@ -106,34 +106,34 @@ export class StandingBus implements MessageBus {
   }
 
   publish(subject: SubjectBytes, payload: Uint8Array, start = 0, end = payload.length): boolean {
-    if (!this.#standstill.isOn) return this.#inner.publish(subject, payload, start, end);
+    if (!this.#stall.isOn) return this.#inner.publish(subject, payload, start, end);
     const [to, bytes] = [subject.slice(), payload.slice(start, end)];
-    this.#standstill.enter(() => void this.#inner.publish(to, bytes));
+    this.#stall.enter(() => void this.#inner.publish(to, bytes));
     return true;
   }
 
   publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
-    if (!this.#standstill.isOn) return this.#inner.publishRequest(subject, reply, payload);
+    if (!this.#stall.isOn) return this.#inner.publishRequest(subject, reply, payload);
     const [to, answerTo, bytes] = [subject.slice(), reply.slice(), payload.slice()];
-    this.#standstill.enter(() => void this.#inner.publishRequest(to, answerTo, bytes));
+    this.#stall.enter(() => void this.#inner.publishRequest(to, answerTo, bytes));
     return true;
   }
 
   readonly #publishAs: NonNullable<MessageBus["publishAs"]> = (to, subject, reply, payload, start, data, end) => {
-    if (!this.#standstill.isOn) return this.#inner.publishAs!(to, subject, reply, payload, start, data, end);
+    if (!this.#stall.isOn) return this.#inner.publishAs!(to, subject, reply, payload, start, data, end);
     const [listener, shown, answerTo, bytes] = [to.slice(), subject.slice(), reply.slice(), payload.slice(start, end)];
-    this.#standstill.enter(() =>
+    this.#stall.enter(() =>
       void this.#inner.publishAs!(listener, shown, answerTo, bytes, 0, data - start, end - start)
     );
     return true;
   };
 
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
-    return this.#standstill.after(this.#inner.request(subject, payload, timeout));
+    return this.#stall.after(this.#inner.request(subject, payload, timeout));
   }
 
   flush(): Promise<void> {
-    return this.#standstill.after(this.#inner.flush());
+    return this.#stall.after(this.#inner.flush());
   }
 
   onBatchEnd(listener: () => void): void {
@@ -141,7 +141,7 @@ export class StandingBus implements MessageBus {
   }
 
   onConnection(listener: (connected: boolean) => void): void {
-    this.#inner.onConnection((connected) => this.#standstill.enter(() => listener(connected)));
+    this.#inner.onConnection((connected) => this.#stall.enter(() => listener(connected)));
   }
 
   close(): Promise<void> {

@@ -7,7 +7,7 @@ import type { Log } from "../../ports/log.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Discovery } from "../members/mod.ts";
 
-export interface MeetingParts {
+export interface MeetingDependencies {
   readonly nodeId: string;
   /** More than half of all that there will be, so that no two parts of them found a cluster each. */
   readonly least: number;
@@ -24,7 +24,7 @@ const SETTLING_TIME: Millis = 1_000;
 const REPORT_INTERVAL: Millis = 10_000;
 
 /** Answers this node if it is to found the cluster, none if it joins one; `undefined`: stopped meanwhile. */
-export async function meet(parts: MeetingParts): Promise<readonly string[] | undefined> {
+export async function meet(parts: MeetingDependencies): Promise<readonly string[] | undefined> {
   const { nodeId, least, discovery, clock, log } = parts;
   let [present, since] = ["", clock.now()];
   let reportAt = since + REPORT_INTERVAL;

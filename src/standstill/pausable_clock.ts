@@ -1,15 +1,15 @@
 /** The clock of a part that may stand still: it shows the time, and wakes nobody meanwhile. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
-import type { Standstill } from "./standstill.ts";
+import type { DiskStall } from "./disk_stall.ts";
 
-export class StandingClock implements Clock {
+export class PausableClock implements Clock {
   readonly #inner: Clock;
-  readonly #standstill: Standstill;
+  readonly #stall: DiskStall;
 
-  constructor(inner: Clock, standstill: Standstill) {
+  constructor(inner: Clock, stall: DiskStall) {
     this.#inner = inner;
-    this.#standstill = standstill;
+    this.#stall = stall;
   }
 
   now(): Millis {
@@ -23,7 +23,7 @@ export class StandingClock implements Clock {
   wakeAt(at: Millis, wake: () => void): Cancel {
     let isCancelled = false;
     const cancel = this.#inner.wakeAt(at, () => {
-      this.#standstill.enter(() => {
+      this.#stall.enter(() => {
         if (!isCancelled) wake();
       });
     });
@@ -34,6 +34,6 @@ export class StandingClock implements Clock {
   }
 
   soon(run: () => void): void {
-    this.#inner.soon(() => this.#standstill.enter(run));
+    this.#inner.soon(() => this.#stall.enter(run));
   }
 }

@@ -6,10 +6,10 @@ import { type NodeId, votersOf } from "./membership.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** Ticks for which an heir has heard everything before others are told of it: publishers wait no longer for an answer. */
-export const HEARING_TICKS = 500;
+/** Ticks for which a successor has heard everything before others are told of it: publishers wait no longer for an answer. */
+export const BUFFERING_TICKS = 500;
 
-export class Heir {
+export class PreferredSuccessor {
   readonly #state: NodeState;
   readonly #peers: ReadonlyMap<NodeId, Progress>;
   #id: NodeId | undefined;
@@ -22,7 +22,7 @@ export class Heir {
 
   /** `undefined`: nobody is fit, or can be sure to have heard everything. */
   get present(): NodeId | undefined {
-    return this.#state.now - this.#since >= HEARING_TICKS ? this.#id : undefined;
+    return this.#state.now - this.#since >= BUFFERING_TICKS ? this.#id : undefined;
   }
 
   /** Looks anew who it is; answers whom to name to others. */

@@ -1,28 +1,28 @@
 /** The network of a part that may stand still: connections stay, and neither bring nor take anything meanwhile. */
 import type { Address, Connection, Listener, ListenOptions, Network } from "../ports/network.ts";
-import type { Standstill } from "./standstill.ts";
+import type { DiskStall } from "./disk_stall.ts";
 
-export function standingNetwork(inner: Network, standstill: Standstill): Network {
-  const stands = (connection: Connection) => new StandingConnection(connection, standstill);
+export function pausableNetwork(inner: Network, stall: DiskStall): Network {
+  const stands = (connection: Connection) => new PausableConnection(connection, stall);
   return {
     addresses: () => inner.addresses(),
     certificates: (pem) => inner.certificates(pem),
-    resolve: (host, options) => standstill.after(inner.resolve(host, options)),
-    listen: async (options: ListenOptions) => standingListener(await inner.listen(options), standstill),
-    dial: async (address, options) => stands(await standstill.after(inner.dial(address, options))),
+    resolve: (host, options) => stall.after(inner.resolve(host, options)),
+    listen: async (options: ListenOptions) => pausableListener(await inner.listen(options), stall),
+    dial: async (address, options) => stands(await stall.after(inner.dial(address, options))),
     secureServer: async (connection, options) => stands(await inner.secureServer(bare(connection), options)),
     secureClient: async (connection, options) => stands(await inner.secureClient(bare(connection), options)),
   };
 }
 
-function standingListener(inner: Listener, standstill: Standstill): Listener {
+function pausableListener(inner: Listener, stall: DiskStall): Listener {
   return {
     address: inner.address,
     async accept() {
       for (;;) {
         const connection = await inner.accept();
         if (connection === undefined) return undefined;
-        if (!standstill.isOn) return new StandingConnection(connection, standstill);
+        if (!stall.isOn) return new PausableConnection(connection, stall);
         // Whoever comes meanwhile comes again.
         void connection.close();
       }
@@ -33,16 +33,16 @@ function standingListener(inner: Listener, standstill: Standstill): Listener {
 
 /** What the machine's network knows. */
 function bare(connection: Connection): Connection {
-  return connection instanceof StandingConnection ? connection.inner : connection;
+  return connection instanceof PausableConnection ? connection.inner : connection;
 }
 
-class StandingConnection implements Connection {
-  readonly #standstill: Standstill;
+class PausableConnection implements Connection {
+  readonly #stall: DiskStall;
   readonly local: Address;
   readonly remote: Address;
 
-  constructor(readonly inner: Connection, standstill: Standstill) {
-    this.#standstill = standstill;
+  constructor(readonly inner: Connection, stall: DiskStall) {
+    this.#stall = stall;
     this.local = inner.local;
     this.remote = inner.remote;
   }
@@ -52,12 +52,12 @@ class StandingConnection implements Connection {
   }
 
   read(into: Uint8Array): Promise<number> {
-    return this.#standstill.after(this.inner.read(into));
+    return this.#stall.after(this.inner.read(into));
   }
 
   write(bytes: Uint8Array): Promise<void> {
-    if (!this.#standstill.isOn) return this.inner.write(bytes);
-    return this.#standstill.over().then(() => this.inner.write(bytes));
+    if (!this.#stall.isOn) return this.inner.write(bytes);
+    return this.#stall.over().then(() => this.inner.write(bytes));
   }
 
   close(): void | Promise<void> {

@@ -12,7 +12,7 @@ export function notInLog(nodeId: string): string {
 }
 
 /** Throws StartFailed unless this node is its cluster's only member. */
-export function refuseApart(directory: RaftDirectory): void {
+export function refuseStandaloneStore(directory: RaftDirectory): void {
   const { member: { nodeId }, predecessor, stateLoss } = directory;
   const drop = "To do without these messages, start it with an empty store";
   if (predecessor !== undefined || stateLoss !== undefined) {

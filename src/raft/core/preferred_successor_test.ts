@@ -16,27 +16,27 @@ function cluster(): [Node, Node, Node] {
   return form(["a", "b", "c"], { timeouts }) as [Node, Node, Node];
 }
 
-function sparedOf(...nodes: Node[]): boolean[] {
-  return nodes.map(({ raft }) => raft.isSpared);
+function nonBufferingOf(...nodes: Node[]): boolean[] {
+  return nodes.map(({ raft }) => raft.skipsPublishes);
 }
 
 Deno.test("the first of the followers hears for the others, once it has heard everything for long enough", () => {
   const nodes = cluster();
   pass(400, ...nodes);
-  assert.deepEqual(sparedOf(...nodes), [false, false, false]);
+  assert.deepEqual(nonBufferingOf(...nodes), [false, false, false]);
   pass(200, ...nodes);
-  assert.deepEqual(sparedOf(...nodes), [false, false, true]);
+  assert.deepEqual(nonBufferingOf(...nodes), [false, false, true]);
 });
 
 Deno.test("when it is gone all others hear, until another one has for long enough", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   pass(100, a, c);
-  assert.deepEqual(sparedOf(a, c), [false, false]);
+  assert.deepEqual(nonBufferingOf(a, c), [false, false]);
   pass(600, a, c);
-  assert.deepEqual(sparedOf(a, c), [false, false]);
+  assert.deepEqual(nonBufferingOf(a, c), [false, false]);
   pass(100, a, b, c);
-  assert.deepEqual(sparedOf(a, b, c), [false, false, false]);
+  assert.deepEqual(nonBufferingOf(a, b, c), [false, false, false]);
 });
 
 Deno.test("whoever is elected without having heard yields to who has, and says that nobody handed over", () => {
@@ -54,7 +54,7 @@ Deno.test("whoever is elected without having heard yields to who has, and says t
   assert.equal(b.raft.yield(), false);
 });
 
-Deno.test("an heir that has led since has nothing that others lack", () => {
+Deno.test("a successor that has led since has nothing that others lack", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   for (let i = 0; i < 100 && b.raft.role !== "leader"; i++) pass(5, b, c);
@@ -64,7 +64,7 @@ Deno.test("an heir that has led since has nothing that others lack", () => {
   assert.equal(c.raft.yield(), false);
 });
 
-Deno.test("a leader whose heir does not answer goes on after a moment", () => {
+Deno.test("a leader whose successor does not answer goes on after a moment", () => {
   const nodes = form(["a", "b", "c", "d", "e"], { timeouts });
   const [, , c, d, e] = nodes as [Node, Node, Node, Node, Node];
   pass(600, ...nodes);
@@ -77,7 +77,7 @@ Deno.test("a leader whose heir does not answer goes on after a moment", () => {
   assert.equal(c.raft.yield(), false);
 });
 
-Deno.test("a leader that hands over chooses the heir", () => {
+Deno.test("a leader that hands over chooses the successor", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   a.raft.transfer();

@@ -5,18 +5,18 @@ import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { systemFiles } from "../system/mod.ts";
 import type { Files, OpenFile } from "../ports/files.ts";
-import { PatientFiles } from "./patient_files.ts";
-import { Standstill } from "./standstill.ts";
+import { StallTolerantFiles } from "./stall_tolerant_files.ts";
+import { DiskStall } from "./disk_stall.ts";
 
 class World {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryFiles();
-  readonly standstill = new Standstill(this.clock);
+  readonly stall = new DiskStall(this.clock);
   readonly told: string[] = [];
-  readonly files: PatientFiles;
+  readonly files: StallTolerantFiles;
 
   constructor(disk: Files | undefined = undefined) {
-    this.files = new PatientFiles(disk ?? this.disk, this.clock, this.standstill, {
+    this.files = new StallTolerantFiles(disk ?? this.disk, this.clock, this.stall, {
       hangs: (_since, path) => void this.told.push(`${path} hangs`),
       answers: () => void this.told.push("answers"),
       failed: ({ code, path }) => void this.told.push(`${code} ${path}`),
@@ -24,13 +24,13 @@ class World {
   }
 }
 
-filesConformance("PatientFiles in memory", () => {
+filesConformance("StallTolerantFiles in memory", () => {
   const { files } = new World();
   files.makeDirectory("/folder");
   return { files, folder: "/folder" };
 });
 
-filesConformance("PatientFiles on the machine's", () => {
+filesConformance("StallTolerantFiles on the machine's", () => {
   const folder = Deno.makeTempDirSync();
   const { files } = new World(systemFiles());
   return { files, folder, done: () => Deno.removeSync(folder, { recursive: true }) };
@@ -44,7 +44,7 @@ function contents(file: OpenFile): string {
 }
 
 Deno.test("what a disk that hangs was asked for shows at once, and is done when it answers", async () => {
-  const { files, disk, standstill, clock, told } = new World();
+  const { files, disk, stall, clock, told } = new World();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("before"), 0);
   disk.hangs = true;
@@ -53,18 +53,18 @@ Deno.test("what a disk that hangs was asked for shows at once, and is done when 
   const other = files.open("b.new", { mode: "empty" });
   other.writeAt(bytes("new"), 0);
   files.rename("b.new", "b");
-  assert.deepEqual([standstill.isOn, contents(file), contents(other)], [true, "AFfore", "new"]);
+  assert.deepEqual([stall.isOn, contents(file), contents(other)], [true, "AFfore", "new"]);
   assert.deepEqual(disk.tree("").map(({ path }) => path), ["/a"]);
   await clock.advance(1_000);
-  assert.equal(standstill.isOn, true);
+  assert.equal(stall.isOn, true);
   disk.hangs = false;
   await clock.advance(10);
-  assert.deepEqual([standstill.isOn, told.at(-1)], [false, "answers"]);
+  assert.deepEqual([stall.isOn, told.at(-1)], [false, "answers"]);
   assert.deepEqual(disk.tree("").map(({ path, size }) => [path, size]), [["/a", 6], ["/b", 3]]);
 });
 
 Deno.test("who syncs beside all else stands still once that takes long", async () => {
-  const { files, disk, standstill, clock, told } = new World();
+  const { files, disk, stall, clock, told } = new World();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("x"), 0);
   disk.hangs = true;
@@ -73,19 +73,19 @@ Deno.test("who syncs beside all else stands still once that takes long", async (
   let isSynced = false;
   const synced = file.sync().then(() => isSynced = true);
   await clock.advance(1_990);
-  assert.deepEqual([standstill.isOn, told], [false, []]);
+  assert.deepEqual([stall.isOn, told], [false, []]);
   await clock.advance(10);
-  assert.deepEqual([standstill.isOn, told], [true, ["a hangs"]]);
+  assert.deepEqual([stall.isOn, told], [true, ["a hangs"]]);
   disk.hangs = false;
   answer();
   await clock.advance(10);
   await synced;
-  assert.deepEqual([standstill.isOn, isSynced, told.at(-1)], [false, true, "answers"]);
+  assert.deepEqual([stall.isOn, isSynced, told.at(-1)], [false, true, "answers"]);
 });
 
 Deno.test("a long sync that turns out to have failed is told, and none is asked for of a file that was closed", async () => {
   for (const isClosed of [false, true]) {
-    const { files, disk, standstill, clock, told } = new World();
+    const { files, disk, stall, clock, told } = new World();
     const file = files.open("a", { mode: "create" });
     file.writeAt(bytes("x"), 0);
     disk.onSync = () => {};
@@ -93,12 +93,12 @@ Deno.test("a long sync that turns out to have failed is told, and none is asked 
     if (isClosed) file.close();
     disk.onCall = ({ kind }) => kind === "sync" ? { code: "other" } : undefined;
     await clock.advance(2_000);
-    assert.deepEqual([standstill.isOn, told], [false, isClosed ? [] : ["other a"]]);
+    assert.deepEqual([stall.isOn, told], [false, isClosed ? [] : ["other a"]]);
   }
 });
 
 Deno.test("what fails in the end, though it counted as done, is told", async () => {
-  const { files, disk, clock, told, standstill } = new World();
+  const { files, disk, clock, told, stall } = new World();
   const file = files.open("a", { mode: "create" });
   disk.hangs = true;
   file.writeAt(bytes("x"), 0);
@@ -107,7 +107,7 @@ Deno.test("what fails in the end, though it counted as done, is told", async () 
   disk.hangs = false;
   await clock.advance(10);
   assert.equal(told.at(-1), "full a");
-  assert.equal(standstill.isOn, true, "nothing may build on it");
+  assert.equal(stall.isOn, true, "nothing may build on it");
 });
 
 Deno.test("who uses the files sees no difference, whenever the disk hangs", async () => {

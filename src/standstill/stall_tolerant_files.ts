@@ -15,19 +15,19 @@ import {
 } from "../ports/files.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
-import { PATIENCE, PatientFile, type Pending } from "./patient_file.ts";
-import type { Standstill } from "./standstill.ts";
+import { PATIENCE, type Pending, StallTolerantFile } from "./stall_tolerant_file.ts";
+import type { DiskStall } from "./disk_stall.ts";
 
 /** How often a disk that does not answer is looked at. */
 const LOOK_INTERVAL: Millis = 10;
 const NOTHING = new Uint8Array(0);
 /** So long a sync beside all else may take. Others of the cluster have what it covers meanwhile. */
-const SYNC_PATIENCE: Millis = 2000;
+const SYNC_TIMEOUT: Millis = 2000;
 
 /** Does something to the disk; answers what is under way, if it was not done in time. */
 type Change = () => Unanswered | undefined | void;
 
-export interface PatientFilesEvents {
+export interface StallEvents {
   /** The disk has not answered since then; told again and again. `path`: what it was asked for. */
   hangs(since: Millis, path: string): void;
   /** It has done all that it was asked for meanwhile. */
@@ -36,11 +36,11 @@ export interface PatientFilesEvents {
   failed(error: FileFailed): void;
 }
 
-export class PatientFiles implements Files {
-  readonly standstill: Standstill;
+export class StallTolerantFiles implements Files {
+  readonly stall: DiskStall;
   readonly #inner: Files;
   readonly #clock: Clock;
-  readonly #events: PatientFilesEvents;
+  readonly #events: StallEvents;
   /** Still to be done, in order; the first is under way. */
   readonly #changes: Change[] = [];
   #unanswered: Unanswered | undefined;
@@ -53,10 +53,10 @@ export class PatientFiles implements Files {
   readonly written = new Set<OpenFile>();
 
   /** `clock`: of what goes on. */
-  constructor(inner: Files, clock: Clock, standstill: Standstill, events: PatientFilesEvents) {
+  constructor(inner: Files, clock: Clock, stall: DiskStall, events: StallEvents) {
     this.#inner = inner;
     this.#clock = clock;
-    this.standstill = standstill;
+    this.stall = stall;
     this.#events = events;
   }
 
@@ -68,14 +68,14 @@ export class PatientFiles implements Files {
     const { mode } = options;
     if (mode === "read" || mode === "existing") {
       const file = this.#directories.open(path, options);
-      return new PatientFile(this, path, file, this.pending.get(path));
+      return new StallTolerantFile(this, path, file, this.pending.get(path));
     }
     this.tryDisk(path);
     if (mode !== "empty" && this.isBehind && this.exists(path)) {
       if (mode === "new") throw new FileFailed("exists", path, `cannot open ${path}: it exists`);
       return this.open(path, { ...options, mode: "existing" });
     }
-    const file = new PatientFile(this, path);
+    const file = new StallTolerantFile(this, path);
     this.#changeEntries(path, () => void (file.inner = this.#inner.open(path, options)));
     return file;
   }
@@ -101,7 +101,7 @@ export class PatientFiles implements Files {
   }
 
   removeBeside(path: string): Promise<void> {
-    return this.standstill.beside(() => this.#inner.removeBeside(path));
+    return this.stall.beside(() => this.#inner.removeBeside(path));
   }
 
   removeTree(path: string): void {
@@ -121,7 +121,7 @@ export class PatientFiles implements Files {
   }
 
   syncDirectoryBeside(path: string): Promise<void> {
-    return this.standstill.beside(() => this.#inner.syncDirectoryBeside(path));
+    return this.stall.beside(() => this.#inner.syncDirectoryBeside(path));
   }
 
   lock(path: string): FileLock | undefined {
@@ -162,7 +162,7 @@ export class PatientFiles implements Files {
 
   /** Syncs beside all else. While a disk does not answer what is written would fill the memory. */
   async watchedSync(file: OpenFile): Promise<void> {
-    const cancel = this.#clock.wakeAt(this.#clock.now() + SYNC_PATIENCE, () => this.#standStillFor(file));
+    const cancel = this.#clock.wakeAt(this.#clock.now() + SYNC_TIMEOUT, () => this.#stallFor(file));
     try {
       await file.sync();
     } finally {
@@ -171,7 +171,7 @@ export class PatientFiles implements Files {
   }
 
   /** Until the disk has what was written to `file`, unless that is closed by now. */
-  #standStillFor(file: OpenFile): void {
+  #stallFor(file: OpenFile): void {
     if (this.isBehind || !this.written.has(file)) return;
     try {
       this.change(file.path, () => file.writeWithin?.(0, NOTHING, 0, true));
@@ -195,7 +195,7 @@ export class PatientFiles implements Files {
     this.#unanswered = unanswered;
     this.#changes.push(change);
     this.#since = this.#clock.now() - PATIENCE;
-    this.standstill.begin();
+    this.stall.begin();
     this.#look(path);
   }
 
@@ -222,7 +222,7 @@ export class PatientFiles implements Files {
       return this.#events.failed(error);
     }
     this.pending.clear();
-    this.standstill.end();
+    this.stall.end();
     this.#events.answers(this.#since);
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../ports/clock.ts";
 
-export class Standstill {
+export class DiskStall {
   readonly #clock: Clock;
   /** What waits for the end; `undefined` while nothing stands still. */
   #held: (() => void)[] | undefined;
