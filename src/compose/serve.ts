@@ -139,6 +139,7 @@ class Serving implements RunningServer {
     if (nats.account !== undefined) this.#report("store", "warning", storeWarnings(this.#options, this.#host));
     nats.answerWith?.((path, query) => this.#monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
+    nats.onMetaStepDown?.((request) => this.#lifecycle.server?.metaStepDown(this.#options.nats.cluster.name, request));
     if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);
     nats.announce?.();
     void this.#greetClients(nats);

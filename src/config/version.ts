@@ -1,13 +1,11 @@
 /** Which server this is and which it stands for. */
+import { JETSTREAM_NATS_VERSION } from "../protocol/nats_version.ts";
 
 /** The version of the Go server that this server is compatible with; shown in logs and monitoring. */
 export const VERSION = "0.25.6";
 
 /** The NATS server version that the embedded server stands for. */
 export const NATS_VERSION = "2.9.24";
-
-/** The version that it reports with JetStream enabled: clients derive the available API from it. */
-export const JETSTREAM_NATS_VERSION = "2.11.0";
 
 /** What a release was made of, and when. Both are empty in the sources. */
 export interface Build {

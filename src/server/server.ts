@@ -10,7 +10,7 @@ import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble } from "./assembly.ts";
-import type { ClusterLimits, FailoverBuffers } from "./failover/mod.ts";
+import { type ClusterLimits, type FailoverBuffers, metaStepDown } from "./failover/mod.ts";
 import {
   adopt,
   finishCopies,
@@ -166,6 +166,11 @@ export class StreamingServer {
     if (this.#info.account !== account) await recordAccount(this.#parts, this.#info = { ...this.#info, account });
   }
 
+  /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
+  metaStepDown(clusterName: string, request: string): string | undefined {
+    return metaStepDown({ journal: this.journal, clock: this.#parts.clock, clusterName }, request);
+  }
+
   /** Who leads, as far as this server knows; one that cannot reach the others does not know. */
   get leader(): Leader {
     const { journal } = this;
@@ -264,6 +269,7 @@ export class StreamingServer {
         await store.maintain(clock.now());
         this.reader.maintain(clock.now());
         this.machine.maintain(clock.now());
+        this.#replica.maintain();
         this.publisher.maintain();
         this.#buffers?.maintain();
         this.#jetstream?.maintain();

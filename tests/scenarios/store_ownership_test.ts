@@ -4,7 +4,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { serve } from "../../src/compose/mod.ts";
 import { type Options, parseCommandLine } from "../../src/config/mod.ts";
-import { JETSTREAM_NATS_VERSION } from "../../src/config/version.ts";
+import { JETSTREAM_NATS_VERSION } from "../../src/protocol/nats_version.ts";
 import { systemWith } from "../../src/process/mod.ts";
 import { systemFiles } from "../../src/system/mod.ts";
 import { RecordingLog } from "../support/recording_log.ts";

@@ -1,6 +1,7 @@
 /** A channel's message log that encrypts on append and decrypts on read. */
 import {
   type ChannelLimits,
+  type CompactionRequest,
   type MessageLog,
   type MessageSummary,
   MessagesUnreadable,
@@ -110,10 +111,18 @@ export class EncryptedLog implements MessageLog {
   flush(): Awaitable<void> {
     return this.#inner.flush();
   }
-  squeeze(isNeeded: (sequence: Sequence) => boolean, keepPlaces: boolean): void {
-    this.#inner.squeeze?.(isNeeded, keepPlaces);
+  get footprint(): number | undefined {
+    return this.#inner.footprint;
   }
-
+  compact(request: CompactionRequest): Awaitable<boolean> {
+    return this.#inner.compact?.(request) ?? true;
+  }
+  wasCompacted(sequence: Sequence): boolean {
+    return this.#inner.wasCompacted?.(sequence) ?? false;
+  }
+  skipRemoved(sequence: Sequence): Awaitable<boolean> {
+    return this.#inner.skipRemoved?.(sequence) ?? false;
+  }
   erase(sequence: Sequence): Awaitable<void> {
     return this.#inner.erase(sequence);
   }
