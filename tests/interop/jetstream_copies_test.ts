@@ -1,79 +1,115 @@
-/** A site's stream is copied to the hub over a leaf connection, where one of the two is a real nats-server. */
+/** A hub mirrors and sources the streams of a site over a leaf connection. One of the two is a real nats-server. */
 import assert from "node:assert/strict";
-import { jetstream, jetstreamManager } from "@nats-io/jetstream";
-import { connect } from "@nats-io/transport-node";
+import { jetstream, jetstreamManager, type StreamConfig } from "@nats-io/jetstream";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
 import { versions } from "../support/go_mesh.ts";
 import { startNatsServer } from "../support/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-interface Place {
-  readonly url: string;
-  stop(): Promise<unknown>;
-}
+/** Each round of messages is larger than the first flow control window. */
+const ROUND = 150;
+const FILLER = " ".repeat(20_000);
 
-async function ours(world: Scenario, name: string, config: string): Promise<Place> {
-  await Deno.writeTextFile(`${world.folder}/${name}.conf`, config);
-  const server = await world.launch(["-c", `${name}.conf`]).ready();
-  return { url: await server.natsUrl(), stop: () => server.kill() };
-}
+/** A server that can be killed and started again on its store. */
+class Peer {
+  #stop: () => Promise<unknown> = () => Promise.resolve();
+  connection!: NatsConnection;
 
-async function real(path: string, config: string): Promise<Place> {
-  const server = await startNatsServer({ path, config });
-  return { url: `nats://127.0.0.1:${server.port}`, stop: () => server.stop() };
+  /** Without a `path` it is this server. */
+  constructor(readonly world: Scenario, readonly name: string, readonly leaves: string, readonly path?: string) {
+    world.finally(() => this.kill());
+  }
+
+  async start(): Promise<this> {
+    const { world, name, leaves, path } = this;
+    const config = `server_name: ${name}\njetstream { store_dir: "${world.folder}/${name}", domain: ${name} }\n` +
+      `leafnodes { ${leaves} }\n`;
+    const port = freePort();
+    if (path === undefined) {
+      await Deno.writeTextFile(`${world.folder}/${name}.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
+      const server = await world.launch(["-c", `${name}.conf`]).ready();
+      this.#stop = () => server.kill();
+    } else {
+      const server = await startNatsServer({ path, config, port });
+      // nats-server does not sync its store by default, so it is stopped cleanly.
+      this.#stop = () => server.stop("SIGTERM");
+    }
+    this.connection = await connect({ servers: `nats://127.0.0.1:${port}` });
+    return this;
+  }
+
+  async kill(): Promise<void> {
+    await this.connection?.close();
+    await this.#stop();
+  }
+
+  async add(config: Partial<StreamConfig> & { name: string }): Promise<void> {
+    await (await jetstreamManager(this.connection)).streams.add(config);
+  }
+
+  async until(stream: string, field: "messages" | "consumer_count", count: number): Promise<void> {
+    const { streams } = await jetstreamManager(this.connection);
+    const isReached = async () => (await streams.info(stream)).state[field] === count || undefined;
+    await eventually(isReached, `${field} = ${count} in ${stream}`);
+  }
+
+  async publish(stream: string, round: number): Promise<void> {
+    const js = jetstream(this.connection);
+    for (let i = 1; i <= ROUND; i++) await js.publish(`${stream}.new`, `${round * ROUND + i}${FILLER}`);
+  }
+
+  async assertRounds(stream: string, rounds: number): Promise<void> {
+    const count = rounds * ROUND;
+    await this.until(stream, "messages", count);
+    const consumer = await jetstream(this.connection).consumers.get(stream);
+    const numbers: number[] = [];
+    for await (const message of await consumer.fetch({ max_messages: count })) numbers.push(Number(message.string()));
+    assert.deepEqual(numbers, Array.from({ length: count }, (_, i) => i + 1));
+  }
 }
 
 for (const [version, path] of Object.entries(versions)) {
   for (const hubIsOurs of [true, false]) {
-    const who = hubIsOurs ? `nats-server (${version}) to ours` : `ours to nats-server (${version})`;
-    scenario(`a stream is copied from ${who}, and goes on after a failure of the hub`, async (world) => {
-      const [hubPort, sitePort, leafPort] = [freePort(), freePort(), freePort()];
-      const configOf = (name: string, port: number, leaves: string) =>
-        `${hubIsOurs === (name === "hub") ? `listen: "127.0.0.1:${port}"\n` : ""}server_name: ${name}\n` +
-        `jetstream { store_dir: "${world.folder}/${name}", domain: ${name} }\nleafnodes { ${leaves} }\n`;
-      const hubConfig = configOf("hub", hubPort, `host: 127.0.0.1, port: ${leafPort}`);
+    const who = hubIsOurs ? `nats-server (${version}) to this server` : `this server to nats-server (${version})`;
+    scenario(`streams are copied from ${who}, across restarts of both`, async (world) => {
+      const leafPort = freePort();
       const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}" }]`;
-      const startHub = () => hubIsOurs ? ours(world, "hub", hubConfig) : real(path, hubConfig);
-      let hub = await startHub();
-      const siteConfig = configOf("site", sitePort, remotes);
-      const site = await (hubIsOurs ? real(path, siteConfig) : ours(world, "site", siteConfig));
-      world.finally(() => Promise.all([hub.stop(), site.stop()]));
-
-      const nc = await connect({ servers: site.url });
-      world.finally(() => nc.close());
-      await (await jetstreamManager(nc)).streams.add({ name: "orders", subjects: ["orders.*"] });
-      const publish = async (from: number, to: number) => {
-        for (let i = from; i <= to; i++) await jetstream(nc).publish("orders.new", String(i));
-      };
-      const isAt = async (count: number) => {
-        const connection = await connect({ servers: hub.url });
-        const { streams } = await jetstreamManager(connection);
-        for (const name of ["mirror", "all"]) {
-          const isThere = async () => (await streams.info(name)).state.messages === count || undefined;
-          await eventually(isThere, `${count} messages in ${name}`);
-        }
-        await connection.close();
-      };
-      await publish(1, 100);
-      const atHub = await connect({ servers: hub.url });
-      const { streams } = await jetstreamManager(atHub);
-      await streams.add({ name: "mirror", mirror: { name: "orders", domain: "site" } });
-      await streams.add({ name: "all", sources: [{ name: "orders", domain: "site" }] });
-      await isAt(100);
-      await atHub.close();
-      await hub.stop();
-      await publish(101, 200);
-      hub = await startHub();
-      await isAt(200);
-      const last = await connect({ servers: hub.url });
-      const consumer = await jetstream(last).consumers.get("all");
-      const texts: string[] = [];
-      for await (const message of await consumer.fetch({ max_messages: 200, expires: 5_000 })) {
-        texts.push(message.string());
+      const hub = await new Peer(world, "hub", `host: 127.0.0.1, port: ${leafPort}`, hubIsOurs ? undefined : path)
+        .start();
+      const site = await new Peer(world, "site", remotes, hubIsOurs ? path : undefined).start();
+      const { 0: major, 1: minor } = (hubIsOurs ? site : hub).connection.info!.version.split(".").map(Number);
+      // Durable sourcing came with nats-server 2.14.
+      const retaining = major! > 2 || minor! >= 14 ? ["interest", "workqueue"] as const : [];
+      const origins = ["limits", ...retaining] as const;
+      const copies = ["limits-mirror", ...origins.map((name) => `${name}-copy`)];
+      for (const name of origins) await site.add({ name, subjects: [`${name}.*`], retention: name });
+      await hub.add({ name: "limits-mirror", mirror: { name: "limits", domain: "site" } });
+      for (const name of origins) {
+        const origin = { name, domain: "site" };
+        await hub.add({ name: `${name}-copy`, ...(name === "interest" ? { mirror: origin } : { sources: [origin] }) });
       }
-      assert.deepEqual(texts, Array.from({ length: 200 }, (_, i) => String(i + 1)));
-      await last.close();
+      for (const name of retaining) await site.until(name, "consumer_count", 1);
+      const publish = (round: number) => Promise.all(origins.map((name) => site.publish(name, round)));
+      const verify = async (rounds: number) => {
+        for (const name of copies) await hub.assertRounds(name, rounds);
+        for (const name of retaining) await site.until(name, "messages", 0);
+      };
+
+      await publish(0);
+      await verify(1);
+      await hub.kill();
+      await publish(1);
+      await site.kill();
+      await site.start();
+      for (const name of retaining) await site.until(name, "messages", ROUND);
+      await hub.start();
+      await verify(2);
+      for (const name of retaining) {
+        await (await jetstreamManager(hub.connection)).streams.delete(`${name}-copy`);
+        await site.until(name, "consumer_count", 0);
+      }
     });
   }
 }
