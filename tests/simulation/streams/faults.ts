@@ -9,6 +9,12 @@ const CLUSTER_FAULTS = [...STANDALONE_FAULTS, "isolation", "partition", "pause",
 export async function injectFault(site: Site): Promise<void> {
   const { environment: { random, net, note, sleep }, isClustered } = site;
   const leader = site.leader!;
+  // A slow disk leaves more work unfinished when the fault strikes.
+  if (random.chance(0.4)) {
+    note(`FAULT: slow disks at ${site.name}`);
+    for (const process of site.processes.values()) process.syncDelay = random.between(10, 120);
+    await sleep(random.between(50, 500));
+  }
   const fault = random.pick(isClustered ? CLUSTER_FAULTS : STANDALONE_FAULTS);
   note(`FAULT: ${fault}, ${leader.name}`);
   switch (fault) {
@@ -42,6 +48,7 @@ export async function injectFault(site: Site): Promise<void> {
   await sleep(random.between(10, 2_000));
   net.isCut = () => false;
   leader.clock.thaw();
+  for (const process of site.processes.values()) process.syncDelay = 0;
   site.restart();
   note("FAULT: healed");
 }

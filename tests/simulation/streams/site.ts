@@ -1,26 +1,19 @@
 /** A standalone server or a cluster of three, started from a command line by the production code on simulated disks. */
-import type * as BuiltIns from "../../../src/compose/built_ins.ts";
-import type * as RaftPlugin from "../../../src/compose/plugins/raft_journal.ts";
+import { builtIns } from "../../../src/compose/built_ins.ts";
+import { optionsOf, raftJournal } from "../../../src/compose/plugins/raft_journal.ts";
 import type { System } from "../../../src/compose/registry.ts";
-import type * as Serve from "../../../src/compose/serve.ts";
+import { type RunningServer, serve } from "../../../src/compose/serve.ts";
 import { effectiveOptions, parseCommandLine } from "../../../src/config/mod.ts";
-import type * as Raft from "../../../src/raft/mod.ts";
+import type { Millis } from "../../../src/protocol/units.ts";
+import { openRaftJournal } from "../../../src/raft/mod.ts";
+// A server imports this module while it starts, when simulated time cannot wait for the module loader.
+import "../../../src/server/jetstream/mod.ts";
 import type { MemoryBus } from "../../support/memory_bus.ts";
 import { MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import { ProcessClock } from "../../support/virtual_clock.ts";
 import { Violation } from "../simulation.ts";
 import type { Environment } from "./workload.ts";
-
-/** The modules that a server runs: the production sources, or a copy of them with a planted bug. */
-export type ServerModules = typeof Serve & typeof BuiltIns & typeof RaftPlugin & typeof Raft;
-
-export async function loadServerModules(sources = new URL("../../../src/", import.meta.url)): Promise<ServerModules> {
-  const paths = ["compose/serve.ts", "compose/built_ins.ts", "compose/plugins/raft_journal.ts", "raft/mod.ts"];
-  // A server imports this one while it starts, when simulated time cannot wait for the module loader.
-  await import(new URL("server/jetstream/mod.ts", sources).href);
-  return Object.assign({}, ...await Promise.all(paths.map((path) => import(new URL(path, sources).href))));
-}
 
 const NODES = ["a", "b", "c"];
 /** Short timeouts and frequent snapshots, so that a few simulated seconds hold elections and snapshot transfers. */
@@ -46,7 +39,9 @@ export class ServerProcess {
   readonly #site: Site;
   readonly #disk: MemoryFiles;
   readonly #buses: MemoryBus[] = [];
-  readonly #running: Promise<Serve.RunningServer>;
+  readonly #running: Promise<RunningServer>;
+  /** Added to the duration of each asynchronous fsync. */
+  syncDelay: Millis = 0;
   /** What the disk holds once the process is gone. */
   diskAfterExit: MemoryFiles | undefined;
 
@@ -57,7 +52,7 @@ export class ServerProcess {
     this.clock = new ProcessClock(clock);
     // A slow fsync lets requests arrive while earlier ones are not durable yet.
     const syncs = random.fork();
-    disk.onSync = (done) => void this.clock.wakeAt(this.clock.now() + syncs.between(0, 20) / 10, done);
+    disk.onSync = (done) => void this.clock.wakeAt(this.clock.now() + this.syncDelay + syncs.between(0, 20) / 10, done);
     this.#running = this.#serve();
     this.#running.catch((error: Error) => this.isAlive && fail(new Violation("recovery", `${name}: ${error.stack}`)));
   }
@@ -86,8 +81,8 @@ export class ServerProcess {
     this.crash(false);
   }
 
-  #serve(): Promise<Serve.RunningServer> {
-    const { environment: { net, random, fail }, modules, isClustered } = this.#site;
+  #serve(): Promise<RunningServer> {
+    const { environment: { net, random, fail }, isClustered } = this.#site;
     const cluster = [
       "-clustered",
       "-cluster_node_id",
@@ -107,17 +102,17 @@ export class ServerProcess {
       return bus;
     };
     const nats = { url: "nats://memory", connect, page: () => undefined, reload() {}, close: () => Promise.resolve() };
-    const registry = modules.builtIns().add("bus", "embedded", { start: () => Promise.resolve(nats) });
+    const registry = builtIns().add("bus", "embedded", { start: () => Promise.resolve(nats) });
     registry.add("journal", "raft", {
-      ...modules.raftJournal,
+      ...raftJournal,
       open: (context) => {
         const { system: { files, clock, random, log }, connect: openBus, onFatal } = context;
-        const options = { ...modules.optionsOf(context), ...RAFT, reserveBytes: 0 };
-        return modules.openRaftJournal(options, { openBus, files, clock, random, log, onFatal });
+        const options = { ...optionsOf(context), ...RAFT, reserveBytes: 0 };
+        return openRaftJournal(options, { openBus, files, clock, random, log, onFatal });
       },
     });
     const system = { clock: this.clock, random: random.fork(), files: this.#disk, log: this.log, natsLog: this.log };
-    return modules.serve(effectiveOptions(parsed.options, () => undefined), {
+    return serve(effectiveOptions(parsed.options, () => undefined), {
       system: system as unknown as System,
       registry,
       runtime: "simulation",
@@ -135,7 +130,6 @@ export class Site {
 
   constructor(
     readonly environment: Environment,
-    readonly modules: ServerModules,
     readonly name: string,
     readonly isClustered: boolean,
   ) {

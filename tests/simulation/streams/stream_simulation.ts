@@ -10,7 +10,7 @@ import { FinalityWorkload } from "./finality_workload.ts";
 import { MirrorWorkload } from "./mirror_workload.ts";
 import { RemovalWorkload } from "./removal_workload.ts";
 import { RestartWorkload } from "./restart_workload.ts";
-import { loadServerModules, type ServerModules, Site } from "./site.ts";
+import { Site } from "./site.ts";
 import { processOf, SiteNet, siteOf } from "./site_net.ts";
 import type { Environment, Workload } from "./workload.ts";
 
@@ -28,7 +28,7 @@ class StreamSimulation {
   readonly #sites = new Map<string, Site>();
   #isFaulty = true;
 
-  constructor(readonly seed: number, readonly modules: ServerModules, isTraced: boolean) {
+  constructor(readonly seed: number, isTraced: boolean) {
     const clock = new VirtualClock();
     const net = new SiteNet(clock);
     const random = new SeededRandom(seed);
@@ -90,7 +90,7 @@ class StreamSimulation {
   }
 
   #addSite(name: string, isClustered: boolean): Site {
-    const site = new Site(this.environment, this.modules, name, isClustered);
+    const site = new Site(this.environment, name, isClustered);
     this.#sites.set(name, site);
     return site;
   }
@@ -100,9 +100,9 @@ class StreamSimulation {
   }
 }
 
-/** Runs one seed. `modules` replaces the production code. */
-export async function simulateStreams(seed: number, trace = false, modules?: ServerModules): Promise<SimulationResult> {
-  const simulation = new StreamSimulation(seed, modules ?? await loadServerModules(), trace);
+/** Runs one seed. */
+export async function simulateStreams(seed: number, trace = false): Promise<SimulationResult> {
+  const simulation = new StreamSimulation(seed, trace);
   const { clock, spawn, fail } = simulation.environment;
   await inMacrotask(() => {
     let isOver = false;
