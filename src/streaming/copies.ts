@@ -2,7 +2,7 @@
  * The replicated position of mirrors and sources. Each copied message carries its origin sequence and the sequence that
  * precedes it, so replicas store it once and in order, whichever leader proposes it.
  */
-import { MARKS, type PackedMessages } from "../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../protocol/operations.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
@@ -23,10 +23,10 @@ export function copyMark({ origin, after, sequence }: Copied): Uint8Array {
 const decoder = new TextDecoder();
 
 /** Returns `undefined` if message `i` was not copied from another stream. */
-export function copiedAt({ bytes, bounds }: PackedMessages, i: number): Copied | undefined {
+export function copiedAt(messages: PackedMessages, i: number): Copied | undefined {
+  if (messageKind(messages, i) !== "copy") return undefined;
+  const { bytes, bounds } = messages;
   const mark = i * MARKS;
-  const hasClient = bounds[mark + 4]! > bounds[mark + 3]!;
-  if (hasClient || bounds[mark + 2] === bounds[mark + 1]) return undefined;
   const [after, sequence, origin] = decoder.decode(bytes.subarray(bounds[mark + 1]!, bounds[mark + 2]!)).split(" ");
   return { origin: origin!, after: Number(after), sequence: Number(sequence) };
 }

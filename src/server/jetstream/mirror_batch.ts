@@ -48,9 +48,10 @@ export class BatchBuilder {
 
   /**
    * Packs a prefix of `messages`, which follow the origin sequence `position`. A mirror keeps the origin's sequences and
-   * timestamps, and stores a placeholder without a subject for each sequence that the origin lacks.
+   * timestamps, and stores a placeholder without a subject for each sequence that the origin lacks. The messages of one
+   * operation are stored `timeStep` apart.
    */
-  build(messages: readonly OriginMessage[], position: Sequence, now: Nanos): Batch {
+  build(messages: readonly OriginMessage[], position: Sequence, now: Nanos, timeStep: Nanos): Batch {
     const { mirror, max_msg_size: sizeMax } = this.config;
     const operations: Publish[] = [];
     let [after, entries, bytes, time] = [position, 0, 0, now];
@@ -66,13 +67,13 @@ export class BatchBuilder {
       }
       if (mirror !== undefined) {
         const missing = message.sequence - after - 1;
-        if (missing > 0 || message.time !== time) this.#close(operations, time);
-        time = message.time;
+        if (missing > 0 || message.time !== time + BigInt(this.#packer.count) * timeStep) this.#close(operations, time);
+        if (this.#packer.count === 0) time = message.time;
         for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
           this.#add(NONE, { payload: NONE, data: 0 }, after, after + 1);
         }
-        // Timestamps never decrease, so placeholders must leave room for the message's own.
-        if (missing > 0) this.#close(operations, time - BigInt(missing));
+        // Placeholders have an operation of their own, in which the time does not advance.
+        if (missing > 0) this.#close(operations, time);
         if (after + 1 < message.sequence) break;
       }
       this.#add(this.#subjectOf(message), content, after, message.sequence);

@@ -22,11 +22,12 @@ import { MARKS, type Publish } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
-import type { Machine, Stream } from "../../streaming/mod.ts";
-import { BatchBuilder } from "./mirror_batch.ts";
+import { isStrict, type Machine, type Stream } from "../../streaming/mod.ts";
+import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage } from "./mirror_reader.ts";
 import { Republishing } from "./republishing.ts";
+import { type CapacityParts, refusalToGrow } from "./stream_capacity.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -36,7 +37,7 @@ const RETRY_LAST: Millis = 2_000;
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
 
-export interface WriterDependencies {
+export interface WriterDependencies extends CapacityParts {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
@@ -146,15 +147,24 @@ export class MirrorWriter implements MessageSink {
     this.#isWriting = false;
   }
 
-  #nextBatch({ config }: Stream) {
+  #nextBatch(stream: Stream): Batch {
+    const { config } = stream;
     if (this.#builder?.config !== config) this.#builder = new BatchBuilder(this.#channel, this.#origin, config);
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;
-    return this.#builder.build(this.#queue.slice(0, count), this.position, this.#dependencies.clock.wall());
+    return this.#builder.build(
+      this.#queue.slice(0, count),
+      this.position,
+      this.#dependencies.clock.wall(),
+      timeStep(stream),
+    );
   }
 
   /** Returns the first refusal. */
   async #commit(stream: Stream, operations: readonly Publish[]): Promise<ApiError | undefined> {
+    const bytes = operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0);
+    const overLimit = refusalToGrow(this.#dependencies, stream, bytes);
+    if (overLimit !== undefined) return overLimit;
     let outcomes: readonly Outcome[];
     try {
       outcomes = await this.#dependencies.journal.commit(operations);
@@ -171,7 +181,7 @@ export class MirrorWriter implements MessageSink {
         const result = results.next();
         if (!("sequence" in result)) refusal ??= result;
         else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
-          republishing.send(operation.messages, i, result, operation.time);
+          republishing.send(operation.messages, i, result, operation.time + BigInt(i) * timeStep(stream));
         }
       }
     }
@@ -205,6 +215,10 @@ export function consumerIdentity({ config, created }: Stream, origin: Origin, do
   const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
   const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
   return { name: `${prefix}_${id}`, metadata };
+}
+
+function timeStep(stream: Stream): Nanos {
+  return isStrict(stream) ? 1n : 0n;
 }
 
 const parts = new MessageParts();

@@ -42,7 +42,9 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     hooks.after();
     return outcomes;
   };
+  const storeLimits = { file: -1, memory: -1 };
   const copies = new StreamCopies({
+    storeLimits,
     ...{ machine, clock, domain: "", bus: net.connect("hub"), nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
   });
@@ -59,7 +61,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     const { mirror, sources } = copies.shown(CHANNEL) as { mirror?: Status; sources?: Status[] };
     return mirror ?? sources![0]!;
   };
-  return { clock, net, origin, hooks, written, configure, stored, status };
+  return { clock, net, origin, hooks, storeLimits, written, configure, stored, status };
 }
 
 Deno.test("a mirror keeps the origin's sequences, and reconnects where a delivery was lost", async () => {
@@ -118,6 +120,18 @@ Deno.test("a full stream neither skips nor acknowledges a message, and continues
   await configure({ max_bytes: -1 });
   await clock.advance(5_000);
   assert.deepEqual([stored(), origin.acks, status().error], [[1, 2], [2], undefined]);
+});
+
+Deno.test("a copy waits while the server's storage limit is reached", async () => {
+  const { clock, origin, storeLimits, stored, status } = await fixture("limits", MIRROR, [1]);
+  storeLimits.file = 1;
+  origin.deliver([1]);
+  await clock.advance(5_000);
+  assert.deepEqual(stored(), []);
+  assert.match(status().error!.description, /insufficient resources/);
+  storeLimits.file = -1;
+  await clock.advance(5_000);
+  assert.deepEqual(stored(), [1]);
 });
 
 Deno.test("a message above max_msg_size blocks the copy until the origin no longer has it", async () => {
