@@ -1,7 +1,7 @@
-/** The hub mirrors and sources the edge's streams: one with limits, one with interest retention, and a work queue. */
+/** The hub mirrors and sources the edge's streams: one with limits, one with interest retention, and work queues. */
 import type { Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
-import { Client, randomSize, type StoredMessage } from "./client.ts";
+import { Client, idOf, parseAckSubject, randomSize, type StoredMessage } from "./client.ts";
 import { converge, type Environment, type Workload } from "./workload.ts";
 
 const external = { api: "$JS.edge.API" };
@@ -9,6 +9,7 @@ const external = { api: "$JS.edge.API" };
 const ORIGINS: ReadonlyMap<string, object> = new Map([
   ["feed", {}],
   ["events", { retention: "interest" }],
+  ["orders", { retention: "workqueue" }],
   ["outbox", { retention: "workqueue", max_msgs: 40, discard: "new" }],
 ]);
 
@@ -18,6 +19,8 @@ interface Copy {
   readonly kind: "mirror" | "source";
   readonly origin: string;
   readonly filter?: string;
+  /** The copy is a small work queue with a slow worker, so it is usually full and stalls its origin. */
+  readonly isQueue?: true;
 }
 
 const COPIES: readonly Copy[] = [
@@ -27,7 +30,10 @@ const COPIES: readonly Copy[] = [
   { name: "events-mirror", site: "hub", kind: "mirror", origin: "events" },
   { name: "events-local", site: "edge", kind: "source", origin: "events" },
   { name: "outbox-all", site: "hub", kind: "source", origin: "outbox" },
+  { name: "orders-queue", site: "hub", kind: "source", origin: "orders", isQueue: true },
 ];
+
+const QUEUE = { retention: "workqueue", max_msgs: 3, discard: "new" };
 
 type Published = Pick<StoredMessage, "id" | "subject">;
 
@@ -36,6 +42,8 @@ export class MirrorWorkload implements Workload {
   readonly #admins: Readonly<Record<Copy["site"], Client>>;
   /** By origin and sequence: what was acknowledged to the publisher, unless its deletion was requested. */
   readonly #published = new Map([...ORIGINS.keys()].map((name) => [name, new Map<Sequence, Published>()]));
+  /** What the worker has taken from the copy that is a queue, by its sequence there. */
+  readonly #consumed = new Map<Sequence, StoredMessage>();
   readonly #publishers: Promise<void>[] = [];
 
   constructor(environment: Environment) {
@@ -48,9 +56,13 @@ export class MirrorWorkload implements Workload {
     const { edge } = this.#admins;
     net.deliveryTaps.push((from, _to, subject) => subject.includes(".JS_") && note(`${from} sends ${subject}`));
     for (const [name, config] of ORIGINS) await edge.createStream(name, { subjects: [`${name}.>`], ...config });
-    for (const { name, site, kind, origin, filter } of COPIES) {
+    for (const { name, site, kind, origin, filter, isQueue } of COPIES) {
       const source = { name: origin, filter_subject: filter, ...(site === "hub" ? { external } : {}) };
-      await this.#admins[site].createStream(name, kind === "mirror" ? { mirror: source } : { sources: [source] });
+      const origins = kind === "mirror" ? { mirror: source } : { sources: [source] };
+      await this.#admins[site].createStream(name, { ...origins, ...(isQueue ? QUEUE : {}) });
+      if (isQueue !== true) continue;
+      await this.#admins[site].createConsumer(name, "worker", { ack_policy: "explicit", ack_wait: 1e9 });
+      spawn(() => this.#work(new Client(this.#environment, "worker", site), name));
     }
     // An interest stream retains nothing for a copy that has never connected.
     while ((await edge.api("STREAM.INFO.events")).state.consumer_count < 2) await sleep(20);
@@ -63,10 +75,11 @@ export class MirrorWorkload implements Workload {
     await Promise.all(this.#publishers);
     for (const copy of COPIES) {
       const problem = await converge(this.#environment, () => this.#unfinished(copy));
-      this.#compare(copy, await this.#admins[copy.site].read(copy.name));
+      this.#compare(copy, copy.isQueue ? this.#worked() : await this.#admins[copy.site].read(copy.name));
       if (problem !== undefined) throw new Violation("copies are complete", problem);
     }
-    for (const origin of ["events", "outbox"]) {
+    await this.#compareTimes();
+    for (const origin of ["events", "outbox", "orders"]) {
       const problem = await converge(this.#environment, async () => {
         const { messages } = (await this.#admins.edge.api(`STREAM.INFO.${origin}`)).state;
         return messages === 0 ? undefined : `${origin} retains ${messages} messages that were copied`;
@@ -81,7 +94,7 @@ export class MirrorWorkload implements Workload {
     for (let n = 0, bursts = 0; this.#environment.isFaulty(); await client.pause(300)) {
       const isBurst = bursts < 1 && random.chance(0.03) && ++bursts > 0;
       await Promise.all(Array.from({ length: isBurst ? 25 : 1 }, async () => {
-        const [id, subject] = [`${origin[0]}${++n}`, `${origin}.${random.pick(["a", "a", "b", "b", "*"])}`];
+        const [id, subject] = [`${origin[1]}${++n}`, `${origin}.${random.pick(["a", "a", "b", "b", "*"])}`];
         const { seq, error } = await client.publish(
           subject,
           id,
@@ -96,17 +109,43 @@ export class MirrorWorkload implements Workload {
     }
   }
 
+  async #work(client: Client, stream: string): Promise<void> {
+    for (;; await client.pause(this.#environment.isFaulty() ? 1_200 : 10)) {
+      for (const { subject, headers, data, reply } of await client.pull(stream, "worker", { batch: 3 })) {
+        const { sequence } = parseAckSubject(reply);
+        this.#consumed.set(sequence, { sequence, subject, headers, id: idOf(data) });
+        client.send(reply, "", "+ACK");
+      }
+    }
+  }
+
+  async #compareTimes(): Promise<void> {
+    const timeOf = ({ headers }: StoredMessage) => headers.get("Nats-Time-Stamp");
+    const mirrored = new Map((await this.#admins.hub.read("feed-mirror")).map((each) => [each.sequence, timeOf(each)]));
+    const other = (await this.#admins.edge.read("feed")).find((each) => mirrored.get(each.sequence) !== timeOf(each));
+    if (other === undefined) return;
+    const problem = `feed has ${other.sequence} at ${timeOf(other)}, and its mirror at ${mirrored.get(other.sequence)}`;
+    throw new Violation("copies are complete", problem);
+  }
+
+  #worked(): StoredMessage[] {
+    return [...this.#consumed.values()].sort((a, b) => a.sequence - b.sequence);
+  }
+
   #expected({ origin, filter }: Copy): [Sequence, Published][] {
     return [...this.#published.get(origin)!].filter(([, { subject }]) => (filter ?? subject) === subject);
   }
 
   async #unfinished(copy: Copy): Promise<string | undefined> {
     const client = this.#admins[copy.site];
-    const last = await client.get(copy.name, { last_by_subj: ">" });
-    const { mirror, sources } = await client.api(`STREAM.INFO.${copy.name}`);
+    const last = copy.isQueue ? this.#worked().at(-1) : await client.get(copy.name, { last_by_subj: ">" });
+    const { mirror, sources, state } = await client.api(`STREAM.INFO.${copy.name}`);
     const status = mirror ?? sources![0]!;
     const position = last === undefined ? 0 : originSequence(copy, last);
-    if (status.lag === 0 && this.#expected(copy).every(([sequence]) => sequence <= position)) return undefined;
+    const unconsumed = copy.isQueue ? state.messages : 0;
+    if (status.lag + unconsumed === 0 && this.#expected(copy).every(([sequence]) => sequence <= position)) {
+      return undefined;
+    }
     return `${copy.name} stays at ${position}: ${JSON.stringify(status)}`;
   }
 

@@ -40,7 +40,7 @@ const BUGS: readonly PlantedBug[] = [
   },
   {
     bug: "acknowledges sourced messages before it has stored them",
-    digit: 7,
+    digit: 2,
     caughtBy: ["copies are complete"],
     plant: () => replace(MirrorWriter.prototype, "whenStored", () => (callback) => callback()),
   },

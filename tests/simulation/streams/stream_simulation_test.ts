@@ -3,21 +3,21 @@ import { rounds } from "../../support/series.ts";
 import { assertSound } from "../simulation.ts";
 import { simulateStreams, streamSimulation } from "./stream_simulation.ts";
 
-/** The last digit of a seed selects the workload and the topology. */
-const DIGITS: ReadonlyMap<string, readonly number[]> = new Map([
-  ["consumers deliver in order, whatever their clients do", [5]],
-  ["removed messages are not pending", [1]],
-  ["mirrors and sources are complete", [2]],
-]);
+/** In the order of the seed's last digit; adding 5 selects a cluster. The short series runs one topology of each. */
+const WORKLOADS = [
+  { name: "consumers deliver in order, whatever their clients do", quick: 0 },
+  { name: "removed messages are not pending", quick: 6 },
+  { name: "mirrors and sources are complete", quick: 2 },
+  { name: "a restart changes nothing that a client can see", quick: 3 },
+  { name: "every reply is final", quick: 9 },
+];
 
-for (const [name, digits] of DIGITS) {
+for (const { name, quick } of WORKLOADS) {
   Deno.test(`in simulation, ${name}`, async () => {
-    for (let tens = 0; tens < rounds(1, 10); tens++) {
-      for (const digit of digits) assertSound(streamSimulation, await simulateStreams(10 * tens + digit));
-    }
+    for (let i = 0; i < rounds(1, 10); i++) assertSound(streamSimulation, await simulateStreams(quick + 5 * i));
   });
 }
 
 Deno.test("a seed of the streams simulation repeats its events", async () => {
-  assert.equal((await simulateStreams(11)).digest, (await simulateStreams(11)).digest);
+  assert.equal((await simulateStreams(13)).digest, (await simulateStreams(13)).digest);
 });
