@@ -61,10 +61,11 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
       happened(sighting, (step) => "fields" in step && step.fields.deliver_policy === "last_per_subject"),
   },
   {
-    name: "nats-server's ack floor lags after a purge or after max_deliver",
+    name: "nats-server's ack floor lags after a purge, after max_deliver, or after a redelivery with ack policy all",
     matches: (sighting) =>
       /^ack_floor\.\w+_seq$/.test(consumerField(sighting)?.field ?? "") && !isGreater(sighting) &&
-      (happened(sighting, purges) || mayHaveExhausted(sighting)),
+      (happened(sighting, purges) || mayHaveExhausted(sighting) ||
+        (at(consumerField(sighting)?.oracle, "config.ack_policy") === "all" && happened(sighting, naks))),
   },
   {
     name: "with ack policy all, nats-server ignores the ack of a pending message after that of a later redelivery",
