@@ -13,7 +13,6 @@ import { type AckState, ackStateKey, applyStoredNumbers, storeAckState } from ".
 import { consumerKey, deliveredKey, forgetCounts, storeConsumer } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { DispatchState } from "./dispatch_state.ts";
-import { keepsNeeded, noteGone } from "./needs.ts";
 import { newGroup, storeRecord } from "./queue_group.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
 import { dropSelection, filtersOf, selectionOf } from "./selection.ts";
@@ -61,7 +60,6 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   outlet.initialised = context.leading;
   // As of a member that comes back: what was left pending comes first.
   if (context.leading) { for (const sequence of pendingInOrder(outlet)) queueRedelivery(consumer, sequence, now); }
-  if (keepsNeeded(channel)) noteGone(context, channel);
   storeRecord(context, outlet, placeholder === undefined ? "create" : "update");
   storeConsumer(context, consumer);
   storeAckState(context, consumer, { pending: [] });
