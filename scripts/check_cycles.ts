@@ -4,14 +4,14 @@
  */
 
 /** `files` maps paths from the repository root to their text. Returns one message per cycle, with the remedy. */
-export function cycleViolations(files: ReadonlyMap<string, string>, tolerated = TOLERATED): string[] {
+export function cycleViolations(files: ReadonlyMap<string, string>): string[] {
   const sources = [...files].filter(([path]) => /^(src\/.+|[^/]+)(?<!_test)\.ts$/.test(path));
   const graph = (imports: (path: string, text: string) => string[]) =>
     new Map(sources.map(([path, text]) => [path, imports(path, text)]));
   const spansFolders = (cycle: string[]) => new Set(cycle.map(folderOf)).size > 1;
   const across = cyclesIn(graph((path, text) => importsOf(path, text, "all"))).filter(spansFolders);
   const inside = cyclesIn(graph((path, text) => importsOf(path, text, "run time")))
-    .filter((cycle) => !spansFolders(cycle) && !cycle.every((path) => tolerated.includes(path)));
+    .filter((cycle) => !spansFolders(cycle));
   return [
     ...across.map((cycle) => `${cycle.join(", ")} import each other; move what they share to a lower folder`),
     ...inside.map((cycle) =>
@@ -19,18 +19,6 @@ export function cycleViolations(files: ReadonlyMap<string, string>, tolerated = 
     ),
   ].sort();
 }
-
-/** Files in run-time cycles that are still to be broken. No file may be added. */
-const TOLERATED: readonly string[] = [
-  "channel",
-  "consumers",
-  "gathering",
-  "holes",
-  "needs",
-  "publish_conditions",
-  "purge",
-  "subscription_lifecycle",
-].map((name) => `src/streaming/${name}.ts`);
 
 function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/") + 1);

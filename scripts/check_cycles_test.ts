@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { cycleViolations } from "./check_cycles.ts";
 
-function violations(files: Record<string, string>, tolerated: string[] = []): string[] {
-  return cycleViolations(new Map(Object.entries(files)), tolerated);
+function violations(files: Record<string, string>): string[] {
+  return cycleViolations(new Map(Object.entries(files)));
 }
 
 Deno.test("a cycle across folders is reported, even through mod.ts and with only types", () => {
@@ -41,14 +41,4 @@ Deno.test("inside a folder, only an import that survives compilation closes a cy
     assert.ok(!closesCycle(`import ${clause} from "./y.ts";`), clause);
   }
   assert.ok(!closesCycle('export const name = "./y.ts";'));
-});
-
-Deno.test("a tolerated cycle is reported once another file joins it", () => {
-  const tolerated = ["src/a/x.ts", "src/a/y.ts"];
-  const files = { "src/a/x.ts": 'import "./y.ts";\nimport "./z.ts";\n', "src/a/y.ts": 'import "./x.ts";\n' };
-  assert.deepEqual(violations(files, tolerated), []);
-  assert.match(
-    violations({ ...files, "src/a/z.ts": 'import "./x.ts";\n' }, tolerated)[0]!,
-    /z\.ts import each other at run/,
-  );
 });

@@ -1,6 +1,6 @@
 /** The differences from nats-server that the test tolerates. Any other difference fails it. */
 import { overlap } from "../../src/protocol/subjects.ts";
-import type { Step } from "./history.ts";
+import type { Json, Step } from "./history.ts";
 import { at, consumerField, happened, hasMessageBetween, naks, purges, type Sighting } from "./sighting.ts";
 
 export interface KnownDifference {
@@ -13,13 +13,14 @@ export interface KnownDifference {
 /** Faults of this server. Remove an entry together with its cause. */
 const OPEN: readonly KnownDifference[] = [
   {
-    name: "a stream's configuration lacks fields that have their default value",
-    matches: ({ path, actual }) => /config\.(consumer_limits|allow_msg_ttl)$/.test(path) && actual === undefined,
+    name: "a purge of a stream that never had a message leaves first_seq at 0",
+    matches: ({ path, expected, actual }) => path.endsWith("state.first_seq") && expected === 1 && actual === 0,
   },
-  { name: "did_create is missing", matches: ({ path }) => path.endsWith(".did_create") },
   {
-    name: "a purge of nothing omits `purged`",
-    matches: ({ path, actual }) => path.endsWith(".purged") && actual === undefined,
+    name: "an interest stream republishes a message that no consumer wants",
+    matches: ({ path, expected, oracle }) =>
+      path.startsWith("received.republished") && expected === undefined &&
+      at(oracle, "stream.config.retention") === "interest",
   },
 ];
 
@@ -77,6 +78,31 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
     },
   },
   {
+    name: "with ack policy all, nats-server treats the removal of one message as an ack of all earlier ones",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_ack_pending" && !isGreater(sighting) &&
+        at(consumer.oracle, "config.ack_policy") === "all" &&
+        ["publish", "delete message", "purge", "update stream"].includes(sighting.step.kind);
+    },
+  },
+  {
+    name: "nats-server keeps a removed message ack-pending if the consumer's new filter does not match it",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_ack_pending" && isGreater(sighting) && sighting.step.kind !== "ack" &&
+        happened(sighting, changesFilter(consumer.name));
+    },
+  },
+  {
+    name: "nats-server finds no last message for > if the last sequence was skipped",
+    matches: ({ step, path, oracle }) =>
+      "fields" in step && step.fields.last_by_subj === ">" && path.startsWith("received.") &&
+      (at(oracle, "stream.state.deleted") as number[] | undefined)?.at(-1) === at(oracle, "stream.state.last_seq"),
+  },
+  {
     name: "nats-server stops notifying a consumer whose filter was removed",
     diverges: true,
     matches: (sighting) => {
@@ -111,8 +137,8 @@ const CHOICES: readonly KnownDifference[] = [
   { name: "the page size of a stream info's subjects", matches: ({ path }) => path === "stream.limit" },
   {
     name: "an error reply has no zero-valued result fields",
-    matches: ({ step, path, ours }) =>
-      step.kind === "pause" && /\.(paused|pause_until)$/.test(path) && at(ours, "received.reply.0.error") !== undefined,
+    matches: ({ path, ours }) =>
+      /\.(purged|paused|pause_until)$/.test(path) && at(ours, "received.reply.0.error") !== undefined,
   },
   {
     name: "a consumer that a work queue refuses for two reasons may be told the other one",
@@ -120,6 +146,34 @@ const CHOICES: readonly KnownDifference[] = [
       path.startsWith("received.reply.0.error.") &&
       [10098, 10101].includes(at(ours, "received.reply.0.error.err_code") as number) &&
       [10012, 10026, 10100, 10148, 10149].includes(at(oracle, "received.reply.0.error.err_code") as number),
+  },
+  {
+    name: "a message that is too large is refused for that, even if it is a duplicate or fails a condition",
+    matches: (sighting) => {
+      const [oracle, ours] = publishReplies(sighting);
+      return at(ours, "error.err_code") === 10054 && (at(oracle, "error") ?? at(oracle, "duplicate")) !== undefined;
+    },
+  },
+  {
+    name: "a duplicate is recognized before the sequence conditions, so that a retry after a fail-over succeeds",
+    matches: (sighting) => {
+      const [oracle, ours] = publishReplies(sighting);
+      return at(ours, "duplicate") === true && at(oracle, "error.err_code") === 10071;
+    },
+  },
+  {
+    name: "a rollup frees its space before the stream's limits evict anything",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && !isGreater(sighting) && sighting.step.kind === "publish" &&
+      purges(sighting.step) &&
+      ["max_msgs", "max_bytes"].some((limit) => Number(at(sighting.oracle, `stream.config.${limit}`)) > 0),
+  },
+  {
+    name: "a purge up to a sequence beyond the end does not skip sequences",
+    diverges: true,
+    matches: ({ step, path }) =>
+      step.kind === "purge" && String(step.fields.seq).startsWith("@last+") && path === "stream.state.last_seq",
   },
   {
     name: "a cursor or ack floor may stand anywhere in a range that has no message for the consumer",
@@ -155,6 +209,12 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [...OPEN, ...ORACLE
 /** Whether nats-server's number is the greater one. */
 function isGreater({ expected, actual }: Sighting): boolean {
   return Number(expected) > Number(actual);
+}
+
+/** Returns both servers' replies to a published message if the difference is in those. */
+function publishReplies({ step, path, oracle, ours }: Sighting): (Json | undefined)[] {
+  const [reply] = /^received\.reply\.\d+/.exec(path) ?? [];
+  return step.kind === "publish" && reply !== undefined ? [at(oracle, reply), at(ours, reply)] : [];
 }
 
 function isPendingCount(sighting: Sighting): boolean {
