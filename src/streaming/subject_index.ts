@@ -130,11 +130,12 @@ export class SubjectIndex implements StreamContents {
       return;
     }
     const isWanted = anyByteFilter(patterns);
-    for (const id of this.table.ids()) if (isWanted(this.table.name(id))) yield new Subject(this, id);
+    for (const id of this.table.candidates(patterns)) if (isWanted(this.table.name(id))) yield new Subject(this, id);
   }
 
   /** The last message whose subject matches; 0: there is none. */
   lastOf(pattern: string): Sequence {
+    if (pattern === ">" && this.has(this.last)) return this.last;
     let last = 0;
     for (const subject of this.subjects(pattern)) last = Math.max(last, subject.last);
     return last;

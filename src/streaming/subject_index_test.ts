@@ -92,3 +92,26 @@ Deno.test("messages behind one that was put back are found", () => {
   }
   assert.equal(index.size, 0);
 });
+
+Deno.test("wildcard lookups in many subjects find what a comparison of every name finds", () => {
+  const index = new SubjectIndex();
+  const names = new Map<number, string>();
+  const add = (sequence: number) => {
+    const name = ["kv", sequence % 50, "é", sequence, 1, 2, 3, sequence % 3, sequence % 7].slice(0, 4 + sequence % 6)
+      .join(".");
+    names.set(sequence, name);
+    index.add(sequence, name, 1);
+  };
+  const queries = [["kv.7.>"], ["*.*.é.1207"], ["kv.*.*.*.1.2.3.1.4"], ["kv.7.>", "*.7.*.*", "kv.8.é.8.1.2"], [
+    "none.*",
+  ], ["*.>"]];
+  for (const [from, to] of [[1, 2_000], [2_001, 5_000]] as const) {
+    for (let sequence = from; sequence <= to; sequence++) add(sequence);
+    for (const patterns of queries) {
+      const expected = [...names.values()].filter((name) => patterns.some((pattern) => matches(pattern, name)));
+      assert.deepEqual(Array.from(index.subjectsOf(patterns), ({ name }) => name).sort(), expected.sort());
+    }
+    // New subjects reuse the ids of these.
+    for (let sequence = from; sequence <= to; sequence += 3) names.delete(sequence) && index.remove(sequence);
+  }
+});

@@ -5,6 +5,7 @@
 import { type ByteRun, copyBytes, sameBytes } from "../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../protocol/pieces.ts";
 import { fromHalves, type Offset, type Sequence } from "../protocol/units.ts";
+import { TokenHashes } from "./token_hashes.ts";
 
 /** Of each subject: where its bytes are, how many messages it has, and the first and the last of them, each in two halves. */
 const START = 0;
@@ -15,6 +16,10 @@ const FIRST = 4;
 const LAST = 6;
 const CELLS = 8;
 const HALF = 2 ** 32;
+
+/** A wildcard lookup in fewer subjects, or for more patterns, reads every name. */
+const HASHED_FROM = 1_024;
+const HASHED_PATTERNS_MAX = 32;
 
 const SMALLEST = 16;
 const SMALLEST_BYTES = 256;
@@ -38,6 +43,8 @@ export class SubjectTable {
   #isShared = false;
   /** Nobody who does not know it can choose subjects that get in each other's way. */
   readonly #seed: number;
+  /** Built by the first wildcard lookup that profits from it. */
+  #tokens: TokenHashes | undefined;
 
   constructor(seed: number) {
     this.#seed = seed;
@@ -109,6 +116,7 @@ export class SubjectTable {
     cells[at + LENGTH] = end - start;
     cells[at + HASH] = hash;
     this.#slots[slot] = id;
+    this.#tokens?.set(id, { bytes, start, end });
     if (++this.size * 2 > this.#slots.length) this.#spread();
     return id;
   }
@@ -127,6 +135,17 @@ export class SubjectTable {
   /** All that have messages. */
   *ids(): Iterable<number> {
     for (let id = 1; id <= this.#highest; id++) if (this.count(id) > 0) yield id;
+  }
+
+  /** Returns the subjects that have messages and may match one of the patterns. Without patterns, all may. */
+  *candidates(patterns: readonly string[]): Iterable<number> {
+    const isSelective = patterns.length > 0 && patterns.length <= HASHED_PATTERNS_MAX && !patterns.includes(">");
+    if (this.size < HASHED_FROM || !isSelective) return yield* this.ids();
+    if (this.#tokens === undefined) {
+      this.#tokens = new TokenHashes();
+      for (let id = this.#highest; id > 0; id--) if (this.count(id) > 0) this.#tokens.set(id, this.name(id));
+    }
+    for (const id of this.#tokens.candidates(patterns, this.#highest)) if (this.count(id) > 0) yield id;
   }
 
   name(id: number): ByteRun {
