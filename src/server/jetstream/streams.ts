@@ -1,4 +1,4 @@
-/** Requests of the JetStream API about streams. */
+/** The stream requests of the JetStream API. */
 import type { Journal } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { MessageLog } from "../../ports/store.ts";
@@ -9,11 +9,9 @@ import {
   channelOf,
   invalidStream,
   isSameStream,
-  isSubject,
   refusalToChange,
   type StreamConfig,
   streamNotDeleted,
-  streamNotPurged,
 } from "../../protocol/jetstream/mod.ts";
 import {
   type Operation,
@@ -22,8 +20,7 @@ import {
   STRICT_STREAMS_VERSION,
 } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
-import { foldCase, matches, overlap } from "../../protocol/subjects.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import { foldCase, overlap } from "../../protocol/subjects.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToGather } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
 import { commit, type CommitParts } from "../requests/mod.ts";
@@ -38,6 +35,7 @@ import { admitStream } from "./stream_admission.ts";
 import { type CapacityParts, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
+import { purge } from "./stream_purge.ts";
 
 export interface StreamParts extends CommitParts, MessageStores, CapacityParts {
   readonly machine: Machine;
@@ -46,7 +44,7 @@ export interface StreamParts extends CommitParts, MessageStores, CapacityParts {
   readonly outbound: Outbound;
   readonly advisories: Advisories;
   readonly domain: string;
-  /** Of the NATS servers that form one; empty: they have none. */
+  /** The name of the NATS cluster; empty when it has none. */
   readonly clusterName: string;
   readonly copies: StreamCopies;
 }
@@ -56,10 +54,10 @@ interface RetentionParts {
   removeAcknowledged(): Promise<void>;
 }
 
-/** Streams that one list holds at most, and names. */
+/** The page sizes of a list of streams and a list of names. */
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
-/** How often a stream's removal is tried while messages are published to it. */
+/** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
 
 export function streamOperations(parts: StreamParts & RetentionParts): ApiOperations {
@@ -121,7 +119,7 @@ export function findStream({ state }: Machine, { names: [name = ""] }: ApiReques
   return state.streams.get(name) as StreamChannel | undefined;
 }
 
-/** Answers that there is no such stream, or what `handle` does. */
+/** Returns the reply of `handle`, or the error that there is no such stream. */
 export function onStream(
   { machine }: { readonly machine: Machine },
   request: ApiRequest,
@@ -131,7 +129,7 @@ export function onStream(
   return channel === undefined ? ApiErrors.streamNotFound : handle(channel);
 }
 
-/** Messages as the channel's store holds them. */
+/** Returns the message log of the stream's channel. */
 export function messagesOf({ recorder }: { readonly recorder: Recorder }, { name }: StreamChannel): MessageLog {
   return recorder.channels.get(name)!.messages;
 }
@@ -150,7 +148,7 @@ async function infoOf(
     ...copies.shown(channel.name),
     ...(domain === "" ? {} : { domain }),
     ts: apiTime(clock.wall()),
-    // Where else its messages can be read.
+    // Its mirrors can serve its messages too.
     ...(alternates.length < 2 ? {} : {
       alternates: alternates.map(({ stream }) => ({
         name: stream!.config.name,
@@ -161,7 +159,7 @@ async function infoOf(
   };
 }
 
-/** By name; with `subject` only those that can hold messages under it. */
+/** Returns the streams sorted by name. With `subject`, only those that capture it. */
 function streamsFor({ machine: { state } }: StreamParts, request: ApiRequest): StreamChannel[] {
   const subject = fieldsOf(request).text("subject") ?? "";
   const streams = [...state.streams.values()] as StreamChannel[];
@@ -287,36 +285,4 @@ async function remove(parts: StreamParts, channel: StreamChannel): Promise<ApiAn
     return { success: true };
   }
   return streamNotDeleted("messages are being published to it: it would come back at once");
-}
-
-async function purge(parts: StreamParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
-  const { sealed, deny_purge: isDenied } = channel.stream.config;
-  if (sealed) return ApiErrors.streamSealed;
-  if (isDenied) return streamNotPurged("stream purge not permitted");
-  const fields = fieldsOf(request);
-  const until = fields.sequence("seq") ?? 0;
-  const keep = fields.sequence("keep") ?? 0;
-  const filter = fields.text("filter") || ">";
-  if ((until > 0 && keep > 0) || !isSubject(filter)) return ApiErrors.badRequest;
-  const { name, incarnation, stream: { index } } = channel;
-  if (index?.isComplete === false) {
-    return streamNotPurged("the stream's messages could not be read when the server started");
-  }
-  if (index === undefined && !matches(filter, name)) return { success: true, purged: 0 };
-  const { first, count } = index === undefined ? purgedPrefix(channel, until, keep) : { first: 0, count: 0 };
-  const operation: Operation = index === undefined
-    ? { kind: "expire", channel: name, incarnation, first, ordered: true }
-    : { kind: "purge", channel: name, incarnation, filter, before: until, keep };
-  const [outcome] = await commit(parts, [operation]);
-  if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
-  return { success: true, purged: outcome!.kind === "purged" ? outcome!.count : count };
-}
-
-/** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */
-function purgedPrefix({ last, stream: { contents, holes } }: StreamChannel, until: Sequence, keep: number) {
-  const oldest = contents.first || last + 1;
-  const countFrom = (sequence: Sequence) => last - sequence + 1 - holes.countFrom(sequence);
-  let first = Math.max(oldest, until > 0 ? Math.min(until, last + 1) : last + 1 - keep);
-  while (first > oldest && countFrom(first) < keep) first = Math.max(oldest, first - (keep - countFrom(first)));
-  return { first, count: contents.size - countFrom(first) };
 }

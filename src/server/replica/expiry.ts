@@ -19,6 +19,8 @@ const SCAN_INTERVAL: Millis = 1000;
 const ROUND_INTERVAL: Millis = 100;
 /** How exactly the time of the next expiry is found out. */
 const PRECISION: Nanos = 10_000_000n;
+/** One round removes at most this many messages from an index. */
+const EXPIRED_AT_ONCE = 40_000;
 const TIMER_KEY = "expire";
 
 /** What is too old in one channel, and when the next message will be; `Infinity`: not before the next scan. */
@@ -127,13 +129,28 @@ export class Expiry {
     const firstUntil = await messages.sequenceAt(until - maxAge + 1n, until);
     if (firstUntil <= before) return NOTHING;
     const firstByWall = Math.max(before, await messages.sequenceAt(wall - maxAge + 1n, wall));
-    const first = Math.max(before, Math.min(firstByWall, this.#arrivals.firstYounger(store, maxAge, now)));
+    const firstYoung = Math.max(before, Math.min(firstByWall, this.#arrivals.firstYounger(store, maxAge, now)));
+    const first = endOfSlice(channel, firstYoung);
     const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
+    if (first < firstYoung) return { operation, next: now };
     // What is old by the wall clock alone is looked at again with the next scan.
     if (firstUntil <= first || first < firstByWall) return { operation, next: Infinity };
     const at = await expiryOf(messages, first, { maxAge, from: wall, until });
     return { operation, next: now + millisFromNanos(at - wall) };
   }
+}
+
+/** Returns `first`, or an earlier sequence where removing all messages below it from an index would stall the server. */
+function endOfSlice({ stream, last }: Channel, first: Sequence): Sequence {
+  const index = stream?.index;
+  if (index === undefined || first > last || first - index.first <= EXPIRED_AT_ONCE) return first;
+  let end = first;
+  let left = EXPIRED_AT_ONCE;
+  index.visitSequences(0, (sequence) => {
+    if (left-- === 0) end = Math.min(first, sequence);
+    return left >= 0 && sequence < first;
+  });
+  return end;
 }
 
 const NOTHING: Finding = { operation: undefined, next: Infinity };

@@ -1,0 +1,110 @@
+/** Purging a stream. */
+import { Pauses } from "../../ports/clock.ts";
+import { ApiErrors, isSubject, streamNotPurged } from "../../protocol/jetstream/mod.ts";
+import type { Operation } from "../../protocol/operations.ts";
+import { isRefusal } from "../../protocol/outcomes.ts";
+import { runsOf } from "../../protocol/sequence_runs.ts";
+import { byteFilter } from "../../protocol/subject_filter.ts";
+import { matches } from "../../protocol/subjects.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { commit, type CommitParts } from "../requests/mod.ts";
+import { type ApiAnswer, type ApiRequest, fieldsOf } from "./api.ts";
+import { errorOf } from "./errors.ts";
+import type { StreamChannel } from "./stream_info.ts";
+
+/** One operation removes about this many messages from an index, which takes some 20 ms. */
+const REMOVED_AT_ONCE = 20_000;
+
+interface PurgeRequest {
+  readonly filter: string;
+  /** Only messages below this sequence are purged; 0: no such bound. */
+  readonly before: Sequence;
+  /** The newest this many matching messages stay. */
+  readonly keep: number;
+}
+
+export async function purge(parts: CommitParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
+  const { name, incarnation, stream: { index, config } } = channel;
+  if (config.sealed) return ApiErrors.streamSealed;
+  if (config.deny_purge) return streamNotPurged("stream purge not permitted");
+  const fields = fieldsOf(request);
+  const asked = {
+    filter: fields.text("filter") || ">",
+    before: fields.sequence("seq") ?? 0,
+    keep: fields.sequence("keep") ?? 0,
+  };
+  if ((asked.before > 0 && asked.keep > 0) || !isSubject(asked.filter)) return ApiErrors.badRequest;
+  if (index?.isComplete === false) {
+    return streamNotPurged("the stream's messages could not be read when the server started");
+  }
+  if (index === undefined && !matches(asked.filter, name)) return { success: true, purged: 0 };
+  let operation: Operation = { kind: "purge", channel: name, incarnation, ...asked };
+  let purged = 0;
+  if (index === undefined) {
+    const { first, count } = purgedPrefix(channel, asked);
+    operation = { kind: "expire", channel: name, incarnation, first, ordered: true };
+    purged = count;
+  } else if (isLarge(channel, asked)) purged = await removeInSlices(parts, channel, asked);
+  const [outcome] = await commit(parts, [operation]);
+  if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
+  return { success: true, purged: purged + (outcome!.kind === "purged" ? outcome!.count : 0) };
+}
+
+/** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */
+function purgedPrefix({ last, stream: { contents, holes } }: StreamChannel, { before, keep }: PurgeRequest) {
+  const oldest = contents.first || last + 1;
+  const countFrom = (sequence: Sequence) => last - sequence + 1 - holes.countFrom(sequence);
+  let first = Math.max(oldest, before > 0 ? Math.min(before, last + 1) : last + 1 - keep);
+  while (first > oldest && countFrom(first) < keep) first = Math.max(oldest, first - (keep - countFrom(first)));
+  return { first, count: contents.size - countFrom(first) };
+}
+
+/** Whether one operation would stall the server. Removing everything is quick at any size. */
+function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before, keep }: PurgeRequest): boolean {
+  if (contents.size <= REMOVED_AT_ONCE || (filter === ">" && keep === 0 && (before === 0 || before > last))) {
+    return false;
+  }
+  let matching = 0;
+  for (const { count } of contents.subjects(filter)) if ((matching += count) > REMOVED_AT_ONCE) return true;
+  return false;
+}
+
+/**
+ * Removes what the purge would, oldest first and a slice per operation, and returns how many messages that was. The purge
+ * operation that follows removes what was published meanwhile, and moves the consumers.
+ */
+async function removeInSlices(
+  parts: CommitParts,
+  { name, incarnation, last, stream: { index } }: StreamChannel,
+  { filter, before, keep }: PurgeRequest,
+): Promise<number> {
+  const isWanted = byteFilter(filter);
+  const end = Math.min(before || Infinity, last + 1);
+  const pauses = new Pauses(parts.clock);
+  /** Matching messages that are not removed yet: the newest `keep` of them may have to stay. */
+  let found: Sequence[] = [];
+  let count = 0;
+  for (let next = 0; next < end;) {
+    let left = REMOVED_AT_ONCE;
+    const from = next;
+    next = end;
+    index!.visit(from, (sequence, subject) => {
+      if (sequence >= end) return false;
+      if (isWanted(subject.bytes)) found.push(sequence);
+      if (--left === 0) next = sequence + 1;
+      return left > 0;
+    });
+    if (found.length > keep) {
+      // A kept message may have been deleted meanwhile, and then an older one takes its place.
+      found = found.filter((sequence) => index!.has(sequence));
+      const removed = found.splice(0, Math.max(0, found.length - keep));
+      const [outcome] = await commit(parts, [
+        { kind: "settle messages", channel: name, incarnation, removed: runsOf(removed), spared: [] },
+      ]);
+      if (isRefusal(outcome!)) break;
+      count += removed.length;
+    }
+    await pauses.pause();
+  }
+  return count;
+}
