@@ -115,9 +115,6 @@ export interface MessageLog {
    */
   erase(sequence: Sequence): Awaitable<void>;
 
-  /** No store implements this any more: see {@link compact}. */
-  squeeze?(isNeeded: (sequence: Sequence) => boolean, keepPlaces: boolean): void;
-
   /** As {@link bytes}, including evicted messages that still take space. Absent where {@link compact} is. */
   readonly footprint?: number | undefined;
 

@@ -1,7 +1,6 @@
 /**
- * Streams whose messages stay only until their consumers have done with them: work queues, where one has to, and those that
- * keep what consumers are interested in, where all that want a message have to. Who has done with what is known to the leader;
- * it has removals agreed upon.
+ * Work-queue and interest retention. A work queue keeps a message until one consumer has acknowledged it, and an interest stream
+ * until all matching consumers have. Only the leader tracks acks, so it proposes the removals.
  */
 import type { SettleMessages } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
@@ -10,19 +9,19 @@ import { Text } from "../protocol/errors.ts";
 import type { ByteRun } from "../protocol/bytes.ts";
 import { sequencesIn } from "../protocol/sequence_runs.ts";
 import type { Sequence } from "../protocol/units.ts";
-import { checkpointRemovals } from "./checkpoints.ts";
+import { cursorOf } from "./consumer_position.ts";
 import type { Context } from "./context.ts";
 import { type Arrival, isStrict, type Removed, type StreamLimits, take, trim } from "./gathering.ts";
 import { consumersMatching, selectionOf } from "./selection.ts";
 import type { Channel, Consumer, Stream } from "./state.ts";
 import type { Subject } from "./subject.ts";
 
-/** Whether messages go when nobody needs them any more. */
+/** Whether the stream has work-queue or interest retention. */
 export function keepsNeeded({ stream }: Channel): boolean {
   return stream?.index !== undefined && stream.config.retention !== "limits";
 }
 
-/** Whether any consumer will want messages of this subject. */
+/** Whether the stream retains a new message on this subject. */
 export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
   if (channel.stream!.config.retention !== "interest") return true;
   return consumersMatching(channel, subject).some(({ config }) => config.direct !== true);
@@ -44,7 +43,7 @@ export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arr
   if (gone !== undefined) removed?.push({ sequence, ...gone });
 }
 
-/** Those of these messages that may go; without `candidates` of all. */
+/** Returns the messages among `candidates`, or among all, that retention no longer keeps, in ascending order. */
 export function unneeded(channel: Channel, candidates?: Iterable<Sequence>): Sequence[] {
   const { index } = channel.stream!;
   const gone: Sequence[] = [];
@@ -75,11 +74,11 @@ function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boole
   return !takers.every((each) => isDoneBy(each, sequence));
 }
 
-function isDoneBy({ group, outlet }: Consumer, sequence: Sequence): boolean {
-  return sequence <= group.lastSent && !outlet.pending.has(sequence);
+function isDoneBy(consumer: Consumer, sequence: Sequence): boolean {
+  return sequence <= cursorOf(consumer) && !consumer.outlet.pending.has(sequence);
 }
 
-/** Removes what nobody needs, and marks what stays though nobody gets it any more. */
+/** Removes acknowledged or expired messages, and marks those that reached `max_deliver` as retained. */
 export function settleMessages(context: Context, operation: SettleMessages): Outcome {
   const channel = context.state.channels.get(operation.channel);
   const { index, spared } = channel?.stream ?? {};
@@ -99,16 +98,11 @@ export function settleMessages(context: Context, operation: SettleMessages): Out
   return { kind: "done" };
 }
 
-/** Under which key a channel's store keeps what is spared. */
+/** The key of the metadata record that lists the retained messages. */
 const SPARED_KEY = "spared";
 
 function noteSpared(context: Context, { name, stream }: Channel): void {
   context.emit({ kind: "note", channel: name, key: SPARED_KEY, text: [...stream!.spared].join(" ") });
-}
-
-/** Checkpoints record which messages were removed, so a new consumer cannot get them after a restart. */
-export function noteGone(context: Context, channel: Channel): void {
-  checkpointRemovals(context, channel);
 }
 
 /** Restores the retained messages from a channel's metadata records. */

@@ -36,18 +36,16 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   register(state, channel);
   limitChannel(context, channel, now);
   context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
-  enforceLimits(context, channel, previous ?? config);
+  enforceLimits(context, channel);
   context.emit({ kind: "stream changed", channel: channel.name });
   return { kind: "done" };
 }
 
-function enforceLimits(context: Context, channel: Channel, previous: StreamConfig): void {
+function enforceLimits(context: Context, channel: Channel): void {
   const stream = channel.stream!;
-  const { config, contents, index } = stream;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
-  if (config.sealed && (isStrict(stream) || index === undefined)) return;
-  const hasNewTotals = previous.max_msgs !== config.max_msgs || previous.max_bytes !== config.max_bytes;
-  limit(contents, hasNewTotals && isStrict(stream) ? { ...config, discard: "old" } : config);
+  if (stream.config.sealed && (isStrict(stream) || stream.index === undefined)) return;
+  limit(stream.contents, stream.config);
   trim(context, channel);
 }
 
@@ -68,7 +66,11 @@ function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: S
   const subject = { bytes: new TextEncoder().encode(name), start: 0, end: 0 };
   subject.end = subject.bytes.length;
   const isStandalone = context.settings.clustered === false;
-  for (let each = isStandalone ? contents.first || last + 1 : Math.max(1, first); each <= last; each++) {
+  for (
+    let each = isStandalone ? contents.first || last + 1 : Math.max(1, first || channel.expiredBefore);
+    each <= last;
+    each++
+  ) {
     if (!holes.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
   }
   channel.stream = { ...stream, index, contents: index };

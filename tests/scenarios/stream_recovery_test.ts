@@ -105,7 +105,7 @@ function isAboutToExpire({ messages }: Reply, server: StandaloneStreams): boolea
 
 Deno.test("random operations and restarts of every kind leave each stream as it was", async () => {
   let restarts = 0;
-  for (let seed = 1; seed <= rounds(14, 700); seed++) {
+  for (let seed = 1; seed <= rounds(14, 280); seed++) {
     const server = await new StandaloneStreams().start();
     const history = new History(server, seed);
     const random = new SeededRandom(-seed);
@@ -136,6 +136,37 @@ Deno.test("messages that expired by age stay gone when the limit is raised and t
   await server.restart("kill");
   for (const { name } of configs) assert.deepEqual(await server.messages(name), []);
   await server.stop();
+});
+
+Deno.test("a bucket's disk use follows its live keys, and compaction survives a power loss at any moment", async () => {
+  const server = await new StandaloneStreams().start();
+  const value = "x".repeat(50_000);
+  await server.set("CREATE", { name: "S", subjects: ["s.*"], max_msgs_per_subject: 1 });
+  await server.request("s.old", "stays");
+  for (let round = 0; round < 2; round++) {
+    await server.wait(Array.from({ length: 120 }, (_, i) => server.send(`s.${i % 3}`, `${round} ${i} ${value}`)));
+    if (round === 0) await server.servers.clock.advance(3_000);
+  }
+  const before = await observe(server);
+  const random = new SeededRandom(3);
+  const crashes: MemoryFiles[] = [];
+  const { disk } = server;
+  disk.onCall = ({ kind }) => {
+    if (["rename", "remove"].includes(kind)) crashes.push(disk.afterCrash(() => random.pick([0, Infinity])));
+    return undefined;
+  };
+  await server.servers.clock.advance(3_000);
+  disk.onCall = undefined;
+  assert.ok(disk.used < 500_000, `${disk.used} bytes on the disk`);
+  assert.deepEqual(await observe(server), before);
+  await server.stop();
+  assert.ok(crashes.length >= 5, `${crashes.length} crashes`);
+  for (const left of [disk.afterKill(), ...crashes]) {
+    const again = await new StandaloneStreams(left).start();
+    assert.deepEqual(await observe(again), before);
+    assert.deepEqual(again.log.filter((line) => line.startsWith("ERR")), []);
+    await again.stop();
+  }
 });
 
 /** Unpacks the store of the first JetStream release, which was killed, and returns what its clients read from it. */

@@ -99,6 +99,8 @@ streamTest("each message of a burst has its own timestamp", async (server) => {
     await server.wait(Array.from({ length: 200 }, () => server.send(subject.replace("*", "a"))));
     const times = (await server.messages(name)).map(({ time }) => time);
     assert.equal(new Set(times).size, 200);
+    const config = { name: "c", ack_policy: "none", deliver_policy: "by_start_time", opt_start_time: times[149] };
+    assert.equal((await server.api(`CONSUMER.CREATE.${name}.c`, { stream_name: name, config })).num_pending, 51);
   }
 });
 
@@ -115,3 +117,39 @@ streamTest("both kinds of stream count bytes and enforce new limits as nats-serv
     assert.equal((await server.api(`STREAM.PURGE.${name}`, { keep: 2 })).purged, 1);
   }
 });
+
+streamTest("a purge that is too large for one operation removes exactly what was asked", async (server) => {
+  await server.set("CREATE", { name: "S", subjects: ["s.>"] });
+  for (let i = 1; i < 45_000; i++) server.publish(`s.${i % 2 === 0 ? "even" : "odd"}.${i % 10}`);
+  await server.request("s.even.0");
+  assert.equal((await server.api("STREAM.PURGE.S", { filter: "s.odd.*", keep: 2 })).purged, 22_498);
+  assert.equal((await server.api("STREAM.PURGE.S", { seq: 44_996 })).purged, 22_497);
+  await server.restart("kill");
+  assert.deepEqual((await server.messages("S")).map(({ seq }) => seq), [44_996, 44_997, 44_998, 44_999, 45_000]);
+});
+
+streamTest(
+  "max_file_store bounds reservations and publishes, and a store above it can be read and purged",
+  async (server) => {
+    const restartWith = (limit: number) => {
+      server.configuration = `jetstream { max_file_store: ${limit}, max_memory_store: 100 }`;
+      return server.restart("stop");
+    };
+    const create = async (config: Reply) => (await server.api(`STREAM.CREATE.${config.name}`, config)).error?.err_code;
+    const publish = async (subject: string) => (await server.request(subject, "x".repeat(67))).error?.err_code;
+    await restartWith(1_000);
+    assert.equal(await create({ name: "A", subjects: ["a.x"], max_bytes: 600 }), undefined);
+    assert.equal(await create({ name: "B", subjects: ["b.*"], max_bytes: 600 }), 10047);
+    assert.equal(await create({ name: "M", storage: "memory", max_bytes: 101 }), 10028);
+    assert.equal(await create({ name: "B", subjects: ["b.*"] }), undefined);
+    for (let i = 0; i < 8; i++) assert.equal(await publish("a.x"), undefined);
+    for (let i = 0; i < 4; i++) assert.equal(await publish("b.x"), undefined);
+    assert.deepEqual([await publish("b.x"), await publish("a.x")], [10023, undefined]);
+    await restartWith(700);
+    assert.deepEqual([await publish("b.x"), (await server.messages("B")).length], [10023, 4]);
+    assert.equal((await server.api("STREAM.DELETE.A")).success, true);
+    assert.equal((await server.api("STREAM.PURGE.B", { keep: 3 })).purged, 1);
+    for (let i = 0; i < 4; i++) assert.equal(await publish("b.x"), undefined);
+    assert.equal(await publish("b.x"), 10023);
+  },
+);

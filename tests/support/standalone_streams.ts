@@ -11,6 +11,7 @@ import { VirtualServer, VirtualServers } from "./virtual_servers.ts";
 // deno-lint-ignore no-explicit-any -- replies of the JetStream API
 export type Reply = any;
 
+const ARGUMENTS = ["-js", "-sd", "/data", "-c", "server.conf"];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -21,14 +22,14 @@ export class StandaloneStreams {
   #running!: RunningServer;
   #requests = 0;
 
-  constructor(public disk = new MemoryFiles(), readonly args = ["-js", "-sd", "/data"]) {}
+  constructor(public disk = new MemoryFiles(), public configuration = "") {}
 
   get log(): readonly string[] {
     return this.#server.log.lines;
   }
 
   async start(): Promise<this> {
-    this.#server = new VirtualServer(this.servers, "server", this.args, this.disk);
+    this.#server = new VirtualServer(this.servers, "server", ARGUMENTS, this.disk, this.configuration);
     this.#running = await this.servers.pass(this.#server.started);
     await this.servers.clock.advance(50);
     return this;
@@ -62,6 +63,11 @@ export class StandaloneStreams {
     const payload = encoder.encode(headers + text);
     this.#client.publishAs(to, to, encoder.encode(inbox), payload, 0, headers.length, payload.length);
     return promise;
+  }
+
+  /** Publishes an empty message without a reply subject. */
+  publish(subject: string): void {
+    this.#client.publish(encoder.encode(subject), new Uint8Array(0));
   }
 
   wait(replies: readonly Promise<Reply>[]): Promise<Reply[]> {
