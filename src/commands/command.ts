@@ -37,6 +37,8 @@ export interface Command {
   /** For shell completion: the command's options, or its verbs with their options. */
   readonly options?: OptionKinds;
   readonly verbs?: ReadonlyMap<string, OptionKinds>;
+  /** It runs without arguments, where others print their help. */
+  readonly needsNoArguments?: boolean;
   /** Returns the exit code. Throws CommandFailed. */
   run(args: readonly string[], io: CommandIo): Promise<number>;
 }

@@ -21,6 +21,7 @@ const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, ()
   ["read", async () => (await import("./operator/mod.ts")).read],
   ["cluster", async () => (await import("./operator/mod.ts")).cluster],
   ["client", async () => (await import("./operator/mod.ts")).client],
+  ["bench", async () => (await import("./operator/mod.ts")).bench],
   ["jetstream", async () => (await import("./operator/mod.ts")).jetstream],
   ["completion", async () => (await import("./completion.ts")).completionOf(loadAll)],
 ]);
@@ -46,7 +47,7 @@ export function runCommand(args: readonly string[], io: CommandIo): Promise<numb
 }
 
 async function run(command: Command, args: readonly string[], io: CommandIo): Promise<number> {
-  if (args.length === 0 || HELP.includes(args[0]!)) {
+  if (args.length === 0 ? command.needsNoArguments !== true : HELP.includes(args[0]!)) {
     io.print(helpOf(command));
     return args.length === 0 ? 1 : 0;
   }

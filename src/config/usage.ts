@@ -27,6 +27,7 @@ Commands (each has its own -h):
     pub, read                      Publish to a channel; print its messages
     channel, sub, client, cluster  Manage a running server
     backup, restore                Back up channels and streams to a file; restore them
+    bench                          Measure a running server's throughput and latency
     jetstream                      Migrate channels and durables to another JetStream server
     inspect, export-go             Check a stopped server's data; convert it for the Go server
     completion                     Print a shell completion script

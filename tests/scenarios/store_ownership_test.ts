@@ -2,36 +2,17 @@
 import assert from "node:assert/strict";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { serve } from "../../src/compose/mod.ts";
-import { type Options, parseCommandLine } from "../../src/config/mod.ts";
 import { JETSTREAM_NATS_VERSION } from "../../src/protocol/nats_version.ts";
-import { systemWith } from "../../src/process/mod.ts";
-import { systemFiles } from "../../src/system/mod.ts";
-import { RecordingLog } from "../support/recording_log.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
+import { serverInProcess } from "../support/server_in_process.ts";
 
 const account = (name: string) => `${name}: { jetstream: enabled, users: [{ user: ${name}, password: p }] }`;
 const accounts = (...names: string[]) => `accounts {\n${names.map(account).join("\n")}\n}\n`;
 
 /** Starts a server in this process, on the scenario's one store. */
 async function start(world: Scenario, text: string, store = "data") {
-  const optionsOf = (text: string): Options => {
-    const args = ["-js", "-sd", `${world.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
-    const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
-    assert.ok(parsed.kind === "run");
-    return parsed.options;
-  };
-  const log = new RecordingLog();
-  const system = { ...systemWith(systemFiles()), log };
-  world.finally(() => system.passwords.close());
-  const server = await serve(optionsOf(text), {
-    system,
-    runtime: "",
-    openFiles: () => ({ open: 0, max: 0 }),
-    monitor: () => Promise.resolve(undefined),
-    onFatal() {},
-  });
-  world.finally(() => server.stop());
+  const started = await serverInProcess(world, text, store);
+  const { server } = started;
   const asUser = async <T>(
     user: string,
     use: (manager: Awaited<ReturnType<typeof jetstreamManager>>) => Promise<T>,
@@ -40,18 +21,12 @@ async function start(world: Scenario, text: string, store = "data") {
     return await use(await jetstreamManager(connection, { checkAPI: false })).finally(() => connection.close());
   };
   return {
-    server,
-    log,
-    reload: (text: string) => server.reload(optionsOf(text)),
+    ...started,
     addStream: (user: string) => asUser(user, (manager) => manager.streams.add({ name: "PAY", subjects: ["pay.*"] })),
     async whoSees(...users: string[]) {
       const sees = (user: string) =>
         asUser(user, (manager) => manager.streams.info("PAY")).then(() => [user], () => []);
       return (await Promise.all(users.map(sees))).flat();
-    },
-    async problems(): Promise<string> {
-      const page = await server.page("/streaming/statusz", new URLSearchParams());
-      return JSON.stringify(JSON.parse(page!.body).startup_problems);
     },
   };
 }

@@ -104,6 +104,15 @@ export class AdminClient {
     this.#without = without;
   }
 
+  /** The connection, for commands that also use other APIs. */
+  get bus(): MessageBus {
+    return this.#bus;
+  }
+
+  get denials(): PermissionErrors {
+    return this.#denials;
+  }
+
   close(): Promise<void> {
     return this.#bus.close();
   }

@@ -4,6 +4,7 @@
  * Must not know how admin commands are executed.
  */
 export { backup } from "./backup.ts";
+export { bench } from "./bench.ts";
 export { channel } from "./channel.ts";
 export { client } from "./client.ts";
 export { cluster } from "./cluster.ts";

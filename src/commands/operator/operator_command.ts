@@ -155,6 +155,7 @@ export function singleCommand(verb: Verb & { readonly details: readonly string[]
   return {
     ...{ name, usage, summary },
     options: { ...ADMIN_OPTIONS, ...verb.options },
+    needsNoArguments: verb.words[0] === 0,
     details: [...details, ...SERVER_OPTIONS],
     async run(args, io) {
       if (args.some((each) => HELP.includes(each))) {

@@ -1,0 +1,39 @@
+/** A server in the test's own process, configured by the text of a file, with real sockets and a real disk. */
+import assert from "node:assert/strict";
+import { serve } from "../../src/compose/mod.ts";
+import { type Options, parseCommandLine } from "../../src/config/mod.ts";
+import { systemWith } from "../../src/process/mod.ts";
+import { systemFiles } from "../../src/system/mod.ts";
+import { RecordingLog } from "./recording_log.ts";
+import type { Scenario } from "./scenario.ts";
+
+/** Starts a JetStream server on a free port, with the directory `store` of the scenario. It stops with the scenario. */
+export async function serverInProcess(world: Scenario, text: string, store = "data") {
+  const optionsOf = (text: string): Options => {
+    const args = ["-js", "-sd", `${world.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
+    const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
+    assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
+    return parsed.options;
+  };
+  const log = new RecordingLog();
+  const system = { ...systemWith(systemFiles()), log };
+  world.finally(() => system.passwords.close());
+  const server = await serve(optionsOf(text), {
+    system,
+    runtime: "",
+    openFiles: () => ({ open: 0, max: 0 }),
+    monitor: () => Promise.resolve(undefined),
+    onFatal() {},
+  });
+  world.finally(() => server.stop());
+  return {
+    server,
+    log,
+    reload: (text: string) => server.reload(optionsOf(text)),
+    /** Returns the start-up problems of the status page, as JSON. */
+    async problems(): Promise<string> {
+      const page = await server.page("/streaming/statusz", new URLSearchParams());
+      return JSON.stringify(JSON.parse(page!.body).startup_problems);
+    },
+  };
+}
