@@ -19,7 +19,6 @@ import {
   limitsTable,
   Partitions,
   refuseDuplicateServer,
-  type ServerParts,
   type StartupProblem,
   StreamingServer,
   subjectLines,
@@ -28,8 +27,8 @@ import {
 import { StandingPart } from "../standstill/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
-import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
+import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
 import { type Choice, choiceOf, loadParts } from "./parts.ts";
@@ -76,7 +75,7 @@ class Serving implements RunningServer {
   /** Encrypts the journal's files, if encryption is enabled. */
   #seal: Seal | undefined;
   #partitions: Partitions | undefined;
-  #stopWatching: (() => void) | undefined;
+  readonly #jetstream: JetStreamHost;
   /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
 
@@ -94,6 +93,7 @@ class Serving implements RunningServer {
     this.serverId = this.#nuid.next();
     this.#lifecycle = new Lifecycle(options, this.serverId, clock.wall());
     this.#monitoring = new Monitoring(options, host, this.#lifecycle, this.#part);
+    this.#jetstream = new JetStreamHost(options.nats, host.system, this.#lifecycle, this.#report.bind(this));
     this.#journal = registry.get("journal", choice.journal);
     this.#store = registry.get("store", choice.store);
   }
@@ -173,9 +173,14 @@ class Serving implements RunningServer {
     for (const line of subjectLines(server.info)) log.debug(line);
     for (const line of this.#banner(store, server)) log.notice(line);
     const started = server.start();
-    this.#served.resolve(server.jetstream?.ready);
-    await started;
-    if (server.jetstream !== undefined) this.#watchForDuplicateJetStream(nats);
+    const { clustered } = this.#options.streaming.cluster;
+    const declared = started.then(() => this.#jetstream.applyDeclarations());
+    const attempted = declared.catch(() => {});
+    // A standalone server has its declared streams before a client can ask. A cluster node does not wait for a leader.
+    const isAwaited = !clustered && this.#jetstream.hasDeclarations;
+    this.#served.resolve(isAwaited ? attempted.then(() => server.jetstream?.ready) : server.jetstream?.ready);
+    await (isAwaited ? declared : started);
+    if (!clustered) this.#jetstream.watchForDuplicates(this.#nuid);
   }
 
   /** Logs problems and shows them on the status page, in place of the earlier ones from `source`. */
@@ -183,18 +188,6 @@ class Serving implements RunningServer {
     const { log } = this.#host.system;
     for (const text of texts) log[level === "error" ? "error" : "warn"](text);
     this.#monitoring.startupProblems.report(source, texts.map((text) => ({ level, text })));
-  }
-
-  #watchForDuplicateJetStream(nats: Nats): void {
-    if (this.#options.streaming.cluster.clustered || nats.routeUrl === undefined || this.#stopped !== undefined) return;
-    const bus = nats.connectUnlisted?.();
-    if (bus === undefined) return;
-    this.#stopWatching = watchForDuplicateJetStream({
-      bus,
-      clock: this.#host.system.clock,
-      inbox: `_INBOX.${this.#nuid.next()}`,
-      onChange: (others) => this.#report("duplicates", "error", others === 0 ? [] : [duplicateJetStreamText(others)]),
-    });
   }
 
   /**
@@ -275,6 +268,9 @@ class Serving implements RunningServer {
     await nats?.reload(options);
     if (nats?.account !== undefined) await server?.setAccount(nats.account);
     await this.#monitor?.reload?.(options.nats);
+    const applied = this.#jetstream.applyDeclarations(options.nats);
+    // Without a leader each request would time out, and hold up the reload.
+    if (server?.leader !== "unknown") await applied;
   }
 
   async lameDuck(): Promise<void> {
@@ -291,7 +287,7 @@ class Serving implements RunningServer {
     this.#lifecycle.noteOpened();
     this.#served.resolve();
     ft?.stop();
-    this.#stopWatching?.();
+    this.#jetstream.stop();
     this.#partitions?.stop();
     if (server !== undefined) await server.stop();
     else await store?.close();
@@ -336,7 +332,7 @@ class Serving implements RunningServer {
         bus,
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
-        ...await this.#jetstream(nats),
+        ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered));
           return nats.account;
@@ -374,22 +370,6 @@ class Serving implements RunningServer {
       if (port !== 0 || remotes.length > 0) watchForDuplicateServer(bus, server.info, system.clock, system.log);
     }
     return server;
-  }
-
-  /** Loads JetStream if it is enabled. Whether the account has it is known only once the store's owner is. */
-  async #jetstream(nats: Nats): Promise<Pick<ServerParts, "jetstream">> {
-    const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options.nats;
-    if (!isEnabled) return {};
-    const { JetStream } = await import("../server/jetstream/mod.ts");
-    const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
-    return {
-      jetstream: (parts) => {
-        const { obstacleToJetStream: obstacle } = nats;
-        if (obstacle === undefined) return new JetStream({ ...parts, ...settings });
-        this.#report("jetstream", "warning", [`JetStream is not served here: ${obstacle}`]);
-        return undefined;
-      },
-    };
   }
 
   #fail(reason: string, code: number): void {

@@ -1,5 +1,6 @@
 /** The NATS server's part of the options as one plain object. */
 import type { AccountExport, AccountImport } from "../protocol/account_sharing.ts";
+import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
 
@@ -68,6 +69,8 @@ export interface NatsOptions {
   /** Subject mappings of the global account. */
   mappings: SubjectMapping[];
   storeDir: string;
+  /** The streams, buckets and object stores that the jetstream block declares. Absent: none. */
+  declaredStreams?: readonly DeclaredStream[];
   /** `max_file_store` and `max_memory_store` in bytes. Absent or negative: no limit. */
   jetstreamLimits?: { file?: number; memory?: number };
   /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */

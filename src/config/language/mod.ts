@@ -7,5 +7,5 @@ export { variableOf } from "./environment.ts";
 export { ConfigError, openErrorText, withoutLogins } from "./errors.ts";
 export { type ConfigIo, parseFile, parseText } from "./parser.ts";
 export { cleanPath, parentFolder } from "./paths.ts";
-export { ConfigMap, type Entry, natsKind, type Node, shownValue, streamingKind } from "./tree.ts";
+export { ConfigDate, ConfigMap, type Entry, natsKind, type Node, shownValue, streamingKind } from "./tree.ts";
 export { millisText, parseDuration, quoted } from "./values.ts";

@@ -2,6 +2,7 @@
 import type { NatsOptions } from "../nats_options.ts";
 import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
+import { readDeclaredStreams } from "./declared_streams.ts";
 import type { NatsProblems } from "./problems.ts";
 
 /** nats-server's cipher names, and this server's. */
@@ -15,6 +16,7 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
   }
   nats.jetstream = true;
   nats.jetstreamUnused = [];
+  const sections = new Map<string, Entry>();
   const encryption = { key: "", cipher: "" };
   for (const part of entry.value.entries.values()) {
     const key = canonicalKey("nats.jetstream", part.key);
@@ -22,6 +24,7 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
     else if (key === "enabled") nats.jetstream = problems.boolean(part) ?? nats.jetstream;
     else if (key === "domain") nats.jetstreamDomain = problems.string(part) ?? "";
     else if (key === "store_dir") nats.storeDir = problems.string(part) ?? nats.storeDir;
+    else if (key === "streams" || key === "buckets" || key === "object_stores") sections.set(key, part);
     else if (key === "max_file_store") (nats.jetstreamLimits ??= {}).file = readStorageSize(part, problems);
     else if (key === "max_memory_store") (nats.jetstreamLimits ??= {}).memory = readStorageSize(part, problems);
     else if (key === "encryption_key") encryption.key = problems.string(part) ?? "";
@@ -30,6 +33,7 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
       problems.error(part, `"${part.key}" of "jetstream" is not supported by this server: ${KEY_CHANGE}`);
     } else nats.jetstreamUnused.push(part.key);
   }
+  if (sections.size > 0) nats.declaredStreams = readDeclaredStreams(sections, problems);
   if (encryption.key !== "") nats.jetstreamEncryption = encryption;
 }
 

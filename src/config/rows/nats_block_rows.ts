@@ -138,6 +138,29 @@ const jetstreamRows: readonly OptionRow[] = [
     type: "size",
     defaultText: "unlimited",
   },
+  {
+    ...JETSTREAM,
+    keys: ["streams"],
+    type: "map",
+    help: "Streams by name, with the fields of the JetStream API and a map `consumers` of durable consumers by name",
+    more: "They are created or updated at start-up and on reload, and never deleted. A change that would remove " +
+      'messages is refused. Durations are quoted strings, e.g. `"24h"`.',
+  },
+  {
+    ...JETSTREAM,
+    keys: ["buckets"],
+    type: "map",
+    help: "Key-value buckets by name, applied like `streams`",
+    more: "Fields: `history`, `ttl`, `max_value_size`, `limit_marker_ttl`, `republish`, and those of `object_stores`.",
+  },
+  {
+    ...JETSTREAM,
+    keys: ["object_stores"],
+    type: "map",
+    help: "Object stores by name, applied like `streams`",
+    more:
+      "Fields: `description`, `ttl`, `max_bytes`, `storage`, `num_replicas`, `compression`, `placement`, `metadata`.",
+  },
   { ...JETSTREAM, keys: ["limits"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["extension_hint"], help: "No effect", type: "any" },

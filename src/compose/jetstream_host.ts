@@ -1,0 +1,82 @@
+/** What runs around JetStream in one server: loading it, the declared streams, and the watch for a second JetStream. */
+import type { NatsOptions } from "../config/mod.ts";
+import type { Nuid } from "../protocol/nuid.ts";
+import type { ServerParts, StartupProblem } from "../server/mod.ts";
+import type { Declarations } from "./declarations.ts";
+import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { Nats, System } from "./registry.ts";
+
+/** Logs problems and shows them on the status page, in place of the earlier ones from `source`. */
+export type Report = (source: string, level: StartupProblem["level"], texts: readonly string[]) => void;
+
+export class JetStreamHost {
+  readonly #system: Pick<System, "clock" | "log">;
+  readonly #lifecycle: Lifecycle;
+  readonly #report: Report;
+  /** The options of the start, or of the last reload. */
+  #options: NatsOptions;
+  #declarations: Promise<Declarations> | undefined;
+  #stopWatching: (() => void) | undefined;
+
+  constructor(options: NatsOptions, system: Pick<System, "clock" | "log">, lifecycle: Lifecycle, report: Report) {
+    this.#options = options;
+    this.#system = system;
+    this.#lifecycle = lifecycle;
+    this.#report = report;
+  }
+
+  /** Loads JetStream if it is enabled. Whether the account has it is known only once the store's owner is. */
+  async load(nats: Nats): Promise<Pick<ServerParts, "jetstream">> {
+    const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
+    if (!isEnabled) return {};
+    const { JetStream } = await import("../server/jetstream/mod.ts");
+    const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
+    return {
+      jetstream: (parts) => {
+        const { obstacleToJetStream: obstacle } = nats;
+        if (obstacle === undefined) return new JetStream({ ...parts, ...settings });
+        this.#report("jetstream", "warning", [`JetStream is not served here: ${obstacle}`]);
+        return undefined;
+      },
+    };
+  }
+
+  get hasDeclarations(): boolean {
+    return (this.#options.declaredStreams ?? []).length > 0;
+  }
+
+  /** Resolves after the first attempt to create or update what the configuration declares. */
+  async applyDeclarations(options: NatsOptions = this.#options): Promise<void> {
+    this.#options = options;
+    const { server, nats } = this.#lifecycle;
+    if (server === undefined || (!this.hasDeclarations && this.#declarations === undefined)) return;
+    if (server.jetstream === undefined || nats?.connectUnlisted === undefined) {
+      return this.#report("declarations", "warning", ["The declared streams are ignored: JetStream is not served"]);
+    }
+    await server.jetstream.ready;
+    const report = (problems: readonly string[]) => this.#report("declarations", "error", problems);
+    const declarations = await (this.#declarations ??= import("./declarations.ts")
+      .then(({ Declarations }) => new Declarations({ ...this.#system, bus: nats.connectUnlisted!(), report })));
+    if (!this.#lifecycle.isStopping) await declarations.apply(this.#options.declaredStreams ?? []);
+  }
+
+  /** For a server that is not a cluster node: other servers on its routes must not serve JetStream too. */
+  watchForDuplicates(nuid: Nuid): void {
+    const { server, nats, isStopping } = this.#lifecycle;
+    if (server?.jetstream === undefined || nats?.routeUrl === undefined || isStopping) return;
+    const bus = nats.connectUnlisted?.();
+    if (bus === undefined) return;
+    this.#stopWatching = watchForDuplicateJetStream({
+      bus,
+      clock: this.#system.clock,
+      inbox: `_INBOX.${nuid.next()}`,
+      onChange: (others) => this.#report("duplicates", "error", others === 0 ? [] : [duplicateJetStreamText(others)]),
+    });
+  }
+
+  stop(): void {
+    this.#stopWatching?.();
+    void this.#declarations?.then((declarations) => declarations.stop());
+  }
+}
