@@ -1,15 +1,14 @@
 /**
- * NATS as the server uses it: at-most-once messages by subject. Two implementations: straight into the embedded server,
- * or through a client connection to an external one. Both keep the order of one publisher towards one subscriber.
- *
- * Nothing is kept while disconnected: publishing then is refused, because queued redeliveries would flood out on
- * reconnect, even of messages acknowledged meanwhile.
+ * NATS as the server uses it: at-most-once messages by subject. One implementation calls the embedded server, and the
+ * other uses a client connection to an external one. Both keep the order from one publisher to one subscriber.
+ * Publishing is refused while disconnected. Buffered redeliveries would flood out on reconnect, even for messages that
+ * were acknowledged meanwhile.
  */
 import type { Millis } from "../protocol/units.ts";
 
 /**
- * One received message, as offsets into the buffer it arrived in, where subject, reply subject, headers and payload stand
- * in this order. The object and the buffer are reused: a handler that keeps anything beyond its call copies it.
+ * A received message, as offsets into a buffer that has the subject, reply subject, headers and payload in this order.
+ * The object and the buffer are reused, so a handler must copy whatever it keeps.
  */
 export interface Inbound {
   buffer: Uint8Array;
@@ -22,7 +21,7 @@ export interface Inbound {
   headersStart: number;
   payloadStart: number;
   payloadEnd: number;
-  /** Set on the NATS 503 status: there is no listener on the subject that was asked. */
+  /** Set on the NATS 503 status: the request had no responders. */
   noResponders: boolean;
 }
 
@@ -34,19 +33,19 @@ export interface BusSubscription {
   unsubscribe(): void;
 }
 
-/** What came of a request. Bytes of a reply are the caller's own. */
+/** The outcome of a request. The caller owns the bytes of a reply. */
 export type Answer =
   | { readonly kind: "reply"; readonly payload: Uint8Array }
   | { readonly kind: "no responders" }
   | { readonly kind: "timeout" }
   | { readonly kind: "disconnected" };
 
-/** A subject already in bytes, checked and reusable: what hot paths publish to. */
+/** An encoded subject, which hot paths reuse. */
 export type SubjectBytes = Uint8Array;
 
-/** The way on which a process and NATS, or its part of it, reach each other. */
+/** The network path between this process and NATS. */
 export interface WayToNats {
-  /** The process's own address on it; one that stands for all of the machine where others come in anywhere. */
+  /** The process's own address on that path; a wildcard address if it listens on all interfaces. */
   readonly host: string;
   readonly encrypted: boolean;
 }
@@ -54,11 +53,11 @@ export interface WayToNats {
 export interface MessageBus {
   /** `false` while the connection to NATS is down. */
   readonly connected: boolean;
-  /** Largest payload NATS takes, bytes; may change on reconnect. */
+  /** The maximum payload in bytes. It may change on reconnect. */
   readonly maxPayload: number;
   /** Where NATS clients reach this bus, e.g. `nats://127.0.0.1:4222`; for the log and the monitoring pages. */
   readonly url: string;
-  /** Absent where no network lies between. */
+  /** Absent if no network is involved. */
   readonly way?: WayToNats | undefined;
 
   /**
@@ -95,7 +94,7 @@ export interface MessageBus {
     end: number,
   ): boolean;
 
-  /** Whether anybody listens on this subject at the moment. Absent where nobody can tell. */
+  /** Whether the subject currently has a subscriber. Absent if the bus cannot know. */
   isHeard?(subject: SubjectBytes): boolean;
 
   /**
@@ -104,10 +103,10 @@ export interface MessageBus {
    */
   hasLiteralSubscriber?(subject: SubjectBytes, queue: string): boolean;
 
-  /** Whether somebody beyond a leaf connection listens on this subject, and may answer. Absent where nobody can tell. */
+  /** Whether the subject has a subscriber beyond a leaf connection. Absent if the bus cannot know. */
   isHeardAfar?(subject: SubjectBytes): boolean;
 
-  /** Publishes with a private reply subject and waits for the first answer. Never rejects. */
+  /** Publishes with a private reply subject and waits for the first reply. Never rejects. */
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer>;
 
   /**
@@ -115,33 +114,30 @@ export interface MessageBus {
    */
   flush(): Promise<void>;
 
-  /**
-   * Sends what was published now, not at the end of the turn: before work that others need not wait for. Absent where
-   * nothing waits.
-   */
+  /** Writes the published messages now instead of at the end of the turn. Absent if the bus does not buffer. */
   push?(): void;
 
   /**
-   * `true`: no client waits for what this process does with what comes in, so that it may come up to 20 ms late and more of
-   * it together; until `false`. Absent where that saves nothing.
+   * While `true`, no client waits for this process, so input may be read up to 20 ms late, in larger batches. Absent if
+   * that saves nothing.
    */
   relax?(relaxed: boolean): void;
 
   /**
-   * `undefined` unless somebody who listens on this subject is far behind with reading: then it resolves when that is over, or
-   * after two seconds in which nothing was taken. Absent where nobody can tell.
+   * Returns a promise if a subscriber of this subject lags. It resolves when the subscriber has caught up, or has read
+   * nothing for two seconds. Absent if the bus cannot know.
    */
   caughtUp?(subject: SubjectBytes): Promise<void> | undefined;
 
   /**
-   * Nothing more is taken from whoever has published the message at hand until `ready`, or for two seconds: it would only wait
-   * in memory. Absent where that would hold up others, too.
+   * Stops reading from the publisher of the current message until `ready`, for two seconds at most. Absent if that
+   * would block other publishers too.
    */
   holdBack?(ready: Promise<void>): void;
 
   /**
-   * Calls `listener` each time a run of received messages has been handed out and a batch should be closed: at once when
-   * a single connection is busy, at the end of the turn when several are. One listener.
+   * Calls `listener` when a batch of received messages ends: after each read with one busy connection, and at the end
+   * of the turn with several. There is one listener.
    */
   onBatchEnd(listener: () => void): void;
 
@@ -151,7 +147,7 @@ export interface MessageBus {
    */
   onConnection(listener: (connected: boolean) => void): void;
 
-  /** Calls `listener` when NATS has come to more servers, through which others may be reached now. One listener. */
+  /** Calls `listener` when more NATS servers have become reachable. There is one listener. */
   onTopology?(listener: () => void): void;
 
   /** Stops; nothing is delivered any more. Idempotent. */

@@ -1,6 +1,6 @@
 /**
- * Byte streams. Buffers belong to the caller; a buffer handed to `write` must not change until its promise settles
- * (the runtime does not copy), and at most one read and one write are under way per connection.
+ * Byte streams. Buffers belong to the caller, and a buffer passed to `write` must not change until the promise settles.
+ * A connection has at most one read and one write in flight.
  */
 
 import type { Millis, Nanos } from "../protocol/units.ts";
@@ -18,7 +18,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** What a TLS peer proved about itself. */
+/** The verified certificate of a TLS peer. */
 export interface PeerCertificate {
   /** Distinguished name in RFC 2253 order, e.g. `CN=client,OU=test`. */
   readonly subject: string;
@@ -42,7 +42,7 @@ export interface TlsInfo {
   readonly peer?: PeerCertificate;
 }
 
-/** PEM texts and choices for one side of a TLS session. */
+/** The PEM texts and settings for one side of a TLS session. */
 export interface TlsOptions {
   readonly certificate?: string;
   readonly key?: string;
@@ -51,11 +51,14 @@ export interface TlsOptions {
   readonly verify?: boolean;
   /** Client: the name to expect in the server's certificate. */
   readonly serverName?: string;
-  /** Client: a name that may stand in the server's certificate instead. */
+  /** Client: another name that is accepted in the server's certificate. */
   readonly otherName?: string;
-  /** Client: digests as in {@link PeerCertificate}. Nobody has to vouch for a server with one of these keys, nor for its name. */
+  /**
+   * Client: digests as in {@link PeerCertificate}. A server with one of these keys is trusted, whatever its issuer or
+   * name.
+   */
   readonly trustedKeys?: readonly string[];
-  /** Server: what a client is told, inside of TLS, before it is hung up on because of its certificate. */
+  /** Server: the bytes that are sent inside TLS before a client is disconnected because of its certificate. */
   readonly refusal?: Uint8Array;
   /** Server: how long a handshake may take, milliseconds. */
   readonly timeout?: number;
@@ -66,7 +69,7 @@ export interface Connection {
   readonly remote: Address;
   /** Set once the stream is encrypted. */
   readonly tls?: TlsInfo | undefined;
-  /** Whether its bytes travel in the frames of WebSocket. */
+  /** Whether the bytes travel in WebSocket frames. */
   readonly isWebSocket?: boolean;
   /** Whether WebSocket's own compression was negotiated. */
   readonly isDeflated?: boolean;
@@ -77,8 +80,8 @@ export interface Connection {
   /** Resolves when all of `bytes` is handed to the operating system. Rejects with NetworkFailed. */
   write(bytes: Uint8Array): Promise<void>;
   /**
-   * Idempotent; pending reads resolve with 0 or reject. With a promise the last of what was written is still on its way to
-   * the operating system: it resolves when that is done or given up, after a second at most.
+   * Idempotent. Pending reads resolve with 0 or reject. A returned promise resolves when the last written bytes have
+   * reached the operating system, or after a second.
    */
   close(): void | Promise<void>;
 }
@@ -93,23 +96,23 @@ export interface Listener {
 
 export interface ListenOptions extends Address {
   /**
-   * {@link Network.secureServer} will demand client certificates: asks for streams on which that is cheaper. Plain bytes
-   * are slower on them.
+   * Requests streams on which {@link Network.secureServer} verifies client certificates more cheaply. Unencrypted
+   * traffic is slower on them.
    */
   readonly upgradable?: boolean;
   /** A hint that unencrypted WebSocket will be served, which is cheaper on the same streams where the runtime has them. */
   readonly forWebSocket?: boolean;
 }
 
-/** What a WebSocket client asks with. */
+/** A WebSocket upgrade request. */
 export interface WebSocketRequest {
   /** Without the query. */
   readonly path: string;
-  /** As it calls this server: `host` or `host:port`. */
+  /** The Host header: `host` or `host:port`. */
   readonly host: string;
-  /** Of the page that asks; `undefined` for programs. */
+  /** The Origin header, which only browsers send. */
   readonly origin: string | undefined;
-  /** What the page's site has given the browser to keep, as `name=value; name=value`; empty: nothing. */
+  /** The Cookie header; empty if there is none. */
   readonly cookies: string;
   readonly isEncrypted: boolean;
 }
@@ -121,11 +124,11 @@ export interface WebSocketOptions {
   maxMessageOf(request: WebSocketRequest): number;
   /** How long the handshake may take, milliseconds. */
   readonly timeout: number;
-  /** Why a client may not connect; `undefined` when it may. */
+  /** Returns why the request is refused, if it is. */
   refusalOf(request: WebSocketRequest): string | undefined;
 }
 
-/** WebSocket as the server side. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
+/** The server side of the WebSocket handshake. Rejects with NetworkFailed, and closes the connection, if it fails. */
 export type WebSocketHandshake = (connection: Connection, options: WebSocketOptions) => Promise<Connection>;
 
 export interface WebSocketClientOptions {
@@ -139,30 +142,30 @@ export interface WebSocketClientOptions {
 }
 
 export interface Network {
-  /** This machine's addresses that other machines can reach: neither loopback nor of one link only. */
+  /** Returns this machine's addresses, except loopback and link-local ones. */
   addresses(): readonly string[];
-  /** PEM texts of the authorities that this machine trusts; `undefined`, or absent: those of the runtime. */
+  /** Returns the PEM texts of the system's certificate authorities, or `undefined` to use the runtime's. */
   authorities?(): string | undefined;
-  /** What the certificates in a PEM text say. */
+  /** Parses the certificates in a PEM text. */
   certificates(pem: string): readonly CertificateFacts[];
   /** Rejects with NetworkFailed, e.g. `EADDRINUSE`. */
   listen(options: ListenOptions): Promise<Listener>;
   /**
-   * The addresses that a host name stands for at this moment, at least one; an address stands for itself. `timeout` in
-   * milliseconds. Rejects with NetworkFailed, e.g. `ENOTFOUND`.
+   * Resolves a host name to at least one address; an address resolves to itself. `timeout` is in milliseconds. Rejects
+   * with NetworkFailed, e.g. `ENOTFOUND`.
    */
   resolve(host: string, options: { timeout: number }): Promise<readonly string[]>;
   /** `timeout` in milliseconds. `upgradable` as in {@link ListenOptions}. */
   dial(address: Address, options: { timeout: number; upgradable?: boolean }): Promise<Connection>;
-  /** TLS as the server side; no byte may be lost between. Rejects when the handshake fails; the connection is closed then. */
+  /** Starts TLS as the server, without losing a byte. Rejects, and closes the connection, if the handshake fails. */
   secureServer(connection: Connection, options: TlsOptions): Promise<Connection>;
-  /** TLS as the client side. */
+  /** Starts TLS as the client. */
   secureClient(connection: Connection, options: TlsOptions): Promise<Connection>;
   /** Loads the server side of WebSocket. Absent on a network without it. */
   webSockets?(): Promise<WebSocketHandshake>;
   /** Upgrades a dialed connection to WebSocket. The caller limits the time by closing it. Rejects with NetworkFailed. */
   webSocketClient?(connection: Connection, options: WebSocketClientOptions): Promise<Connection>;
-  /** What a web server answers. Absent where there are none. Rejects with NetworkFailed. */
+  /** Performs an HTTP GET. Absent on a network without HTTP. Rejects with NetworkFailed. */
   download?(
     url: string,
     timeout: Millis,

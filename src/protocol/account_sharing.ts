@@ -1,4 +1,4 @@
-/** What NATS accounts share: who may use whose streams and services, and under which subjects. */
+/** Imports and exports between NATS accounts. */
 import { BadTransform, intersection, inverse, numbered, patternOf, SubjectTransform } from "./subject_transform.ts";
 import { covers, hasWildcard, overlap } from "./subjects.ts";
 import type { Millis } from "./units.ts";
@@ -6,13 +6,13 @@ import type { Millis } from "./units.ts";
 /** A stream or a service of another account that this one uses. */
 export interface AccountImport {
   readonly kind: "stream" | "service";
-  /** Whose it is. */
+  /** The exporting account. */
   readonly account: string;
-  /** Its subject there. */
+  /** The subject in the exporting account. */
   readonly subject: string;
-  /** Its subject here, with `$1` for the first wildcard's token and so on; wildcards count as if they were numbered. */
+  /** The local subject, with `$1` for the first wildcard's token and so on. Plain wildcards count as numbered. */
   readonly to: string;
-  /** Whether the other account hears who asks. */
+  /** Whether the service is told the requester's details. */
   readonly share?: boolean;
 }
 
@@ -20,32 +20,32 @@ export interface AccountImport {
 export interface AccountExport {
   readonly kind: "stream" | "service";
   readonly subject: string;
-  /** Accounts that may import it; all where none is named. */
+  /** The accounts that may import it; all if the list is empty. */
   readonly accounts?: readonly string[];
-  /** The token, from 1 on, that has to be the name of the account that imports it. */
+  /** The position, from 1, of the token that must equal the importing account's name. */
   readonly accountToken?: number;
-  /** Whether a service answers a request many times; an empty answer is the last. */
+  /** Whether a request may get many replies. An empty reply is the last. */
   readonly manyAnswers?: boolean;
-  /** How long a service may take to answer; 2 minutes by default. */
+  /** How long a service may take to reply; 2 minutes by default. */
   readonly threshold?: Millis;
   readonly latency?: LatencyReports;
 }
 
-/** How long answers of a service took is published in its account. */
+/** Latency tracking of a service. The reports are published in its account. */
 export interface LatencyReports {
   readonly subject: string;
-  /** Of how many requests in a hundred; 0: of those whose headers ask for a trace. */
+  /** The percentage of requests that are sampled; 0 means those whose headers ask for a trace. */
   readonly sampling: number;
 }
 
-/** An account's part in it. */
+/** An account's imports and exports. */
 export interface SharingAccount {
   readonly name: string;
   readonly imports?: readonly AccountImport[];
   readonly exports?: readonly AccountExport[];
 }
 
-/** The export that an import relies on: the one of its very subject, or the first that holds it. */
+/** Returns the export for an import: the one with the same subject, or else the first that covers it. */
 export function exportFor(
   { kind, subject }: Pick<AccountImport, "kind" | "subject">,
   { exports = [] }: SharingAccount,
@@ -54,17 +54,17 @@ export function exportFor(
   return ofKind.find((one) => one.subject === subject) ?? ofKind.find((one) => covers(one.subject, subject));
 }
 
-/** How an import's subjects are called on either side. */
+/** The translation between an import's local and remote subjects. */
 export interface ImportNames {
-  /** All of them here, as a pattern. */
+  /** The pattern of the local subjects. */
   readonly here: string;
-  /** From there to here. */
+  /** Translates a remote subject to the local one. */
   readonly inwards: (subject: string) => string;
-  /** From here to there; takes patterns as well. */
+  /** Translates a local subject or pattern to the remote one. */
   readonly outwards: (subject: string) => string;
 }
 
-/** Throws BadTransform where one does not follow from the other. */
+/** Throws BadTransform if the translation is not reversible. */
 export function namesOf({ subject, to }: AccountImport): ImportNames {
   if (to === subject) return { here: subject, inwards: same, outwards: same };
   const destination = numbered(to);
@@ -79,13 +79,13 @@ function same(subject: string): string {
   return subject;
 }
 
-/** What a subscription here means there, as a pattern; `undefined`: nothing of the import. */
+/** Returns the remote pattern for a local subscription, or `undefined` if the two do not overlap. */
 export function wantedThere({ here, outwards }: ImportNames, subscribed: string): string | undefined {
   const both = intersection(here, subscribed);
   return both === undefined ? undefined : outwards(both);
 }
 
-/** Why an account cannot have an import, in the reference's words; `undefined` when it can. `before`: its imports so far. */
+/** Returns why an import is invalid, in the Go server's words. `before` are the account's earlier imports. */
 export function importFault(
   one: AccountImport,
   importer: SharingAccount,
@@ -120,8 +120,8 @@ function mayImport({ accounts = [], accountToken }: AccountExport, subject: stri
 }
 
 /**
- * Whether an import goes round in a circle, as the reference sees it: it follows the subjects as they are called here, so that
- * some circles of other names pass. Those are cut when a message takes them.
+ * Whether an import forms a cycle. Like the Go server's check, it follows local subjects only, so it misses cycles that
+ * rename. Those are broken when a message travels them.
  */
 function formsCycle({ kind, account, to }: AccountImport, name: string, accounts: ReadonlyMap<string, SharingAccount>) {
   const seen = new Set<string>([name]);

@@ -1,15 +1,15 @@
-/** The tokens by which NATS operators, accounts and users say what they may do: JSON that is signed by an nkey. */
+/** The JWTs of NATS operators, accounts and users: JSON that is signed by an nkey. */
 import { parseClientJson } from "./client_json.ts";
 import { isObject } from "./unchecked_fields.ts";
 
-/** Why a text is no such token. */
+/** The text is not a valid JWT. */
 export class BadJwt extends Error {}
 
-/** What every token says; times are seconds since 1970. */
+/** The claims that every JWT has. Times are seconds since 1970. */
 export interface Claims {
-  /** Public key of who has signed it. */
+  /** The public key of the signer. */
   readonly issuer: string;
-  /** Public key of whom it is about. */
+  /** The public key that the JWT describes. */
   readonly subject: string;
   readonly name: string;
   readonly issuedAt: number;
@@ -19,20 +19,20 @@ export interface Claims {
   readonly kind: string;
   /** The format version of the claims. */
   readonly version: 1 | 2;
-  /** What depends on {@link kind}; nobody has checked its types. */
+  /** The claims specific to {@link kind}. Their types are not checked. */
   readonly nats: Readonly<Record<string, unknown>>;
 }
 
 export interface Jwt {
   readonly text: string;
   readonly claims: Claims;
-  /** The part of the text that the signature is for. */
+  /** The part of the text that is signed. */
   readonly signed: string;
   /** In base64. */
   readonly signature: string;
 }
 
-/** Reads a token without a look at its signature. Throws BadJwt. */
+/** Parses a JWT without verifying its signature. Throws BadJwt. */
 export function parseJwt(text: string): Jwt {
   const [head, body, signature, ...more] = text.trim().split(".");
   if (head === undefined || body === undefined || signature === undefined || more.length > 0) {
@@ -62,11 +62,11 @@ export function parseJwt(text: string): Jwt {
     version: word(said["type"]) === "" ? 2 : 1,
     nats,
   };
-  // The first version signed the claims alone.
+  // Version 1 signs the claims without the header.
   return { text: text.trim(), claims, signed: alg === "ed25519" ? body : `${head}.${body}`, signature };
 }
 
-/** The token in a file that may have lines around it, as `-----BEGIN NATS OPERATOR JWT-----`. */
+/** Returns the JWT in a file, which may have decorations such as `-----BEGIN NATS OPERATOR JWT-----`. */
 export function jwtIn(file: string): string {
   return /-{3,}[^\n]*BEGIN[^\n]*JWT[^\n]*-{3,}\s*\n\s*(\S+)/i.exec(file)?.[1] ?? file.trim();
 }
@@ -78,7 +78,7 @@ function objectIn(part: string): Record<string, unknown> {
     const value: unknown = parseClientJson(new TextDecoder().decode(bytes));
     if (isObject(value)) return value;
   } catch {
-    // Said below, without the text: it may be a secret.
+    // The error below omits the text, which may be a secret.
   }
   throw new BadJwt("the JWT holds no JSON");
 }

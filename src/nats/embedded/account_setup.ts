@@ -1,4 +1,4 @@
-/** Puts what options and tokens say of accounts into effect: limits, mappings, and what they share. */
+/** Applies the limits, mappings, imports and exports of accounts, from the options or from JWTs. */
 import type { AccountExport } from "../../protocol/account_sharing.ts";
 import { SubjectMappings } from "../../protocol/subject_mappings.ts";
 import type { Account } from "./delivery/mod.ts";
@@ -21,21 +21,21 @@ export class AccountSetup {
   readonly #sharing: Sharing;
   readonly #system: () => string | undefined;
 
-  /** `system`: the account whose services every other has; `undefined`: there is none. */
+  /** `system` returns the name of the system account, whose services every other account imports. */
   constructor(host: AccountSetupHost, system: () => string | undefined) {
     this.#host = host;
     this.#system = system;
     this.#sharing = new Sharing(host);
   }
 
-  /** These are all that anything is said of. */
+  /** Replaces the settings of all accounts. An account that is not listed loses its settings. */
   setAll(accounts: readonly AccountOptions[]): void {
     const all = new Map(accounts.map((account) => [account.name, account]));
     const others = [...this.#host.accounts.keys()].filter((name) => !all.has(name)).map((name) => ({ name }));
     this.change([...accounts, ...others], all);
   }
 
-  /** Some are new, or not as they were, among all that there are. */
+  /** Applies the new or changed accounts. `all` is used to resolve their imports. */
   change(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void {
     for (const options of changed) {
       const { name, mappings = [] } = options;

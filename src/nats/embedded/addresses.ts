@@ -1,10 +1,10 @@
-/** Where clients reach this server, in the forms of the protocol. */
+/** The addresses that this server advertises to clients. */
 import { hostPort } from "../../protocol/addresses.ts";
 import type { EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 
 type PlaceOptions = Pick<EmbeddedNatsOptions, "host" | "clientAdvertise" | "localAddresses">;
 
-/** Where clients reach this server, as `host:port`; what routes tell other servers. */
+/** Returns the `host:port` addresses at which clients reach this server. Routes pass them on to other servers. */
 export function ownUrls(options: PlaceOptions, port: number): string[] {
   const advertised = advertisedAddress(options, port);
   if (advertised !== undefined) return [hostPort(advertised.host, advertised.port)];
@@ -13,7 +13,7 @@ export function ownUrls(options: PlaceOptions, port: number): string[] {
   return (hosts.length === 0 ? [options.host] : hosts).map((host) => hostPort(host, port));
 }
 
-/** Where the options say that clients are to connect; `undefined` when they do not say so. */
+/** Returns the configured advertise address, if there is one. */
 export function advertisedAddress(
   options: PlaceOptions,
   port: number,

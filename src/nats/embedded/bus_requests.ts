@@ -1,4 +1,6 @@
-/** Requests of a bus that wait for answers: one subscription to private reply subjects, each ending in its request's token. */
+/**
+ * The pending requests of a bus. One wildcard subscription receives all replies; the last token identifies the request.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import type { Answer, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -14,7 +16,7 @@ export class BusRequests {
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
 
-  /** `id`: unique, for the reply subjects. */
+  /** `id` makes the reply subjects unique. */
   constructor(bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">, clock: Clock, id: string) {
     this.#bus = bus;
     this.#clock = clock;
@@ -39,7 +41,7 @@ export class BusRequests {
     });
   }
 
-  /** The bus is closed: no request waits on. */
+  /** Ends all pending requests, because the bus has closed. */
   abandon(): void {
     for (const settle of [...this.#waiting.values()]) settle({ kind: "disconnected" });
   }

@@ -1,4 +1,4 @@
-/** How clients get in: accepted, secured where TLS is on, refused when they are too many or come too fast. */
+/** Accepts client connections, starts TLS, and enforces the limits on their number and rate. */
 import type { Address, Connection, Listener, Network } from "../../ports/network.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { NetworkFailed } from "../../ports/network.ts";
@@ -15,13 +15,12 @@ import type { EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 /** How long to wait before accepting again after a failure. */
 const ACCEPT_PAUSE: Millis = 100;
 
-/** What is asked of the server. */
 export interface AcceptingServer extends ClientHost {
   readonly options: EmbeddedNatsOptions;
   readonly network: Network;
   readonly random: Random;
   readonly totals: { connections: number };
-  /** Those who are in, by their ids. */
+  /** The open sessions, by id. */
   readonly sessions: Map<number, Client>;
   nextConnectionId(): number;
 }
@@ -38,9 +37,9 @@ export class ClientAcceptor {
   readonly #rate: ConnectionRate;
   readonly #refusals: LimitedLog;
   readonly #door: Door | undefined;
-  /** Connections that are not sessions yet. */
+  /** Connections whose handshake is in progress. */
   readonly #arriving = new Set<Connection>();
-  /** Ends with the listener: only then the port is free. */
+  /** Resolves when the accept loop ends. Only then is the port free. */
   readonly #accepting: Promise<void>;
   #closed = false;
 
@@ -53,17 +52,16 @@ export class ClientAcceptor {
     this.#accepting = this.#accept();
   }
 
-  /** Where clients connect. */
   get address(): Address {
     return this.#listener.address;
   }
 
-  /** Takes no new clients; those on their way still get in. */
+  /** Stops accepting. Handshakes in progress continue. */
   stop(): void {
     this.#listener.close();
   }
 
-  /** Lets nobody in any more. Resolves when the port is free. */
+  /** Stops accepting and aborts handshakes in progress. Resolves when the port is free. */
   close(): Promise<void> {
     this.#closed = true;
     this.#rate.close();
@@ -81,7 +79,7 @@ export class ClientAcceptor {
       } catch (error) {
         if (!(error instanceof NetworkFailed)) throw error;
         if (this.#closed) return;
-        // Out of file descriptors, most likely: others will be closed.
+        // The usual cause is a lack of file descriptors, which passes as connections close.
         this.#server.log.error(`Error accepting a client: ${error.message}`);
         await new Promise<void>((resolve) =>
           void this.#server.clock.wakeAt(this.#server.clock.now() + ACCEPT_PAUSE, resolve)
@@ -133,7 +131,7 @@ export class ClientAcceptor {
     }
   }
 
-  /** Says why, in plain text, unless not even INFO may be said so. */
+  /** Sends the reason in plain text, unless TLS has to come first. */
   #refuse(session: ClientSession, text: string): void {
     if (session.connection.isWebSocket === true || this.#server.options.tls?.handshakeFirst !== true) {
       session.outbox.write(infoFrame(this.#server.entrance.infoFor(session)));
@@ -143,7 +141,7 @@ export class ClientAcceptor {
     session.close("Maximum Connections Exceeded", true);
   }
 
-  /** TLS takes its time: until it is done, the connection is no session. */
+  /** The connection becomes a session only after the TLS handshake. */
   async #secure(id: number, connection: Connection, nonce: string): Promise<void> {
     this.#arriving.add(connection);
     try {

@@ -1,4 +1,4 @@
-/** The ports that clients come by, the usual one and that for browsers: who may come in by which, and what they are told. */
+/** The client port and the WebSocket port: the authentication and the INFO of each. */
 import type { Address, Listener } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
@@ -10,7 +10,6 @@ import type { ClusterView } from "./cluster_view.ts";
 import type { Admission, Credentials, Gate } from "./security/mod.ts";
 import { WebSocketPort, type WebSocketPortParts } from "./web_socket_port.ts";
 
-/** What the ports tell of their server. */
 export interface ServerWithPorts extends AcceptingServer {
   readonly serverId: string;
   readonly serverName: string;
@@ -33,7 +32,6 @@ export class ClientPorts implements Entrance {
     this.#acceptor = new ClientAcceptor(listener, server);
   }
 
-  /** Lets browsers in as well. */
   openWebSocketPort(parts: Omit<WebSocketPortParts, "authorizationOf">): void {
     this.#webSocketPort = new WebSocketPort(this.#server, {
       ...parts,
@@ -41,24 +39,23 @@ export class ClientPorts implements Entrance {
     });
   }
 
-  /** Where clients connect. */
   get address(): Address {
     return this.#acceptor.address;
   }
 
-  /** Where browsers connect; `undefined` when they cannot. */
+  /** `undefined` without a WebSocket port. */
   get webSocketAddress(): Address | undefined {
     return this.#webSocketPort?.acceptor.address;
   }
 
-  /** The same as a URL, e.g. `ws://127.0.0.1:8080`; empty when they cannot. */
+  /** For example `ws://127.0.0.1:8080`; empty without a WebSocket port. */
   get webSocketUrl(): string {
     const address = this.webSocketAddress;
     const scheme = this.#server.options.webSocket?.tls === undefined ? "ws" : "wss";
     return address === undefined ? "" : `${scheme}://${hostPort(address.host, address.port)}`;
   }
 
-  /** Where clients reach this server, as `host:port`. */
+  /** The `host:port` addresses at which clients reach this server. */
   get urls(): string[] {
     return ownUrls(this.#server.options, this.address.port);
   }
@@ -69,29 +66,29 @@ export class ClientPorts implements Entrance {
     return port === undefined ? [] : ownUrls(port.options, port.acceptor.address.port);
   }
 
-  /** Who may come in by the usual port. */
+  /** The authenticator of the client port. */
   get gate(): Gate {
     return this.#gate;
   }
 
-  /** As {@link gate}, of every port. */
+  /** The authenticators of all ports. */
   get gates(): readonly Gate[] {
     return this.#webSocketPort === undefined ? [this.#gate] : [this.#gate, this.#webSocketPort.authorization];
   }
 
-  /** Takes the server's options over as they are now. */
+  /** Applies the server's current options. */
   reload(): void {
     this.#gate = this.#authority.gateOf(this.#server.options);
     this.#webSocketPort?.reload();
   }
 
-  /** Takes no new clients; those on their way still get in. */
+  /** Stops accepting. Handshakes in progress continue. */
   stop(): void {
     this.#acceptor.stop();
     this.#webSocketPort?.acceptor.stop();
   }
 
-  /** Lets nobody in any more. Resolves when the ports are free. */
+  /** Stops accepting and aborts handshakes in progress. Resolves when the ports are free. */
   async close(): Promise<void> {
     await Promise.all([this.#acceptor.close(), this.#webSocketPort?.acceptor.close()]);
   }
@@ -146,7 +143,7 @@ export class ClientPorts implements Entrance {
     return this.#portOf(client)?.credentialsOf(client) ?? client.request;
   }
 
-  /** By which port a client came; `undefined`: by the usual one. */
+  /** Returns the WebSocket port if the client arrived on it. */
   #portOf({ connection }: Pick<Client, "connection">): WebSocketPort | undefined {
     return connection.isWebSocket === true ? this.#webSocketPort : undefined;
   }

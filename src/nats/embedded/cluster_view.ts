@@ -1,4 +1,4 @@
-/** What clients are told of the cluster: routes find it out. */
+/** The cluster as clients are told of it. The routes provide the data. */
 import type { ClusterOptions } from "./embedded_nats_options.ts";
 
 export interface ClusterView {
@@ -6,11 +6,11 @@ export interface ClusterView {
   readonly name: string | undefined;
   /** Client URLs (`host:port`) of the other servers. */
   readonly peerUrls: readonly string[];
-  /** The same for clients that speak WebSocket. */
+  /** Their WebSocket URLs. */
   readonly peerWebSocketUrls: readonly string[];
-  /** Where leaf nodes connect to the other servers. */
+  /** Their leaf node URLs. */
   readonly peerLeafUrls: readonly string[];
-  /** Whether there ever was another server that takes clients. */
+  /** Whether another server that accepts clients has ever been connected. */
   readonly hadPeers: boolean;
 }
 
@@ -22,7 +22,7 @@ export const NO_PEERS: ClusterView = {
   hadPeers: false,
 };
 
-/** What the cluster options say of names and addresses before any route is up. */
+/** Returns the view before any route is connected. */
 export function initialCluster(cluster: ClusterOptions | undefined): ClusterView {
   return { ...NO_PEERS, name: cluster?.name };
 }
@@ -33,7 +33,7 @@ interface PeerUrls {
   readonly leafUrls: readonly string[];
 }
 
-/** What the peers' routes tell; `before` itself when that is nothing new. */
+/** Returns the view for the given peers, or `before` itself if nothing has changed. */
 export function clusterView(
   name: string | undefined,
   peers: readonly PeerUrls[],

@@ -1,4 +1,4 @@
-/** How many TLS connections are taken within a second: handshakes are dear. */
+/** Limits the TLS connections per second, because handshakes are expensive. */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -18,7 +18,7 @@ export class ConnectionRate {
     this.#log = log;
   }
 
-  /** Whether one more is within `limit`; 0 or less: no limit. The log hears once a second how many were not. */
+  /** Whether one more connection is within `limit`; 0 or less means unlimited. Refusals are logged once a second. */
   admits(limit: number): boolean {
     if (limit <= 0) return true;
     const now = this.#clock.now();

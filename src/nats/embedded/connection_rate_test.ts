@@ -3,7 +3,7 @@ import { ConnectionRate } from "./connection_rate.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 
-Deno.test("ConnectionRate takes so many a second, and says how many it did not", async () => {
+Deno.test("ConnectionRate admits a number of connections per second and logs the rest", async () => {
   const clock = new VirtualClock();
   const log = new RecordingLog();
   const rate = new ConnectionRate(clock, log);

@@ -1,4 +1,4 @@
-/** What the embedded NATS server can be told, and what it assumes. */
+/** The options of the embedded NATS server, and their defaults. */
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Address, TlsOptions } from "../../ports/network.ts";
 import type { SharingAccount } from "../../protocol/account_sharing.ts";
@@ -9,15 +9,15 @@ import type { Awaitable, Millis } from "../../protocol/units.ts";
 export interface SubjectRules {
   /** Absent or empty: everything that is not denied. */
   readonly allow?: readonly string[];
-  /** Wins over `allow`. */
+  /** Takes precedence over `allow`. */
   readonly deny?: readonly string[];
 }
 
 /** Replies that a user may send although its publish rules do not allow them. */
 export interface ResponseRules {
-  /** How many for each request; 1 by default. */
+  /** The number of replies per request; 1 by default. */
   readonly max?: number;
-  /** For how long after the request; 2 minutes by default. */
+  /** How long after the request a reply is allowed; 2 minutes by default. */
   readonly expires?: Millis;
 }
 
@@ -30,12 +30,12 @@ export interface PermissionRules {
 
 export interface UserOptions {
   readonly user: string;
-  /** Plain or bcrypt; absent for users that only a certificate proves. */
+  /** Plain or bcrypt; absent for a user who is identified by a certificate alone. */
   readonly password?: string;
   readonly permissions?: PermissionRules;
   /** Name of one of the configured accounts. */
   readonly account?: string;
-  /** Whether it may only come by other kinds of connections than those that it is asked about for. */
+  /** Whether the user's `allowed_connection_types` exclude the port that these options are for. */
   readonly barred?: boolean;
 }
 
@@ -48,7 +48,7 @@ export interface NkeyUserOptions {
   readonly barred?: boolean;
 }
 
-/** Who may connect. Without anything in it: every client. */
+/** The credentials that are accepted. If it is empty, every client may connect. */
 export interface AuthorizationOptions {
   /** The single user. */
   readonly user?: string;
@@ -59,51 +59,51 @@ export interface AuthorizationOptions {
   /** For users without permissions of their own. */
   readonly defaultPermissions?: PermissionRules;
   /**
-   * Subjects for few: a user with permissions may publish there only where these name them, or allow all there is. Neither
-   * concerns the user as whom this process logs in.
+   * Subjects that a user with permissions may publish to only if these name them or allow everything. The user of the
+   * in-process buses is exempt.
    */
   readonly reserved?: string;
-  /** A configured user that connections without credentials become. */
+  /** The configured user that connections without credentials log in as. */
   readonly noAuthUser?: string;
   /** How long a connection may take to send CONNECT; 2 s by default, `tls.timeout` + 1 s with TLS. */
   readonly timeout?: Millis;
 }
 
-/** What a TLS session must show beside a valid handshake. */
+/** Requirements on a TLS session, in addition to a valid handshake. */
 export interface TlsRules {
-  /** Digests of public keys, as in `PeerCertificate`: the other side must have one of them. */
+  /** Digests of public keys, as in `PeerCertificate`. The peer must have one of them. */
   readonly pinnedCerts?: readonly string[];
-  /** Suites of TLS 1.2 that may be used, as Go names them; absent: all that the runtime has. */
+  /** The allowed TLS 1.2 cipher suites, by their Go names; absent for all that the runtime has. */
   readonly cipherSuites?: readonly string[];
 }
 
 export interface ClientTlsOptions extends TlsOptions, TlsRules {
-  /** The user is the one whom the client's certificate names. Implies `verify`. */
+  /** Takes the user from the client's certificate. Implies `verify`. */
   readonly verifyAndMap?: boolean;
-  /** TLS before INFO: always, or for those who begin it within so many milliseconds. */
+  /** TLS precedes INFO: always, or for clients that begin it within this many milliseconds. */
   readonly handshakeFirst?: boolean | Millis;
-  /** Plain connections are welcome as well. */
+  /** Accepts unencrypted connections too. */
   readonly allowNonTls?: boolean;
-  /** Connections taken within a second; 0 (the default): no limit. */
+  /** Connections per second; 0, the default, means unlimited. */
   readonly connectionRateLimit?: number;
 }
 
-/** TLS between servers: certificates are asked for on both sides. */
+/** TLS between servers. Both sides present a certificate. */
 export interface RouteTlsOptions extends TlsOptions, TlsRules {
-  /** Servers that are dialed need not prove who they are. */
+  /** Skips the verification of dialed servers. */
   readonly insecure?: boolean;
-  /** A server may dial in when its certificate names the routes' user, whatever else it says. */
+  /** Admits a server whose certificate names the route user, whatever its CONNECT says. */
   readonly verifyAndMap?: boolean;
-  /** A server may dial in when its certificate names the host of a configured route. */
+  /** Admits only servers whose certificate names the host of a configured route. */
   readonly knownUrlsOnly?: boolean;
 }
 
-/** A subject space besides the global one; its limits are absent where there is none. Its imports must be possible. */
+/** An account other than the global one. An absent limit means unlimited. All imports must be valid. */
 export interface AccountOptions extends SharingAccount {
-  /** Without faults, as `mappingFault` finds them. */
+  /** Each must pass `mappingFault`. */
   readonly mappings?: readonly SubjectMapping[];
   readonly maxConnections?: number;
-  /** Leaf connections, which count among the others as well. */
+  /** Leaf connections also count towards `maxConnections`. */
   readonly maxLeafNodes?: number;
   /** Per connection. */
   readonly maxSubscriptions?: number;
@@ -111,25 +111,25 @@ export interface AccountOptions extends SharingAccount {
   readonly maxPayload?: number;
   /** What the account's JWT grants of JetStream, and the names of the quotas that it sets. Absent without a JWT. */
   readonly jetStream?: { readonly enabled: boolean; readonly quotas: readonly string[] };
-  /** The operator's word for all this, where there is one. */
+  /** The JWT that these options come from, in operator mode. */
   readonly jwt?: string;
 }
 
-/** The mesh with other servers. */
+/** The routes to the other servers of a cluster. */
 export interface ClusterOptions {
   readonly name?: string;
   readonly host: string;
   /** 0 takes any free port. */
   readonly port: number;
-  /** `host:port` to be reached at. */
+  /** The `host:port` that other servers are told to dial. */
   readonly advertise?: string;
-  /** Keeps the client URLs of this server out of what clients learn. */
+  /** Omits this server's client URLs from what clients are told. */
   readonly noAdvertise?: boolean;
   /** Servers to dial: `nats-route://[user:password@]host:port`. */
   readonly routes?: readonly string[];
-  /** Attempts for routes learned from others, beyond the first. */
+  /** Additional attempts for routes that were learned from other servers. */
   readonly connectRetries?: number;
-  /** Failed attempts between two log lines: of a route that was never up (3600 by default), and of a lost one (1). */
+  /** Failed attempts per log line: for a route that was never up (3600 by default), and for a lost one (1). */
   readonly reportFailures?: { readonly first: number; readonly again: number };
   readonly authorization?: { readonly user: string; readonly password: string; readonly timeout?: Millis };
   readonly permissions?: { readonly import?: SubjectRules; readonly export?: SubjectRules };
@@ -151,17 +151,19 @@ export interface LeafProxyOptions extends Address {
   readonly timeout?: Millis;
 }
 
-/** The port for leaf nodes: other servers that connect as a client would, and pass on what theirs want and say. */
+/**
+ * The port for leaf nodes: servers that connect as a client would, and forward their clients' interest and messages.
+ */
 export interface LeafPortOptions {
   readonly host: string;
   /** 0 takes any free port. */
   readonly port: number;
-  /** `host[:port]` that leaves are told instead. */
+  /** The `host[:port]` that leaf nodes are told to dial. */
   readonly advertise?: string;
-  /** Leaves of the cluster's other servers are not told of this one. */
+  /** Hides this port from the leaf nodes of the cluster's other servers. */
   readonly noAdvertise?: boolean;
   readonly tls?: ClientTlsOptions;
-  /** Who may connect, and to which account. */
+  /** The credentials that are accepted, and their accounts. */
   readonly authorization: AuthorizationOptions;
   /** For leaf nodes that arrive on the WebSocket port; `authorization` by default. */
   readonly webSocketAuthorization?: AuthorizationOptions;
@@ -169,7 +171,7 @@ export interface LeafPortOptions {
   readonly compression?: LeafCompression;
   /** True if the port has no users of its own, so that `authorization` is that of clients. */
   readonly usesClientCredentials?: boolean;
-  /** The account of those whose user has none; absent: the global one. */
+  /** The account for users that are not bound to one; the global account by default. */
   readonly account?: string;
   /** The oldest release of nats-server that may connect, e.g. `2.9.0`. */
   readonly minVersion?: string;
@@ -179,19 +181,19 @@ export interface LeafPortOptions {
 export interface LeafRemoteOptions {
   /** `nats-leaf://[user:password@]host:port`, or `tls://`, `ws://` or `wss://`, of its servers; one of them is connected to. */
   readonly urls: readonly string[];
-  /** Keeps to the order of `urls`. */
+  /** Tries `urls` in order, instead of beginning at a random one. */
   readonly inOrder?: boolean;
-  /** The account here that is connected with the one there; absent: the global one. */
+  /** The local account that is connected; the global account by default. */
   readonly account?: string;
-  /** How this server says who it is, where the URL does not. */
+  /** Credentials other than those in the URL. */
   readonly login?: LeafLogin;
-  /** Absent: TLS where the other side asks for it, with the authorities of this machine. */
+  /** If absent, TLS is used when the hub requires it, with the system's certificate authorities. */
   readonly tls?: RouteTlsOptions & { readonly handshakeFirst?: boolean };
-  /** Subjects whose messages are not taken from there. */
+  /** Subjects that are not accepted from the hub. */
   readonly denyImports?: readonly string[];
-  /** Subjects whose messages are not sent there. */
+  /** Subjects that are not sent to the hub. */
   readonly denyExports?: readonly string[];
-  /** This server is the hub, although it dials. */
+  /** This server acts as the hub, although it dials. */
   readonly isHub?: boolean;
   /** `s2_auto` by default. */
   readonly compression?: LeafCompression;
@@ -202,11 +204,11 @@ export interface LeafRemoteOptions {
   readonly firstInfoTimeout?: Millis;
 }
 
-/** A key or a credentials file as its owner uses it. */
+/** An nkey seed or a credentials file. */
 export interface LeafLogin {
-  /** The text that the key is in: with another one, this is another login. */
+  /** The text that contains the key. A reload compares it to detect a change. */
   readonly source: string;
-  /** What CONNECT says to a hub that gives this challenge: `nkey`, `jwt` and `sig`. */
+  /** Returns the `nkey`, `jwt` and `sig` of CONNECT for the hub's nonce. */
   answer(nonce: string): Readonly<Record<string, unknown>>;
 }
 
@@ -214,21 +216,21 @@ export interface LeafLogin {
 export interface LeafNodeOptions {
   readonly port?: LeafPortOptions;
   readonly remotes?: readonly LeafRemoteOptions[];
-  /** Before a hub is dialed again; more after each failure. 1 s by default. */
+  /** The delay before a hub is dialed again, which grows with each failure; 1 s by default. */
   readonly reconnectDelay?: Millis;
   /** As {@link ClusterOptions.reportFailures}. */
   readonly reportFailures?: { readonly first: number; readonly again: number };
 }
 
-/** The pages whose scripts may connect. Programs name no page, and may. */
+/** The origins whose scripts may connect. Clients that send no Origin header are always allowed. */
 export interface OriginRules {
   /** Allows only pages with the scheme, host and port of the request. */
   readonly sameOrigin?: boolean;
-  /** Only pages from these, as `https://host[:port]`; absent or empty: from anywhere. */
+  /** The allowed origins, as `https://host[:port]`; absent or empty for any. */
   readonly allowedOrigins?: readonly string[];
 }
 
-/** Names of the cookies in which browsers bring what CONNECT leaves out. */
+/** The names of the cookies that supply credentials missing from CONNECT. */
 export interface CredentialCookies {
   readonly jwt?: string;
   readonly user?: string;
@@ -236,55 +238,55 @@ export interface CredentialCookies {
   readonly token?: string;
 }
 
-/** The port for clients in browsers, which speak WebSocket. */
+/** The WebSocket port. */
 export interface WebSocketPortOptions extends OriginRules {
   readonly host: string;
   /** 0 takes any free port. */
   readonly port: number;
-  /** `host[:port]` that clients are told instead. */
+  /** The `host[:port]` that clients are told to dial. */
   readonly advertise?: string;
   /** Absent: connections are not encrypted. */
   readonly tls?: ClientTlsOptions;
-  /** Compresses messages, with clients that can do so. */
+  /** Accepts compression from clients that offer it. */
   readonly compression?: boolean;
-  /** How long a client may take to get to its INFO; 5 s by default. */
+  /** How long the handshake may take; 5 s by default. */
   readonly handshakeTimeout?: Millis;
-  /** Who may connect here; absent: the same as elsewhere. */
+  /** The credentials for this port; those of the client port by default. */
   readonly authorization?: AuthorizationOptions;
   readonly cookies?: CredentialCookies;
 }
 
-/** Where the tokens of accounts are kept. */
+/** The source of account JWTs. */
 export interface AccountResolver {
-  /** An account's token by its public key; `undefined`: there is none. */
+  /** Returns the JWT for an account's public key, if there is one. */
   fetch(account: string): Awaitable<string | undefined>;
 }
 
-/** Accounts' tokens on this server's disk. */
+/** The account JWTs on this server's disk. */
 export interface AccountStore {
-  /** Whether others keep them all, and this server those that it needs. */
+  /** Whether this server stores only the JWTs that it uses, and relies on others for the rest. */
   readonly isCache: boolean;
   readonly allowsDelete: boolean;
-  /** Between two requests for what others have; 1 minute by default. */
+  /** The interval of the synchronization with other servers; 1 minute by default. */
   readonly interval?: Millis;
-  /** How long others may take to answer for an account; 1.9 s by default. */
+  /** How long a lookup on other servers may take; 1.9 s by default. */
   readonly timeout?: Millis;
   /** The accounts' public keys. */
   keys(): readonly string[];
   get(account: string): string | undefined;
-  /** Throws when it cannot be kept. */
+  /** Throws if the JWT cannot be stored. */
   put(account: string, jwt: string): void;
   remove(account: string): void;
 }
 
-/** Those whose tokens say which accounts and users there are, instead of `authorization` and `accounts`. */
+/** Operator mode: JWTs define the accounts and users, instead of `authorization` and `accounts`. */
 export interface OperatorOptions {
   /** Public keys that sign accounts. */
   readonly keys: readonly string[];
-  /** Those of them whose accounts sign users with signing keys only. */
+  /** The keys whose accounts must sign users with signing keys. */
   readonly strictKeys?: readonly string[];
   readonly resolver: AccountResolver;
-  /** Where servers of a cluster keep the accounts' tokens themselves, and exchange them. */
+  /** Set if the servers of a cluster store the account JWTs and exchange them. */
   readonly store?: AccountStore;
   /** The only accounts whose users may connect; absent: all. */
   readonly pinnedAccounts?: readonly string[];
@@ -297,17 +299,17 @@ export interface EmbeddedNatsOptions {
   readonly port: number;
   /** The server id when absent. Unique in a cluster. */
   readonly serverName?: string;
-  /** What INFO says of the version; clients judge features by it. */
+  /** The version in INFO. Clients choose features by it. */
   readonly version?: string;
-  /** `host[:port]` that clients are told instead of where this server listens. */
+  /** The `host[:port]` that clients are told to dial. */
   readonly clientAdvertise?: string;
-  /** This machine's addresses, told to clients of a cluster when `host` stands for all of them. */
+  /** This machine's addresses, which a cluster advertises if `host` is the wildcard address. */
   readonly localAddresses?: readonly string[];
   /** Bytes; 1 MiB by default. */
   readonly maxPayload?: number;
   /** Bytes of a command's arguments; 4096 by default. */
   readonly maxControlLine?: number;
-  /** Unsent bytes of one client at which it is dropped; 64 MiB by default. */
+  /** The pending bytes at which a client is closed as a slow consumer; 64 MiB by default. */
   readonly maxPending?: number;
   /** 65536 by default; 0 or less: no limit. */
   readonly maxConnections?: number;
@@ -321,39 +323,39 @@ export interface EmbeddedNatsOptions {
   readonly pingMax?: number;
   /** How long one write may be stuck; 10 s by default. */
   readonly writeDeadline?: Millis;
-  /** Over how long a lame duck's clients are closed; 2 minutes by default. */
+  /** The period over which lame duck mode closes the clients; 2 minutes by default. */
   readonly lameDuckDuration?: Millis;
-  /** How long a lame duck waits before it closes the first; 10 s by default. */
+  /** How long lame duck mode waits before it closes the first client; 10 s by default. */
   readonly lameDuckGracePeriod?: Millis;
   /** Bytes of a payload that the log shows at trace level; 0 (the default): all. */
   readonly maxTracedMsgLen?: number;
   /** Closed connections that are remembered for monitoring; 10,000 by default. */
   readonly maxClosedClients?: number;
-  /** Bytes on their way to another server of the cluster, which are kept until that has them; at least 2 MiB. */
+  /** The bytes in flight on a route, which are kept until the peer confirms them; at least 2 MiB. */
   readonly maxUnconfirmed?: number;
   readonly authorization?: AuthorizationOptions;
   readonly operators?: OperatorOptions;
-  /** Users name theirs. */
+  /** Users refer to these by name. */
   readonly accounts?: readonly AccountOptions[];
-  /** Takes and gives no headers. */
+  /** Disables message headers. */
   readonly noHeaderSupport?: boolean;
-  /** Clients are told that there is JetStream. */
+  /** Announces JetStream in INFO. */
   readonly jetstream?: boolean;
   readonly tls?: ClientTlsOptions;
   readonly cluster?: ClusterOptions;
   readonly leafNodes?: LeafNodeOptions;
-  /** The name by which JetStream clients beyond leaf connections ask for this server's. */
+  /** The domain by which clients beyond leaf connections address this server's JetStream. */
   readonly jetstreamDomain?: string;
   readonly webSocket?: WebSocketPortOptions;
-  /** What this process uses, for the pages that say so: resident bytes, processors, per cent of one processor. */
+  /** Returns the process's resident bytes, the number of cores, and its CPU use in percent of one core. */
   readonly usage?: () => { readonly memory: number; readonly cores: number; readonly cpu: number };
-  /** What the operator calls this server, for the pages that say so. */
+  /** Shown by monitoring, and matched by filters in system requests. */
   readonly serverTags?: readonly string[];
-  /** The name of the account for the server's own matters, for the pages that say so. */
+  /** The name of the system account. */
   readonly systemAccount?: string;
-  /** Nobody connects to this server; only its pages are wanted. */
+  /** The server accepts no connections and only provides monitoring pages. */
   readonly unused?: boolean;
-  /** Where monitoring is served, for the pages that say so. */
+  /** The monitoring addresses, for `/varz`. */
   readonly http?: { readonly address?: Address; readonly secureAddress?: Address; readonly basePath?: string };
 }
 
@@ -377,12 +379,12 @@ export interface Limits {
   tlsTimeout: Millis;
 }
 
-/** Whether clients have to show a certificate. */
+/** Whether clients must present a certificate. */
 export function demandsCertificates(tls: ClientTlsOptions | undefined): boolean {
   return tls?.verify === true || tls?.verifyAndMap === true;
 }
 
-/** What holds where the options are silent. */
+/** Returns the limits, with defaults for those that the options omit. */
 export function limitsOf(options: EmbeddedNatsOptions): Limits {
   const tlsTimeout = options.tls?.timeout ?? 2_000;
   return {

@@ -1,4 +1,4 @@
-/** How a connection begins: INFO and TLS, in the order that the options say. */
+/** The start of a connection: INFO and the TLS handshake, in the configured order. */
 import { type ClientTlsOptions, demandsCertificates } from "./embedded_nats_options.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { type Address, type Connection, type Network, NetworkFailed, type TlsInfo } from "../../ports/network.ts";
@@ -8,12 +8,12 @@ import { tlsFault } from "./security/mod.ts";
 
 /** The first byte of a TLS handshake. */
 const HANDSHAKE = 0x16;
-/** For clients whose certificate is not taken: their users see more than a lost connection. */
+/** Sent to a client whose certificate is refused, so that it sees a reason rather than a lost connection. */
 const REFUSAL = errorFrame("Authorization Violation");
-/** Enough to see it; whatever else came stays for the reader. */
+/** The size of the read that peeks at the first byte. The rest stays available to the next reader. */
 const PEEKED_BYTES = 512;
 
-/** A connection ready for its session, and whether the client has had its INFO. */
+/** A connection that is ready for its session, and whether INFO has been sent. */
 export interface Greeted {
   readonly connection: Connection;
   readonly informed: boolean;
@@ -27,7 +27,7 @@ export interface GreetingParts {
   info(): Uint8Array;
 }
 
-/** Brings a new connection to where commands begin. Rejects with NetworkFailed; the connection is of no use then. */
+/** Sends INFO and performs the TLS handshake. Rejects with NetworkFailed, after which the connection is unusable. */
 export async function greet(raw: Connection, parts: GreetingParts): Promise<Greeted> {
   const { tls } = parts;
   const first = tls.handshakeFirst ?? false;
@@ -45,7 +45,7 @@ export async function greet(raw: Connection, parts: GreetingParts): Promise<Gree
   return { connection: await secure(connection, parts, REFUSAL), informed: true };
 }
 
-/** Brings TLS about as the options say. Rejects with NetworkFailed. */
+/** Performs the TLS handshake and checks the TLS rules. Rejects with NetworkFailed. */
 export async function secure(
   connection: Connection,
   { network, tls }: Pick<GreetingParts, "network" | "tls">,
@@ -61,14 +61,14 @@ export async function secure(
   throw new NetworkFailed("", `TLS handshake error: ${fault}`);
 }
 
-/** Whether a TLS handshake begins in time. What is read for that stays readable. */
+/** Whether a TLS handshake begins within `wait`. The peeked bytes stay readable. */
 async function startsTlsWithin(connection: PeekableConnection, wait: Millis, clock: Clock): Promise<boolean> {
   let cancel = () => {};
   const silence = new Promise<number>((resolve) => {
     cancel = clock.wakeAt(clock.now() + wait, () => resolve(-1));
   });
   const look = connection.peek();
-  // A failed read is met again by whoever reads next.
+  // The next reader gets the same error.
   look.catch(() => {});
   try {
     return await Promise.race([look, silence]) === HANDSHAKE;
@@ -77,7 +77,7 @@ async function startsTlsWithin(connection: PeekableConnection, wait: Millis, clo
   }
 }
 
-/** A connection whose first bytes can be looked at before anybody reads them: how TLS and plain text are told apart. */
+/** A connection whose first byte can be inspected without consuming it, to tell TLS from plain text. */
 class PeekableConnection implements Connection {
   readonly #inner: Connection;
   #first: Promise<number> | undefined;

@@ -1,7 +1,6 @@
 /**
- * The message bus of a server that carries NATS inside: straight into the subject tree and the clients' output, no socket.
- *
- * Messages between two buses of one server wait for the end of the turn, so that no handler runs inside another.
+ * The message bus into the embedded server. It uses the subject tree and the clients' output directly, without a
+ * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { type Account, type Delivery, RecentSubject } from "./delivery/mod.ts";
@@ -30,12 +29,12 @@ import {
 } from "./subjects/mod.ts";
 import { caughtUp, type Consumer, isFarBehind, type Turn } from "./output/mod.ts";
 
-/** What a bus needs of its server. */
+/** What a bus needs from its server. */
 export interface BusHost {
   readonly clock: Clock;
   readonly turn: Turn;
   readonly delivery: Delivery;
-  /** The account and user that the server's own connections count as. */
+  /** The account and user of the bus. */
   readonly own: { readonly account: Account; readonly user: string };
   /** While true, subscriptions to `$JS.…` receive nothing and announce no interest. */
   readonly isJetStreamSuspended: boolean;
@@ -43,14 +42,13 @@ export interface BusHost {
   readonly url: string;
   readonly way: WayToNats;
   readonly limits: { readonly maxPayload: number; readonly maxPending: number };
-  /** The next unique id. */
   uniqueId(): string;
   busClosed(bus: InProcessBus): void;
 }
 
 const none: Uint8Array = new Uint8Array(0);
 
-/** A message from another bus, or a status, until the turn ends. */
+/** A message from another bus, or a status, that waits for the end of the turn. */
 interface Waiting {
   readonly subscription: BusSubscription;
   readonly inbound: Inbound;
@@ -66,7 +64,7 @@ class BusSubscription extends NatsSubscription {
 
 export class InProcessBus implements MessageBus, Target {
   readonly name: string;
-  /** As monitoring numbers connections; 0 for a bus that it does not show. */
+  /** The connection id in monitoring; 0 for a bus that is not listed. */
   readonly id: number;
   readonly started: Nanos;
   /** Messages and bytes in either direction, for monitoring. */
@@ -81,9 +79,9 @@ export class InProcessBus implements MessageBus, Target {
   #active = false;
   readonly #subscriptions = new Set<BusSubscription>();
   readonly #message = new Message();
-  /** Who has published the message at hand. */
+  /** The publisher of the current message. */
   #publisher: object | undefined;
-  /** The last subject published to; it was found fit for that. */
+  /** The last subject published to, which is known to be valid. */
   readonly #recent = new RecentSubject();
   /** The head of the message being published: `subject reply size CR LF`. */
   #head = new Uint8Array(1024);
@@ -101,13 +99,13 @@ export class InProcessBus implements MessageBus, Target {
   readonly #waiting: Waiting[] = [];
   readonly #requests: BusRequests;
   #lastSid = 0;
-  /** Whether something was handed out since the batch last ended. */
+  /** Whether a message was delivered since the last batch ended. */
   #handedOut = false;
   #scheduled = false;
   #batchEnded: (() => void) | undefined;
   #topologyChanged: (() => void) | undefined;
   #open = true;
-  /** Whether what was sent last reached a subscription. */
+  /** Whether the last published message had a recipient. */
   #heard = false;
   #account: Account;
   #isJetStreamSuspended: boolean;
@@ -143,7 +141,6 @@ export class InProcessBus implements MessageBus, Target {
     this.#noteActivity();
     return this.started + nanosFromMillis(this.#activeAt - this.#startedAt);
   }
-  /** Its account's name, and its user's. */
   get accountName(): string {
     return this.#account.name;
   }
@@ -229,7 +226,7 @@ export class InProcessBus implements MessageBus, Target {
     return slow && caughtUp(slow, clock, maxPending);
   }
 
-  /** Other servers are listened to in any case: what comes from there is not one client's alone. */
+  /** Only a client is held back. A connection to another server carries the messages of many. */
   holdBack(ready: Promise<void>): void {
     if (this.#publisher !== undefined && "heldBack" in this.#publisher) this.#publisher.heldBack = ready;
   }
@@ -243,14 +240,14 @@ export class InProcessBus implements MessageBus, Target {
     this.#batchEnded = listener;
   }
 
-  /** The connection to a server in the same process neither breaks nor returns. */
+  /** An in-process connection is never lost. */
   onConnection(_listener: (connected: boolean) => void): void {}
 
   onTopology(listener: () => void): void {
     this.#topologyChanged = listener;
   }
 
-  /** Moves with its subscriptions to where the server's own connections belong now. */
+  /** Moves the subscriptions to the host's current account, and suspends or resumes those of JetStream. */
   enterAccount(): void {
     const { own: { account }, isJetStreamSuspended } = this.#host;
     if (!this.#open || (account === this.#account && isJetStreamSuspended === this.#isJetStreamSuspended)) return;
@@ -264,7 +261,7 @@ export class InProcessBus implements MessageBus, Target {
     if (!this.#isJetStreamSuspended || !subscription.subject.startsWith("$JS.")) this.#account.add(subscription);
   }
 
-  /** The server has a route to one more. */
+  /** Called when a route or a leaf connection has been added. */
   tellTopology(): void {
     this.#topologyChanged?.();
   }
@@ -281,7 +278,7 @@ export class InProcessBus implements MessageBus, Target {
     return Promise.resolve();
   }
 
-  /** Takes a message for one of this bus's subscriptions. */
+  /** Delivers a message to one of this bus's subscriptions. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
     if (!this.#open) return false;
     this.#active = true;
@@ -296,7 +293,7 @@ export class InProcessBus implements MessageBus, Target {
     if (!this.#handedOut) this.#host.turn.touch();
     this.#handedOut = true;
     if (message.payload !== message.buffer || message.shownEnd > message.shownStart) {
-      // It came from another account, or its parts do not stand in their order.
+      // The message comes from another account, or its parts are not contiguous.
       (subscription as BusSubscription).handler(copyOf(message));
       return true;
     }
@@ -314,7 +311,7 @@ export class InProcessBus implements MessageBus, Target {
     return true;
   }
 
-  /** `shown`: as what recipients see the subject, where that is another one. */
+  /** `shown` is the subject that recipients see, if it differs from `to`. */
   #send(
     to: Uint8Array,
     reply: Uint8Array,
@@ -364,7 +361,7 @@ export class InProcessBus implements MessageBus, Target {
     return true;
   }
 
-  /** Tells this bus's own subscriptions on a reply subject that the request found no listener. */
+  /** Sends the "no responders" status to this bus's subscription on the reply subject. */
   #nobodyListens(reply: Uint8Array): void {
     const { locals } = this.#account.cache.find(reply, 0, reply.length);
     for (const subscription of locals) {
@@ -393,7 +390,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#host.turn.touch();
   }
 
-  /** Once a batch, since asking the time costs more than passing a message on. */
+  /** Called once per batch, because reading the clock costs more than delivering a message. */
   #noteActivity(): void {
     if (this.#active) this.#activeAt = this.#host.clock.now();
     this.#active = false;

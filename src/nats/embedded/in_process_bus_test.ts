@@ -42,7 +42,7 @@ Deno.test("InProcessBus exchanges messages with a client in both directions", as
   });
 });
 
-Deno.test("InProcessBus.request is answered by a client, by nobody, or too late", async () => {
+Deno.test("InProcessBus.request returns a reply, no responders, or a timeout", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");
     assert.deepEqual(await bus.request("service", bytes("?"), PATIENCE), { kind: "no responders" });
@@ -104,7 +104,7 @@ Deno.test("InProcessBus refuses what cannot be published, and everything once it
   });
 });
 
-Deno.test("InProcessBus hands a NATS 503 status over as such", async () => {
+Deno.test("InProcessBus marks a 503 status as no responders", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");
     const got: unknown[] = [];
@@ -120,7 +120,7 @@ Deno.test("InProcessBus hands a NATS 503 status over as such", async () => {
   });
 });
 
-Deno.test("InProcessBus.publishAs shows clients another subject than where they listen, with headers and reply", async () => {
+Deno.test("InProcessBus.publishAs delivers under another subject, with headers and a reply subject", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");
     const client = await RawNatsClient.connect(server.address.port);
@@ -165,7 +165,7 @@ Deno.test("InProcessBus.hasLiteralSubscriber ignores wildcard subscriptions and 
   });
 });
 
-Deno.test("InProcessBus hands out headers before the payload, those from other buses too", async () => {
+Deno.test("InProcessBus puts headers before the payload, also for messages from other buses", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");
     const got: string[] = [];
@@ -185,7 +185,7 @@ Deno.test("InProcessBus hands out headers before the payload, those from other b
   });
 });
 
-Deno.test("whoever is held back is listened to again when there is room, and after two seconds in any case", async () => {
+Deno.test("a held-back publisher is read again when it is released, or after two seconds", async () => {
   await withStillTime({}, async (server, clock) => {
     const bus = server.openBus("test");
     let heard = Promise.withResolvers<void>();
@@ -212,7 +212,7 @@ Deno.test("whoever is held back is listened to again when there is room, and aft
   });
 });
 
-Deno.test("it is known who is far behind with reading, and when that is over", async () => {
+Deno.test("caughtUp reports a lagging subscriber and resolves when it has caught up", async () => {
   await withEmbedded({ maxPending: 512 * 1024 * 1024 }, async (server) => {
     const bus = server.openBus("test");
     const client = await Deno.connect({ port: server.address.port });

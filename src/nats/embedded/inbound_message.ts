@@ -1,10 +1,10 @@
-/** Messages as the handlers of a bus get them. */
+/** Converts messages to the form that bus handlers receive. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
 import { NO_RESPONDERS } from "../wire/frames.ts";
 import type { Message } from "./message.ts";
 
-/** Whether the message says that a request found no listener. */
+/** Whether the message is a "no responders" status. */
 export function isNoResponders(message: Message): boolean {
   // The status line alone decides: `NATS/1.0 503`.
   const line = NO_RESPONDERS.length - 4;
@@ -13,7 +13,7 @@ export function isNoResponders(message: Message): boolean {
   return true;
 }
 
-/** The message in a buffer of its own. */
+/** Copies the message into a buffer of its own. */
 export function copyOf(message: Message): Inbound {
   const isReaddressed = message.shownEnd > message.shownStart;
   const subjectStart = isReaddressed ? message.shownStart : message.subjectStart;
@@ -38,7 +38,7 @@ export function copyOf(message: Message): Inbound {
   };
 }
 
-/** Says on a request's reply subject that nobody listens. */
+/** Returns a "no responders" status for a reply subject. */
 export function noRespondersAt(reply: Uint8Array): Inbound {
   const buffer = reply.slice();
   return {

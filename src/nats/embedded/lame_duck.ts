@@ -1,4 +1,4 @@
-/** Leaves gently: no new clients, the present ones are asked to go, then closed one by one. */
+/** Lame duck mode: closes the clients one by one after a grace period. */
 import type { Client } from "./clients/mod.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -10,7 +10,7 @@ export interface LameDuckPlan {
   readonly clock: Clock;
   readonly duration: Millis;
   readonly grace: Millis;
-  /** Those who are still connected. */
+  /** Returns the clients that are still connected. */
   sessions(): readonly Client[];
 }
 

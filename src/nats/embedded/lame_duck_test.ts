@@ -4,7 +4,7 @@ import { closeOneByOne } from "./lame_duck.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 
-/** When each of so many clients is closed, counted from the start, and when all is over. */
+/** Returns when each client is closed, counted from the start, and when the last is gone. */
 async function closings(count: number, duration: Millis, grace: Millis): Promise<{ closed: Millis[]; end: Millis }> {
   const clock = new VirtualClock();
   const start = clock.now();
@@ -27,7 +27,7 @@ async function closings(count: number, duration: Millis, grace: Millis): Promise
   return { closed, end: end! };
 }
 
-Deno.test("a lame duck closes its clients after the grace, spread over the duration", async () => {
+Deno.test("lame duck mode closes clients after the grace period, spread over the duration", async () => {
   const { closed, end } = await closings(1_000, 120_000, 10_000);
   assert.equal(closed.length, 1_000);
   assert.equal(closed[0], 10_000);
@@ -35,7 +35,7 @@ Deno.test("a lame duck closes its clients after the grace, spread over the durat
   for (let i = 1; i < closed.length; i++) assert.ok(Math.abs(closed[i]! - closed[i - 1]! - 110) < 1);
 });
 
-Deno.test("a lame duck with few clients waits a second at most between them; with none, not at all", async () => {
+Deno.test("lame duck mode waits at most a second between clients, and ends at once without any", async () => {
   assert.deepEqual((await closings(3, 120_000, 10_000)).closed, [10_000, 11_000, 12_000]);
   assert.equal((await closings(0, 120_000, 10_000)).end, 0);
 });

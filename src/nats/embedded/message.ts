@@ -1,4 +1,4 @@
-/** One published message on its way, as offsets: filled by whoever publishes, read by whoever it is delivered to. */
+/** A published message as offsets into buffers. The publisher fills it, and the recipients read it. */
 import { textOf } from "../wire/frames.ts";
 
 const none = new Uint8Array(0);
@@ -14,8 +14,8 @@ export class Message {
   replyStart = 0;
   replyEnd = 0;
   /**
-   * What recipients are shown as the subject, where it is not the one that the message is sent to; equal offsets elsewhere. Other
-   * servers are told it behind the reply subject, after an `@`.
+   * The subject that recipients see, if it differs from the destination; otherwise the offsets are equal. Other servers
+   * get it after the reply subject and an `@`.
    */
   shownStart = 0;
   shownEnd = 0;
@@ -26,8 +26,8 @@ export class Message {
   headerSizeStart = 0;
   headerSizeEnd = 0;
   /**
-   * `[reply ][header-size ]size CR LF`, then the payload and CR LF, stand in `buffer` from here to `tailEnd` exactly as a
-   * recipient must get them. -1 when they do not.
+   * If `buffer` has `[reply ][header-size ]size CR LF`, the payload and CR LF exactly as a recipient needs them, they
+   * extend from here to `tailEnd`. Otherwise -1.
    */
   tailStart = -1;
   tailEnd = -1;
@@ -37,13 +37,13 @@ export class Message {
   payloadEnd = 0;
   /** Bytes of the header block; 0 without one. */
   headerSize = 0;
-  /** The cluster of leaf nodes that it comes from; empty: from none. */
+  /** The leaf cluster that the message comes from, or empty. */
   leafCluster = "";
-  /** Who published it: a session or bus, nobody for messages from a route. */
+  /** The session or bus that published the message; `undefined` if it came from a route. */
   origin: object | undefined = undefined;
-  /** Whether it came from another account as a request or an answer. */
+  /** Whether it is a request or reply from another account. */
   crossed = false;
-  /** Who asks, where {@link crossed}; for services that rely on another account's themselves. */
+  /** The original requester of a {@link crossed} message, for services that import another service. */
   requester: object | undefined = undefined;
 
   get hasReply(): boolean {
@@ -52,7 +52,7 @@ export class Message {
   get size(): number {
     return this.payloadEnd - this.payloadStart;
   }
-  /** The subject with one character a byte; for the rare paths that need a text. */
+  /** The subject with one character per byte, for the rare paths that need a string. */
   get subjectText(): string {
     return textOf(this.buffer, this.subjectStart, this.subjectEnd);
   }

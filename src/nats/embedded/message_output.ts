@@ -1,4 +1,4 @@
-/** The end of a message, as clients and other servers get it when it cannot be passed on as the publisher wrote it. */
+/** Writes the end of a message frame if the publisher's bytes cannot be reused. */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { writeNumber } from "../wire/frames.ts";
 import type { Message } from "./message.ts";
@@ -7,7 +7,7 @@ const CR = 13;
 const LF = 10;
 const SPACE = 32;
 
-/** Writes sizes, headers and payload at `from`, and returns the offset behind. Without `withHeader` headers are left out. */
+/** Writes sizes, headers and payload at `from`, and returns the end. Headers are omitted unless `withHeader`. */
 export function writeSizeAndPayload(message: Message, withHeader: boolean, out: Uint8Array, from: number): number {
   let at = from;
   let start = message.payloadStart;
@@ -16,7 +16,7 @@ export function writeSizeAndPayload(message: Message, withHeader: boolean, out: 
     out[at++] = SPACE;
   }
   if (message.headerSize > 0 && !withHeader) {
-    // The recipient knows no headers: they are cut off.
+    // The recipient does not accept headers.
     start += message.headerSize;
     at = writeNumber(message.payloadEnd - start, out, at);
   } else {

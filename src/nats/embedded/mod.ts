@@ -1,6 +1,6 @@
 /**
- * The NATS server inside the process: clients, subjects, security, buses for the server itself.
- * Knows the wire format, the network, the clock and chance through their ports.
+ * The embedded NATS server: clients, subjects, security, and in-process buses.
+ * Knows the wire format, and uses the network, the clock and randomness through their ports.
  * Must not know what the messages mean.
  */
 export type {

@@ -1,17 +1,17 @@
-/** A message under other subjects: where accounts share it, or map what is published. */
+/** Copies of a message under another subject, for imports and mappings. */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 import type { Account } from "./delivery/mod.ts";
 import { Message } from "./message.ts";
 
 const DOLLAR = 36;
-/** What is published to keys and objects, for which clients put the domain in front as they do for requests. */
+/** KV and object store subjects, which clients prefix with the domain as they do API requests. */
 const BUCKETS = /^\$(KV|OBJ)\./;
 
-/** The same payload under another subject. `reply`: what recipients answer to; as it was when absent. */
+/** Returns the same payload under another subject, and with another reply subject if `reply` is given. */
 export function readdressed(from: Message, subject: Uint8Array, reply?: Uint8Array): Message {
   const { buffer, replyStart, replyEnd, shownStart, headerSizeStart, headerSizeEnd, sizeStart, sizeEnd } = from;
-  // One that was shown under its own subject is so again.
+  // A message that showed its own destination shows the new one.
   const shownEnd = showsItself(from) ? shownStart : from.shownEnd;
   const message = new Message();
   const replySize = reply?.length ?? replyEnd - replyStart;
@@ -47,7 +47,7 @@ function showsItself({ buffer, subjectStart, subjectEnd, shownStart, shownEnd }:
   return true;
 }
 
-/** The message where an account sends it instead of its subject; itself where nothing is mapped. */
+/** Applies the account's mappings. Returns the message itself if none applies. */
 export function mapped(message: Message, { map, domainPrefix }: Pick<Account, "map" | "domainPrefix">): Message {
   if (map === undefined && (domainPrefix === "" || message.buffer[message.subjectStart] !== DOLLAR)) return message;
   const subject = message.subjectText;

@@ -1,4 +1,4 @@
-/** Which options a running server can change, and what that does to clients that are connected. */
+/** Which options can change at run time, and how a change affects connected clients. */
 import type { Client, ClientHost } from "./clients/mod.ts";
 import type { ClientTlsOptions, EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -6,11 +6,11 @@ import { quoted } from "../wire/frames.ts";
 import { effectiveCluster, fixedInCluster } from "./routes/mod.ts";
 import { ACCOUNT_EXPIRED, tlsFault } from "./security/mod.ts";
 
-/** Options whose change needs a restart, by name; those of `next` that differ. */
+/** Returns the names of the changed options that need a restart. */
 export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): string[] {
   const names: string[] = [];
   if (current.host !== next.host) names.push("host");
-  // Any free port stays the one that was found.
+  // Port 0 keeps the port that was assigned.
   if (current.port !== next.port && next.port !== 0) names.push("port");
   if (current.serverName !== next.serverName) names.push("server_name");
   if ((current.tls === undefined) !== (next.tls === undefined)) names.push("tls");
@@ -19,7 +19,7 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
   return [...names, ...fixedInCluster(current.cluster, next.cluster)];
 }
 
-/** The options that hold from now on: what cannot change stays. */
+/** Returns the new options, with the old values of those that cannot change. */
 export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): EmbeddedNatsOptions {
   const { host, port, serverName, tls, cluster } = current;
   const kept = { host, port, ...(serverName === undefined ? {} : { serverName }) };
@@ -38,7 +38,7 @@ export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNat
   };
 }
 
-/** Where its port is, whether there is one, and whether it is encrypted, cannot change. */
+/** The WebSocket port's address, its presence and its use of TLS cannot change. */
 function effectiveWebSocket(
   { webSocket: current }: EmbeddedNatsOptions,
   { webSocket: next }: EmbeddedNatsOptions,
@@ -48,7 +48,7 @@ function effectiveWebSocket(
   return isSame ? next : current;
 }
 
-/** Puts connected clients, the oldest first, under the options that hold now. */
+/** Applies the new options to the connected clients, which are given oldest first. */
 export function reloadSessions(
   sessions: readonly Client[],
   host: ClientHost,
@@ -71,21 +71,21 @@ export function reloadSessions(
   }
 }
 
-/** Looks again at what the clients of one account may do. */
+/** Authorizes the clients of one account again. */
 export function reauthorizeAll(sessions: Iterable<Client>, account: string, host: ClientHost): void {
   for (const session of [...sessions]) {
     if (!session.closed && session.connected && session.account.name === account) void reauthorize(session, host);
   }
 }
 
-/** The account of these clients has come to its end. */
+/** Disconnects the clients of an expired account. */
 export function expireAll(sessions: Iterable<Client>, account: string): void {
   for (const session of [...sessions]) {
     if (!session.closed && session.connected && session.account.name === account) session.fail(...ACCOUNT_EXPIRED);
   }
 }
 
-/** Whether all users may do what they might before. */
+/** Whether the users and their rights are unchanged. */
 function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptions): boolean {
   const said = ({ authorization, accounts, tls, webSocket }: EmbeddedNatsOptions) => {
     const overWebSocket = [webSocket?.authorization ?? {}, webSocket?.tls?.verifyAndMap === true];
@@ -94,14 +94,14 @@ function sameAuthorization(before: EmbeddedNatsOptions, after: EmbeddedNatsOptio
   return said(before) === said(after);
 }
 
-/** Why a client's TLS session would not be taken any more. */
+/** Returns why a client's TLS session is no longer acceptable, if it is not. */
 function tlsFaultNow({ connection }: Client, tls: ClientTlsOptions | undefined): string | undefined {
   return tls === undefined || connection.tls === undefined ? undefined : tlsFault(connection.tls, tls);
 }
 
 /**
- * Puts a connected client under the new rules: out, or with the rights that it has now. One whose user is gone, or belongs
- * to another account, is not told why, as in the reference: it may come again as another user.
+ * Disconnects a client or updates its rights. As in the Go server, a client whose user is gone or has moved to another
+ * account gets no `-ERR`, so that it reconnects.
  */
 async function reauthorize(session: Client, host: ClientHost): Promise<void> {
   const { request } = session;

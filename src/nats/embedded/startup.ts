@@ -1,4 +1,4 @@
-/** Starts a NATS server: its client port, those for browsers and leaf nodes, then its routes; or one that only has pages. */
+/** Starts a NATS server: the client, WebSocket and leaf ports, and then the routes. */
 import type { Listener } from "../../ports/network.ts";
 import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 import { checkLeafNodes, listenForLeaves } from "./leaves/mod.ts";
@@ -8,8 +8,8 @@ import { openFrom } from "./waiting_room.ts";
 import { listenForWebSockets } from "./web_socket_port.ts";
 
 /**
- * Starts a server; resolves when clients can connect. They are greeted from `opening` on. Rejects with NetworkFailed, e.g.
- * when the port is taken.
+ * Starts a server, and resolves when clients can connect. They get INFO once `opening` has resolved. Rejects with
+ * NetworkFailed, for example if a port is in use.
  */
 export async function startNatsServer(
   options: EmbeddedNatsOptions,
@@ -46,8 +46,8 @@ export async function startNatsServer(
 }
 
 /**
- * A server as the options describe it that no client can connect to: where streaming uses another one, the monitoring pages
- * answer for this one, as the reference's do.
+ * Returns a server that accepts no connections. With an external NATS server it provides the monitoring pages, as the
+ * Go server does.
  */
 export function unusedNatsServer(options: EmbeddedNatsOptions, ports: NatsServerPorts): NatsServer {
   const { systemAccount: _, cluster: _cluster, webSocket: _webSocket, leafNodes: _leafNodes, ...rest } = options;

@@ -1,7 +1,7 @@
-/** What every account has of the system account without saying so. */
+/** The services that every account implicitly imports from the system account. */
 import type { AccountImport } from "../../protocol/account_sharing.ts";
 
-/** Each account may ask about itself; what it imports there by itself goes first. */
+/** Each account may request its own data. An explicit import of the same subject takes precedence. */
 export function systemImports(
   name: string,
   system: string,

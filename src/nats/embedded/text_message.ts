@@ -1,4 +1,4 @@
-/** A message of the server's own. Texts hold one character a byte. */
+/** Builds a message from the server itself. Strings have one character per byte. */
 import { latin1Bytes } from "../wire/frames.ts";
 import { Message } from "./message.ts";
 

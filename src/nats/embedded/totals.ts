@@ -1,4 +1,4 @@
-/** Counters of a server's life: connections that are gone keep counting. */
+/** The server's lifetime counters, including the traffic of closed connections. */
 
 export interface Traffic {
   readonly inMessages: number;
@@ -14,7 +14,7 @@ export class Totals implements Traffic {
   inBytes = 0;
   outMessages = 0;
   outBytes = 0;
-  /** How often each monitoring page was asked for. */
+  /** The number of requests for each monitoring page. */
   readonly requests = new Map<string, number>();
 
   /** Counts a request for a monitoring page. */
@@ -22,7 +22,7 @@ export class Totals implements Traffic {
     this.requests.set(path, (this.requests.get(path) ?? 0) + 1);
   }
 
-  /** Keeps what a connection has moved. */
+  /** Adds the traffic of a closed connection. */
   add(traffic: Traffic): void {
     this.inMessages += traffic.inMessages;
     this.inBytes += traffic.inBytes;
@@ -30,7 +30,7 @@ export class Totals implements Traffic {
     this.outBytes += traffic.outBytes;
   }
 
-  /** These and others together. */
+  /** Returns the sum of these counters and `others`. */
   plus(others: Iterable<Traffic>): Totals {
     const sum = new Totals();
     sum.connections = this.connections;

@@ -1,7 +1,7 @@
-/** A port whose clients wait to be greeted until the server can do what they ask for. */
+/** A listener that defers its connections until the server is ready for them. */
 import type { Listener } from "../../ports/network.ts";
 
-/** They are connected meanwhile, as far as the operating system goes. */
+/** The operating system completes the TCP handshake meanwhile. */
 export function openFrom(opening: Promise<void>, listener: Listener): Listener {
   const closed = Promise.withResolvers<void>();
   return {

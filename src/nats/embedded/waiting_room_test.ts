@@ -5,7 +5,7 @@ import { openFrom } from "./waiting_room.ts";
 
 const address = { host: "10.0.0.1", port: 4222 };
 
-Deno.test("who connects early is let in when the port opens", async () => {
+Deno.test("an early connection is accepted when the listener opens", async () => {
   const network = new MemoryNetwork().host(address.host);
   const opening = Promise.withResolvers<void>();
   const listener = openFrom(opening.promise, await network.listen(address));

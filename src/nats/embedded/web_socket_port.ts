@@ -1,4 +1,4 @@
-/** The port for browsers: how they get in, and what holds for them instead of what holds for other clients. */
+/** The WebSocket port: its handshake, and the options that differ from those of the client port. */
 import { type Connection, type Listener, NetworkFailed, type WebSocketHandshake } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
@@ -9,8 +9,7 @@ import { cookieCredentials, type Credentials, type Gate, originFault } from "./s
 
 const HANDSHAKE_TIMEOUT: Millis = 5_000;
 /**
- * Of a frame beyond the largest payload: clients send at once what they have gathered, which is 8 MiB by default in those
- * that were away.
+ * How far a frame may exceed the maximum payload. A client sends its whole reconnect buffer, 8 MiB by default, at once.
  */
 const FRAME_ROOM = 16 * 1024 * 1024;
 const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", which enables them here too';
@@ -30,7 +29,7 @@ export class WebSocketPort {
   readonly acceptor: ClientAcceptor;
   readonly #parts: WebSocketPortParts;
   readonly #server: AcceptingServer;
-  /** What browsers' cookies say of who they are. */
+  /** The credentials from each connection's cookies. */
   readonly #shown = new WeakMap<Connection, Partial<Credentials>>();
   #options: EmbeddedNatsOptions;
   #authorization: Gate;
@@ -43,7 +42,7 @@ export class WebSocketPort {
     this.acceptor = new ClientAcceptor(parts.listener, server, (connection) => this.#letIn(connection));
   }
 
-  /** The server's, as its clients here meet them. */
+  /** The server's options, with this port's overrides. */
   get options(): EmbeddedNatsOptions {
     return this.#options;
   }
@@ -56,13 +55,13 @@ export class WebSocketPort {
     return limitsOf(this.#options).authTimeout;
   }
 
-  /** Takes the server's options over as they are now. */
+  /** Applies the server's current options. */
   reload(): void {
     this.#options = overWebSocket(this.#server.options);
     this.#authorization = this.#parts.authorizationOf(this.#options);
   }
 
-  /** What a client has said of who it is, and what its cookies add to that. */
+  /** Returns the credentials in CONNECT, completed from the cookies. */
   credentialsOf(
     { connection, request }: { readonly connection: Connection; readonly request: Credentials },
   ): Credentials {

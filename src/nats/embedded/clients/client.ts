@@ -1,4 +1,4 @@
-/** A connected client: who it is, what it may do, what it has subscribed to, and how messages reach it. */
+/** A connected client: its identity, permissions and subscriptions, and the delivery of messages to it. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Connection } from "../../../ports/network.ts";
@@ -19,38 +19,38 @@ import { writeMessage } from "./client_output.ts";
 import { traceAnswer, traceMessage } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
 
-/** Who an INFO is for. */
+/** The connection that an INFO is sent to. */
 export interface InfoReader {
   readonly id: number;
   readonly connection: Connection;
   readonly nonce: string;
-  /** Its own, where it is known already. */
+  /** The client's own limits, once they are known. */
   readonly limits?: { readonly maxPayload: number };
 }
 
-/** Who may come in, and how: by the port that a client came by. */
+/** Authenticates a client by the rules of the port that it arrived on. */
 export interface Entrance {
-  /** Whether INFO carries a challenge for nkey signatures. */
+  /** Whether INFO carries a nonce for nkey signatures. */
   readonly challenges: boolean;
-  /** Whether a user or key of this name is configured for clients that come as this one did. */
+  /** Whether a user or key of this name is configured for the client's port. */
   knowsUser(name: string, client: Client): boolean;
-  /** The rights that commands before CONNECT are taken with; `undefined` while credentials are required. */
+  /** Returns the rights that apply before CONNECT, or `undefined` if credentials are required. */
   anonymous(client: Client): Admission | undefined;
-  /** How long a client may take to say who it is. */
+  /** How long the client may take to send CONNECT. */
   authTimeoutOf(client: Client): Millis;
-  /** Checks what CONNECT said; `undefined`: no. Slow checks answer later. */
+  /** Checks the credentials in CONNECT. Returns `undefined` for a refusal, and a promise if the check is slow. */
   authenticate(client: Client): Awaitable<Admission | undefined>;
-  /** What the log says of credentials that are refused. */
+  /** Returns the log text for refused credentials. */
   refusalOf(client: Client): string;
-  /** The INFO for this client, as of now. */
+  /** Returns the current INFO for this client. */
   infoFor(client: InfoReader): object;
 }
 
-/** What a client asks of its server. */
+/** What a client session needs from its server. */
 export interface ClientHost extends SessionHost {
   readonly entrance: Entrance;
   readonly options: { readonly jetstream?: boolean };
-  /** Hears of clients that do what they may not. */
+  /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   readonly delivery: Delivery;
   readonly random: Random;
@@ -58,16 +58,16 @@ export interface ClientHost extends SessionHost {
   readonly globalAccount: Account;
   /** Whether clients may use headers. */
   readonly headers: boolean;
-  /** Who a client is, and what it may do, as JSON. */
+  /** Returns the reply to `$SYS.REQ.USER.INFO`. */
   userInfoOf(client: Client): string;
-  /** This server as reports on messages show it, in JSON. */
+  /** The server's description in message trace reports, as JSON. */
   readonly traceView: string;
-  /** Counts up with each change that clients are told of. */
+  /** Increases with every change of INFO. */
   readonly infoVersion: number;
   /** Whether the server has JetStream, but not for this account. */
   lacksJetStream(account: Account): boolean;
   slowConsumer(client: Client): void;
-  /** Called once a client has said who it is, and is taken or refused for that. */
+  /** Called after a successful CONNECT; `clientRefused` after a failed one. */
   clientAdmitted(client: Client): void;
   clientRefused(client: Client): void;
   /** Called once when the client is gone; its counters no longer change. */
@@ -75,28 +75,28 @@ export interface ClientHost extends SessionHost {
 }
 
 const PINGS = { first: 2_000, longestInterval: Infinity, roundTripAge: 3_600_000 } satisfies Record<string, Millis>;
-/** Reasons for ending a session that are no errors. */
+/** Close reasons that are logged at debug level only. */
 const expected = new Set(["Stale Connection", "Authentication Timeout", "Write Error"]);
 
 export abstract class Client extends Session<ClientHost> implements Target {
   readonly request = new ConnectRequest();
-  /** By what `sidKey` makes of their sids. */
+  /** Keyed by `sidKey(sid)`. */
   readonly subscriptions = new Map<string, NatsSubscription>();
-  /** The challenge for nkey signatures, when INFO carried one. */
+  /** The nonce for nkey signatures; empty if INFO carried none. */
   readonly nonce: string;
   /** What the log adds if the login is refused. */
   refusalReason = "";
-  /** Whether the log wants to see what is said here. */
+  /** Whether this connection's protocol lines are logged. */
   protected readonly traced: boolean;
   #account: Account;
   #until: Millis | undefined;
   #limits: ClientLimits;
   #ownLimits: Admission["limits"];
-  /** Of its right to be here. */
+  /** Cancels the timer for the expiry of the credentials. */
   #end: Cancel | undefined = undefined;
   #permissions: Permissions | undefined;
   #user = "";
-  /** Whether CONNECT came, and whether it may go on. */
+  /** Whether CONNECT has arrived, and whether the client is authenticated. */
   #connected = false;
   #admitted = false;
   #headers = false;
@@ -115,7 +115,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.parser.headers = false;
   }
 
-  /** Greets the client and serves it until it is gone. `greeted`: INFO was sent before TLS began. */
+  /** Sends INFO and serves the client until it disconnects. `greeted` means that INFO was sent before TLS began. */
   async run(greeted: boolean): Promise<void> {
     const { log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
@@ -138,7 +138,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#permissions;
   }
 
-  /** Its name; empty when it has none. */
+  /** Empty for an anonymous client. */
   get user(): string {
     return this.#user;
   }
@@ -147,7 +147,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#connected;
   }
 
-  /** Whether headers may be sent to it. */
+  /** Whether the client accepts headers. */
   get headers(): boolean {
     return this.#headers;
   }
@@ -156,7 +156,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#closeReason;
   }
 
-  /** When it was closed; 0 before. */
+  /** The time of the close; 0 while the connection is open. */
   get stopped(): Nanos {
     return this.#stopped;
   }
@@ -166,7 +166,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.write(infoFrame(this.server.entrance.infoFor(this)));
   }
 
-  /** Tells a client that can take it what has changed. Not before its first PONG: nats.go would hang up. */
+  /** Sends a changed INFO. nats.go disconnects if one arrives before the first PONG. */
   tellInfo(): void {
     if (this.#acceptsInfo && this.#toldInfoVersion !== this.server.infoVersion) this.greet();
   }
@@ -181,7 +181,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return !this.closed && this.#firstPongSent && this.request.protocol >= 1;
   }
 
-  /** Answers a ping. Clients send the first one right after CONNECT. */
+  /** Replies to a ping. Clients send the first one right after CONNECT. */
   protected pong(): void {
     this.write(PONG);
     this.pings.pinged();
@@ -189,7 +189,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.tellInfo();
   }
 
-  /** CONNECT came, and stands in `request`. */
+  /** Called when CONNECT has been parsed into `request`. */
   protected introduced(): void {
     this.#connected = true;
     this.acted();
@@ -207,7 +207,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.identified();
   }
 
-  /** Takes over the limits of its account and its server as they are now. */
+  /** Applies the current limits of the account and the server. */
   applyLimits(): void {
     const limits = this.#account.limitsWithin(this.server.limits);
     const maxPayload = this.#ownLimits?.maxPayload ?? Infinity;
@@ -219,7 +219,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return this.#ownLimits?.maxSubscriptions ?? Infinity;
   }
 
-  /** When it has to go, on the monotonic clock; `undefined`: never. */
+  /** When the credentials expire, on the monotonic clock; `undefined` if they do not. */
   get until(): Millis | undefined {
     return this.#until;
   }
@@ -230,7 +230,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.#end = until === undefined ? undefined : this.server.clock.wakeAt(until, () => this.fail(...USER_EXPIRED));
   }
 
-  /** What was subscribed to before comes along into another account. */
+  /** Moves the client to another account, together with its subscriptions. */
   #enter(account: Account): void {
     if (account === this.#account) return;
     this.#account.removeAll(this.subscriptions.values());
@@ -240,7 +240,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     for (const subscription of this.subscriptions.values()) account.add(subscription);
   }
 
-  /** Queues a message for this client. `false` when it does not get it. */
+  /** Queues a message for this client. Returns `false` if the client does not get it. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
     if (this.closed || (!this.request.echo && message.origin === this)) return false;
     if (this.#permissions !== undefined && !this.#permissions.mayReceive(subscription, message)) return false;
@@ -270,7 +270,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     if (!this.swamped(bytes.length)) super.write(bytes);
   }
 
-  /** Whether so many bytes more are too many for it: it is dropped then, as it does not read what it is sent. */
+  /** Closes the client as a slow consumer, and returns `true`, if these bytes would exceed the pending limit. */
   protected swamped(bytes: number): boolean {
     if (this.outbox.queued + this.outbox.length + bytes <= this.server.limits.maxPending) return false;
     this.server.slowConsumer(this);
@@ -278,7 +278,6 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return true;
   }
 
-  /** Its credentials are not taken. */
   override refuse(): void {
     if (!this.closed) this.server.clientRefused(this);
     const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
@@ -314,7 +313,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     } else super.misspoke(failure);
   }
 
-  /** While CONNECT is being checked, nothing may come before its answer. */
+  /** No ping may precede the reply to CONNECT. */
   override get pingable(): boolean {
     return !this.isWaiting && !this.isStranger;
   }

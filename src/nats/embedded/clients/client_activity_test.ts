@@ -12,11 +12,11 @@ interface World {
   readonly clock: VirtualClock;
   readonly server: NatsServer;
   connect(): Promise<RawNatsClient>;
-  /** Seconds that `/connz` calls a client idle. */
+  /** The client's idle time in `/connz`, in seconds. */
   idle(client: RawNatsClient): number;
 }
 
-/** A server in memory, whose time is the test's; it pings every two minutes. */
+/** Runs a server on an in-memory network with a virtual clock. The server pings every two minutes. */
 async function withWorld(test: (world: World) => Promise<void>): Promise<void> {
   const clock = new VirtualClock();
   const network = new MemoryNetwork().host("10.0.0.1");
@@ -48,14 +48,14 @@ async function withWorld(test: (world: World) => Promise<void>): Promise<void> {
   await closing;
 }
 
-/** Lets minutes pass, in which clients answer pings; answers how many this one got. */
+/** Advances the clock while clients reply to pings. Returns the number of pings that this client got. */
 async function pingsIn(minutes: number, { clock }: World, client: RawNatsClient): Promise<number> {
   const before = client.pings;
   await clock.advance(minutes * MINUTE);
   return client.pings - before;
 }
 
-Deno.test("a client that only answers pings is pinged at every interval, and is idle", async () => {
+Deno.test("a client that only replies to pings is pinged at every interval and counts as idle", async () => {
   await withWorld(async (world) => {
     const client = await world.connect();
     assert.equal(await pingsIn(21, world, client), 11);
@@ -63,7 +63,7 @@ Deno.test("a client that only answers pings is pinged at every interval, and is 
   });
 });
 
-Deno.test("a client that publishes, subscribes or pings by itself is pinged for the round trip only, once an hour", async () => {
+Deno.test("an active client is pinged only once an hour, to measure the round trip", async () => {
   for (const command of ["PUB a 0\r\n\r\n", "SUB a 1\r\n", "UNSUB 1\r\n", "PING\r\n"]) {
     await withWorld(async (world) => {
       const client = await world.connect();
@@ -78,7 +78,7 @@ Deno.test("a client that publishes, subscribes or pings by itself is pinged for 
   }
 });
 
-Deno.test("a client that gets messages is not idle, but is pinged: it may be gone", async () => {
+Deno.test("a client that only receives messages is not idle, but is still pinged", async () => {
   await withWorld(async (world) => {
     const [client, publisher] = [await world.connect(), await world.connect()];
     await client.send("SUB a 1\r\n");

@@ -19,11 +19,11 @@ export interface InfoParts {
 export interface InfoClient {
   readonly id: number;
   readonly address: string;
-  /** `undefined`: no challenge. */
+  /** `undefined` if the server sends no nonce. */
   readonly nonce: string | undefined;
 }
 
-/** Further URLs are left out: node-nats 1.x looks for the end of INFO in its first 4096 bytes only, and hangs without it. */
+/** URLs beyond this size are omitted: node-nats 1.x hangs unless INFO ends within its first 4096 bytes. */
 const MAX_URL_BYTES = 2_800;
 
 /** The JSON of INFO for one client. */
@@ -56,9 +56,8 @@ export function clientInfo(parts: InfoParts, client: InfoClient): object {
 }
 
 /**
- * Client URLs of the whole cluster, own first; none where it is told not to advertise, and none before there was another
- * server: a client that reached this one knows a way here, which its own idea of its address, behind a published port of a
- * container, need not be.
+ * Returns the client URLs of the cluster, this server's first. The list is empty with `no_advertise`, and until there
+ * has been another server: behind a container's published port, the server's own address may be unreachable.
  */
 function connectUrls(parts: InfoParts): string[] {
   if (!parts.cluster.hadPeers || parts.options.cluster?.noAdvertise === true) return [];

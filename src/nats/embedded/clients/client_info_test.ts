@@ -15,7 +15,7 @@ const parts: InfoParts = {
 };
 const client = { id: 4_000_000_000, address: "fd00:1234:5678:9abc:def0:1234:5678:9abc", nonce: "AAAAAAAAAAAAAAA" };
 
-Deno.test("INFO stays below 4096 bytes, which is as far as old clients look, however many servers there are", () => {
+Deno.test("INFO stays below the 4096 bytes that old clients read, however many servers there are", () => {
   for (const count of [0, 10, 100, 10_000]) {
     const peerUrls = Array.from({ length: count }, (_, i) => `a-server-with-a-long-name-${i}.example.com:4222`);
     const info = clientInfo({ ...parts, cluster: { ...parts.cluster, peerUrls } }, client) as {
@@ -27,7 +27,7 @@ Deno.test("INFO stays below 4096 bytes, which is as far as old clients look, how
   }
 });
 
-Deno.test("INFO of a lame duck leaves out its own URLs, and repeats none", () => {
+Deno.test("INFO in lame duck mode omits the server's own URLs and has no duplicates", () => {
   const peerUrls = ["10.0.0.2:4222", "10.0.0.1:4222", "10.0.0.2:4222"];
   const urls = (lameDuck: boolean) =>
     (clientInfo({ ...parts, lameDuck, cluster: { ...parts.cluster, peerUrls } }, client) as {
@@ -38,7 +38,7 @@ Deno.test("INFO of a lame duck leaves out its own URLs, and repeats none", () =>
   assert.deepEqual(urls(true), ["10.0.0.2:4222", "10.0.0.1:4222"]);
 });
 
-Deno.test("INFO names the level of JetStream where there is one", () => {
+Deno.test("INFO has the API level if JetStream is on", () => {
   const levelOf = (jetstream: boolean) =>
     (clientInfo({ ...parts, options: { ...parts.options, jetstream } }, client) as { api_lvl?: number }).api_lvl;
   assert.deepEqual([levelOf(true), levelOf(false)], [1, undefined]);

@@ -1,4 +1,4 @@
-/** A message as a client gets it: prefix, tail, and the cases in which either has to be put together. */
+/** Writes MSG and HMSG frames for a client, reusing a cached prefix and the publisher's bytes where possible. */
 import { copyBytes } from "../../../protocol/bytes.ts";
 import { writeNumber } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
@@ -11,10 +11,10 @@ const LF = 10;
 const SPACE = 32;
 /** `HMSG `. */
 const VERB = new Uint8Array([72, 77, 83, 71, SPACE]);
-/** Room for numbers, blanks and line ends beside subject, sid, reply and payload. */
+/** Space for sizes, separators and line ends, in addition to subject, sid, reply subject and payload. */
 const EXTRA_ROOM = 64;
 
-/** `headers`: whether the client takes them. */
+/** `headers` tells whether the client accepts headers. */
 export function writeMessage(
   outbox: Outbox,
   subscription: NatsSubscription,
@@ -68,12 +68,15 @@ function writeTail(message: Message, withHeader: boolean, out: Uint8Array, from:
   return writeSizeAndPayload(message, withHeader, out, at);
 }
 
-/** Bytes of a {@link writeNoResponders} at most. */
+/** Returns an upper bound for the bytes that {@link writeNoResponders} writes. */
 export function noRespondersSize({ sidBytes }: NatsSubscription, message: Message, status: Uint8Array): number {
   return message.replyEnd - message.replyStart + sidBytes.length + status.length + EXTRA_ROOM;
 }
 
-/** The status "nobody listens", to the client's own subscription on the reply subject. It does not count against a maximum. */
+/**
+ * Writes the "no responders" status to the client's subscription on the reply subject. It does not count towards the
+ * subscription's message limit.
+ */
 export function writeNoResponders(
   outbox: Outbox,
   subscription: NatsSubscription,

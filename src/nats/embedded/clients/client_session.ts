@@ -1,6 +1,6 @@
 /**
- * What a client's commands do. Each has taken full effect, messages queued to routes included, before the next is looked at:
- * clients' `flush` counts on a PONG telling just that.
+ * Executes a client's commands. Each takes full effect, including the queueing of messages to routes, before the next
+ * is read. A client's `flush` relies on this when it waits for a PONG.
  */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
@@ -21,7 +21,7 @@ import { traceCommand } from "./client_trace.ts";
 import { readConnect } from "./connect_request.ts";
 import { TracedDelivery, type TracedEnd, traceOrderOf } from "./message_trace.ts";
 
-/** Prefixes of reply subjects that belong to servers. */
+/** Clients may not use reply subjects with these prefixes. */
 const RESERVED_REPLIES = ["_R_.", "$JS.ACK.", "_GR_."];
 
 const NO_JETSTREAM = JSON.stringify({
@@ -201,13 +201,13 @@ export class ClientSession extends Client {
     return delivered;
   }
 
-  /** Delivers a message of the server's own in the client's account. */
+  /** Publishes a message from the server in the client's account. */
   #tell(message: Message): void {
     const { name, cache } = this.account;
     this.server.delivery.fromClient(name, cache.find(message.buffer, 0, message.subjectEnd), message);
   }
 
-  /** Nobody got a request. What clients ask about themselves is for their own server, and no subscription. */
+  /** Handles a request without responders. The server itself replies to some, without a subscription. */
   #unheard(message: Message, { locals, remotes }: Interested): void {
     const subject = message.subjectText;
     if (subject === USER_INFO) {
@@ -221,7 +221,7 @@ export class ClientSession extends Client {
     } else if (this.request.noResponders) this.#noResponders(message);
   }
 
-  /** Fills the one message of this connection from the frame at hand. */
+  /** Fills this connection's reusable message from the current frame. */
   #read(parser: FrameParser): Message {
     const message = this.#message;
     const tokens = parser.tokens;
@@ -241,17 +241,17 @@ export class ClientSession extends Client {
     message.headerSizeEnd = withHeader ? tokens[sizeToken - 1]! : 0;
     message.payloadStart = parser.payloadStart;
     message.payloadEnd = parser.payloadEnd;
-    // An empty header block is passed on as a plain message, so that its tail differs.
+    // An empty header block is forwarded as a plain message, so the publisher's bytes cannot be reused.
     const same = parser.canonical && (!withHeader || parser.headerSize > 0);
     message.tailStart = same ? tokens[2]! : -1;
     message.tailEnd = parser.payloadEnd + 2;
     return message;
   }
 
-  /** Whether the message may be published; complains when not. */
+  /** Checks the publish permissions, and sends `-ERR` if they deny the message. */
   #allowed(message: Message): boolean {
     const { buffer, subjectStart, replyStart } = message;
-    // `_GR_.`: only a subject that begins so is looked at closer.
+    // The first two bytes are checked first, to avoid making a string of every subject.
     const reserved = buffer[subjectStart] === 95 && buffer[subjectStart + 1] === 71 &&
       message.subjectText.startsWith("_GR_.");
     if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
@@ -272,7 +272,7 @@ export class ClientSession extends Client {
     return true;
   }
 
-  /** Tells the log of what the client may not do. */
+  /** Logs a permission violation. */
   #violated(what: "Publish" | "Subscription", details: () => string): void {
     this.server.violations.error(() => {
       const { user, request } = this;
@@ -281,7 +281,7 @@ export class ClientSession extends Client {
     });
   }
 
-  /** Nobody got a request: the client's own plain subscription on the reply subject, if there is one, hears so. */
+  /** Sends the "no responders" status to the client's own plain subscription on the reply subject, if it has one. */
   #noResponders(message: Message): void {
     const { locals } = this.account.cache.find(message.buffer, message.replyStart, message.replyEnd);
     const own = locals.find((subscription) => subscription.target === this && subscription.active);
@@ -296,14 +296,14 @@ export class ClientSession extends Client {
   }
 }
 
-/** A connection as reports on messages show it. */
+/** Describes a connection for a trace report. */
 function endOf(target: object): TracedEnd | undefined {
   if (target instanceof Client) return { id: target.id, name: target.request.name };
   if (!(target instanceof Session)) return undefined;
   return { id: target.id, name: "remoteName" in target ? String(target.remoteName) : "" };
 }
 
-/** Whether a strict client may publish to a subject: no empty token, no wildcard token. */
+/** Whether a pedantic client may publish to a subject: no empty token, no wildcard token. */
 function publishable(subject: string): boolean {
   return validLiteral(subject) && !/(^|\.)[*>](\.|$)/.test(subject);
 }
@@ -312,7 +312,7 @@ function token(parser: FrameParser, index: number): string {
   return textOf(parser.buffer, parser.tokens[2 * index]!, parser.tokens[2 * index + 1]!);
 }
 
-/** The number that decimal digits spell; 0 for anything else. */
+/** Parses decimal digits. Returns 0 for anything else. */
 function wholeNumber(text: string): number {
   return /^\d{1,9}$/.test(text) ? Number(text) : 0;
 }

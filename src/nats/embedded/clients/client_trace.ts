@@ -1,4 +1,4 @@
-/** What a client and the server say to each other, for the log's trace level; secrets left out. */
+/** Logs a client's protocol lines at trace level, without secrets. */
 import type { Log } from "../../../ports/log.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Message } from "../message.ts";
@@ -6,10 +6,9 @@ import type { NatsSubscription } from "../subjects/mod.ts";
 import { textOf } from "../../wire/frames.ts";
 import { Verb } from "../../wire/verbs.ts";
 
-/** Whose lines are traced. */
 export interface Traced {
   readonly server: { readonly log: Log; readonly limits: { readonly maxTracedMsgLen: number } };
-  /** Whether headers may be sent to it. */
+  /** Whether the client accepts headers. */
   readonly headers: boolean;
 }
 
@@ -26,11 +25,11 @@ const names = new Map<number, string>([
   [Verb.Error, "-ERR"],
 ]);
 
-/** Bytes of an answer that are shown. */
+/** The bytes of a server line that are logged. */
 const MAX_SHOWN_BYTES = 1_024;
 const secrets = /("(?:pass|auth_token|jwt|sig)"\s*:\s*")(?:[^"\\]|\\.)*"/gi;
 
-/** Notes a command from the client. */
+/** Logs a command from the client. */
 export function traceCommand(client: Traced, parser: FrameParser): void {
   const { verb, buffer } = parser;
   const name = names.get(verb) ?? "";
@@ -43,7 +42,7 @@ export function traceCommand(client: Traced, parser: FrameParser): void {
   client.server.log.trace(`${client} - <<- MSG_PAYLOAD: [${JSON.stringify(shown)}]`);
 }
 
-/** Notes a message to the client. */
+/** Logs a message to the client. */
 export function traceMessage(client: Traced, subscription: NatsSubscription, message: Message): void {
   const reply = message.hasReply ? ` ${message.replyText}` : "";
   const withHeader = message.headerSize > 0 && client.headers;
@@ -52,7 +51,7 @@ export function traceMessage(client: Traced, subscription: NatsSubscription, mes
   client.server.log.trace(`${client} - ->> [${text}]`);
 }
 
-/** Notes a short answer, e.g. PONG. */
+/** Logs a short line to the client, such as PONG. */
 export function traceAnswer(client: Traced, bytes: Uint8Array): void {
   client.server.log.trace(`${client} - ->> [${textOf(bytes, 0, Math.min(bytes.length, MAX_SHOWN_BYTES)).trimEnd()}]`);
 }

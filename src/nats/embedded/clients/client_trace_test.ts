@@ -4,7 +4,7 @@ import { silentLog } from "../../../ports/log.ts";
 import { type EmbeddedNatsOptions, startNatsServer } from "../mod.ts";
 import { systemClock, systemNetwork, systemRandom } from "../../../system/mod.ts";
 
-/** What the log has at trace level of a session that says this. */
+/** Returns the trace lines of a session that sends `text`. */
 async function traceOf(text: string, connect: object, options: Partial<EmbeddedNatsOptions> = {}): Promise<string[]> {
   const lines: string[] = [];
   const note = (line: string) => lines.push(line.replace(/^.* - cid:\d+ - /, ""));
@@ -20,7 +20,7 @@ async function traceOf(text: string, connect: object, options: Partial<EmbeddedN
   return lines;
 }
 
-Deno.test("the log shows commands, messages and answers at trace level, and no secrets", async () => {
+Deno.test("the trace log shows commands, messages and replies, but no secrets", async () => {
   const lines = await traceOf("SUB a 1\r\nPUB a r 2\r\nhi\r\n", { user: "me", pass: "se\\cret" });
   assert.match(lines[1]!, /^->> \[INFO \{/);
   assert.deepEqual(lines.filter((line) => !line.startsWith("->> [INFO")), [
@@ -36,7 +36,7 @@ Deno.test("the log shows commands, messages and answers at trace level, and no s
   ]);
 });
 
-Deno.test("the log shows as much of payloads as it is told to, and messages with their headers' size", async () => {
+Deno.test("the trace log truncates payloads as configured and shows header sizes", async () => {
   const text = `SUB a 1\r\nHPUB a 12 20\r\nNATS/1.0\r\n\r\n12345678\r\nPUB a 2000\r\n${"x".repeat(2_000)}\r\n`;
   const shown = (lines: string[]) => lines.filter((line) => /MSG/.test(line));
   assert.deepEqual(shown(await traceOf(text, { headers: true }, { maxTracedMsgLen: 5 })), [

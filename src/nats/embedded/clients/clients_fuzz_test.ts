@@ -1,4 +1,4 @@
-/** Whatever comes on the client port: the server lives, other connections notice nothing, little is kept. */
+/** No input on the client port crashes the server, disturbs other connections or leaves much state behind. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { framed, hostileObject } from "../../../../tests/support/hostile.ts";
@@ -49,7 +49,7 @@ const said = fc.oneof(
   ),
 );
 
-Deno.test("the client port survives hostile messages and CONNECT, and disturbs nobody", async () => {
+Deno.test("the client port survives hostile input without disturbing other clients", async () => {
   await withEmbedded({ serverName: "us" }, async (server) => {
     const { port } = server.address;
     const client = await RawNatsClient.connect(port);

@@ -1,7 +1,7 @@
 /** Reads the JSON of CONNECT. */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 
-/** What a client asked for; the values before its first CONNECT are the protocol's defaults. */
+/** The options in a client's CONNECT. The initial values are the protocol's defaults. */
 export class ConnectRequest {
   verbose = true;
   pedantic = true;
@@ -48,15 +48,15 @@ const keys = new Map<string, { readonly kind: Kind; readonly field: keyof Connec
 const decoder = new TextDecoder();
 
 /**
- * Lays what the JSON says over `request`. Keys match in any case, unknown ones and nulls change nothing. Answers
- * what is wrong with bad JSON and wrong types: the connection is closed without a word.
+ * Copies the JSON's values into `request`. Keys match in any case; unknown keys and nulls are ignored. Returns a
+ * description of invalid JSON or a wrong type, for which the connection is closed without `-ERR`.
  */
 export function readConnect(json: Uint8Array, request: ConnectRequest): string | undefined {
   let parsed: unknown;
   try {
     parsed = parseClientJson(decoder.decode(json));
   } catch {
-    // What the runtime says of it quotes the text, which may hold a password.
+    // The runtime's message quotes the text, which may contain a password.
     return "invalid JSON in CONNECT";
   }
   if (parsed === null) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Messages whose publishers want to hear where they go, as nats-server does from release 2.11 on: headers name a subject that
- * gets the report, and may ask that nobody gets the message itself. Texts hold one character a byte.
+ * Message tracing, as in nats-server 2.11: headers name a subject for the report, and may suppress the delivery of the
+ * message itself. Strings have one character per byte.
  */
 import { textOf, utf8 } from "../../wire/frames.ts";
 import { type Account, Delivery, type Interested, type ServerLink } from "../delivery/mod.ts";
@@ -9,30 +9,30 @@ import type { Random } from "../../../ports/random.ts";
 import { type NatsSubscription, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../text_message.ts";
 
-/** What `nats` shows kinds of connections by. */
+/** The numbers of connection kinds in a report. */
 const Kind = { client: 0, member: 1, leaf: 4 } as const;
-/** What a report says of another server: this one traces no messages that others send, so its like has nothing to report. */
+/** The errors reported for a hop to another server. This server does not trace forwarded messages. */
 const UNTRACED = {
   only: "Not delivered because remote does not support message tracing",
   delivered: "Message delivered but remote does not support message tracing so no trace event generated from there",
 } as const;
 
-/** What a publisher asks for. */
+/** The trace that a publisher requests. */
 export interface TraceOrder {
-  /** Who gets the report; empty: nobody. */
+  /** The subject for the report; empty for none. */
   readonly destination: string;
-  /** Nobody is to get the message. */
+  /** Whether the delivery is suppressed. */
   readonly isOnly: boolean;
   readonly headers: Readonly<Record<string, readonly string[]>>;
 }
 
-/** A client or another server, as reports show it. */
+/** A client or another server, as a report names it. */
 export interface TracedEnd {
   readonly id: number;
   readonly name: string;
 }
 
-/** What a message with headers asks for; `undefined`: nothing. */
+/** Returns the trace that the headers request, if any. */
 export function traceOrderOf({ payload, payloadStart, headerSize }: Message): TraceOrder | undefined {
   const block = textOf(payload, payloadStart, payloadStart + headerSize);
   if (!block.includes("Nats-Trace-")) return undefined;
@@ -50,17 +50,16 @@ export function traceOrderOf({ payload, payloadStart, headerSize }: Message): Tr
   return { destination, isOnly, headers: Object.fromEntries(headers) };
 }
 
-/** What a trace needs of the server. */
 export interface TraceParts {
   readonly order: TraceOrder;
   readonly random: Random;
-  /** In ISO's form. */
+  /** Returns the time in ISO 8601. */
   now(): string;
-  /** A subscriber as reports show it; `undefined`: it is a part of this server. */
+  /** Describes a subscriber for the report. Returns `undefined` for the server's own subscriptions. */
   endOf(target: object): TracedEnd | undefined;
 }
 
-/** Delivers one message, and notes to whom. */
+/** Delivers one message and records its recipients. */
 export class TracedDelivery extends Delivery {
   readonly #parts: TraceParts;
   readonly #events: object[] = [];
@@ -70,7 +69,7 @@ export class TracedDelivery extends Delivery {
     this.#parts = parts;
   }
 
-  /** Delivers the message. `report`: what its destination is to get, if that is a subject; `server`: its description in JSON. */
+  /** Delivers the message, and returns the report if the destination is a valid subject. `server` is JSON. */
   trace(
     from: TracedEnd,
     account: Account,

@@ -12,7 +12,7 @@ function withHeaders(subject: string, headers: Record<string, string>, text: str
   return `HPUB ${subject} ${size} ${size + text.length}\r\n${block}${text}\r\n`;
 }
 
-/** What a client is sent that listens to `foo`, `traces` and `no`, and publishes `frames`. */
+/** Returns what a client receives that subscribes to `foo`, `traces` and `no` and then sends `frames`. */
 async function answersTo(options: Partial<EmbeddedNatsOptions>, ...frames: string[]): Promise<string> {
   let answer = "";
   await withEmbedded(options, async (server) => {
@@ -27,7 +27,7 @@ async function answersTo(options: Partial<EmbeddedNatsOptions>, ...frames: strin
 
 const reportsIn = (answer: string) => [...answer.matchAll(/^\{"server".*\}$/gm)].map(([text]) => JSON.parse(text));
 
-Deno.test("a message that is to be traced is delivered and reported, or reported alone", async () => {
+Deno.test("a traced message is delivered and reported, or only reported", async () => {
   const dest = { "Nats-Trace-Dest": "traces" };
   const answer = await answersTo(
     {},
@@ -54,7 +54,7 @@ Deno.test("a message that is to be traced is delivered and reported, or reported
   assert.deepEqual(reports[2].request.header, { "Nats-Trace-Dest": ["traces"], Other: ["ö"] });
 });
 
-Deno.test("reports go only where their publisher may publish", async () => {
+Deno.test("a report is sent only to a subject that the publisher may publish to", async () => {
   const order = withHeaders("foo", { "Nats-Trace-Dest": "no" }, "one");
   const permissions = { publish: { allow: ["foo"] } };
   const users = [{ user: "u", password: "p", permissions }];

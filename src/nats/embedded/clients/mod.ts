@@ -1,7 +1,7 @@
 /**
- * The clients of the NATS server: a session each, its commands, what it is sent.
- * Knows the client protocol and the rights a client has; the server is asked through `ClientHost`.
- * Must not know: routes, monitoring pages, or how connections are accepted.
+ * Client sessions: their commands and their output.
+ * Knows the client protocol and a client's permissions, and reaches the server through `ClientHost`.
+ * Must not know routes, monitoring pages, or how connections are accepted.
  */
 export { Client, type ClientHost, type Entrance, type InfoReader } from "./client.ts";
 export { clientInfo } from "./client_info.ts";

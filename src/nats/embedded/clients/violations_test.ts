@@ -6,7 +6,7 @@ import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 const only = { allow: ["ok"] };
 const authorization = { users: [{ user: "app", password: "app", permissions: { publish: only, subscribe: only } }] };
 
-Deno.test("the log names who does what he may not", async () => {
+Deno.test("the log names the user of a permission violation", async () => {
   const log = new RecordingLog();
   await withEmbedded({ authorization }, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
@@ -22,7 +22,7 @@ Deno.test("the log names who does what he may not", async () => {
   ]);
 });
 
-Deno.test("a client cannot fill the log with what it may not do", async () => {
+Deno.test("a client cannot flood the log with permission violations", async () => {
   const log = new RecordingLog();
   await withEmbedded({ authorization }, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);

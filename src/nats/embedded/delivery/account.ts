@@ -1,4 +1,4 @@
-/** A subject space of its own: who is subscribed to what in one account. */
+/** An account: a separate subject space with its subscriptions. */
 import type { AccountOptions, Limits } from "../embedded_nats_options.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Nanos } from "../../../protocol/units.ts";
@@ -12,7 +12,7 @@ import {
 } from "../subjects/mod.ts";
 import { listenersAt, MEMBER, ownListenersAt, type ServerLink } from "./server_link.ts";
 
-/** The account of everybody when none is configured. */
+/** The account of all users that are not bound to another. */
 export const GLOBAL_ACCOUNT = "$G";
 
 /** Subscriptions that are removed in one turn. */
@@ -21,30 +21,30 @@ const REMOVALS_PER_TURN = 1_000;
 /** The limits that may differ from client to client. */
 export type ClientLimits = Pick<Limits, "maxPayload" | "maxControlLine" | "maxSubscriptions">;
 
-/** What this server wants, for itself or for its leaves. Texts hold one character a byte. */
+/** The interest of this server, including that of its leaf nodes. Strings have one character per byte. */
 export interface OwnInterest {
   readonly subject: string;
   readonly queue: string | undefined;
-  /** The cluster of leaves that wants it; empty: this server, or leaves of no cluster. */
+  /** The leaf cluster that has the interest; empty for this server and for leaf nodes outside a cluster. */
   readonly leafCluster: string;
-  /** How many want it now. */
+  /** The number of subscribers from that origin. */
   readonly count: number;
-  /** The same of all, whichever cluster they are from. */
+  /** The number of subscribers from all origins. */
   readonly total: number;
 }
 
 /**
- * Hears of changes as routes announce them: plain subscriptions when the first comes and the last goes, queue groups at every
- * change.
+ * Receives the changes that routes announce: the first and the last plain subscription, and every change of a queue
+ * group.
  */
 export type LocalInterestListener = (account: Account, interest: OwnInterest) => void;
 
-/** Hears of every change in what is wanted at a place of the tree, whoever wants it. */
+/** Receives every change of interest in a subject, local or remote. */
 export interface PlaceWatcher {
   changed(subject: string, queue: string | undefined, place: Place): void;
 }
 
-/** Hears of each interest in an account that comes and goes: subscriptions, and what leaves and hubs want. */
+/** Receives each subscription, and each interest of a leaf node or hub, that is added to or removed from an account. */
 export interface InterestListener {
   added(interest: Interest): void;
   removed(interest: Interest): void;
@@ -55,25 +55,25 @@ export class Account {
   readonly tree: SubjectTree<NatsSubscription, ServerLink> = new SubjectTree();
   readonly cache: SubjectCache<NatsSubscription, ServerLink> = new SubjectCache(this.tree);
   readonly watchers = new Set<PlaceWatcher>();
-  /** Clients that are connected. */
+  /** The number of connections on this server. */
   connections = 0;
-  /** Connections to hubs and leaves; they count among the others as well. */
+  /** The number of leaf connections. They are included in `connections`. */
   leafNodes = 0;
-  /** The same of other servers of the cluster, as far as it is known: limits hold for all together. */
+  /** The known counts on the cluster's other servers. Limits apply to the sum. */
   elsewhere: { readonly connections: number; readonly leafNodes: number } = { connections: 0, leafNodes: 0 };
-  /** Hears when somebody has come or left. */
+  /** Called when a connection joins or leaves. */
   crowdChanged: ((account: Account) => void) | undefined = undefined;
-  /** What its own options say; the server's limits hold as well. */
+  /** The account's own limits. The server's limits apply too. */
   limits: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "maxSubscriptions" | "maxPayload"> = {};
-  /** All that its options say, and since when. */
+  /** The account's options, and when they were set. */
   said: { readonly options: AccountOptions; readonly since: Nanos } | undefined = undefined;
-  /** Where a message goes instead of its subject; `undefined` where nothing is mapped. */
+  /** Returns the mapped subject; `undefined` if the account has no mappings. */
   map: ((subject: string) => string) | undefined = undefined;
-  /** `$JS.<domain>.API.`, where clients ask for this server's JetStream by a domain; empty: they cannot. */
+  /** `$JS.<domain>.API.`; empty if the server has no JetStream domain. */
   domainPrefix = "";
-  /** Brings what the account imports of others' streams; `undefined` for those that import none. */
+  /** Maintains the account's stream imports; `undefined` if it has none. */
   streams: InterestListener | undefined = undefined;
-  /** Others' services, by the subjects that they have here. */
+  /** The imported services, by local subject. */
   readonly #services = new Map<string, NatsSubscription>();
   readonly #changed: LocalInterestListener;
 
@@ -82,7 +82,7 @@ export class Account {
     this.#changed = changed;
   }
 
-  /** What holds for a client here: the stricter of its own limits and the server's. */
+  /** Returns the stricter of the account's and the server's limits. */
   limitsWithin(server: Limits): ClientLimits {
     const { maxPayload = Infinity, maxSubscriptions = 0 } = this.limits;
     if (maxPayload >= server.maxPayload && maxSubscriptions === 0) return server;
@@ -96,19 +96,19 @@ export class Account {
     };
   }
 
-  /** Whether more clients are connected than there may be. */
+  /** Whether the connection limit is exceeded. */
   get overcrowded(): boolean {
     return this.connections + this.elsewhere.connections > (this.limits.maxConnections ?? Infinity);
   }
 
-  /** Whether no more leaf connections may be made. */
+  /** Whether another leaf connection would exceed a limit. */
   get isFullOfLeaves(): boolean {
     const { connections, leafNodes } = this.elsewhere;
     return this.leafNodes + leafNodes >= (this.limits.maxLeafNodes ?? Infinity) ||
       this.connections + connections >= (this.limits.maxConnections ?? Infinity);
   }
 
-  /** A client has come (1) or left (-1), or `leafNodes` as well. */
+  /** Counts a connection that joins (1) or leaves (-1). */
   count(by: 1 | -1, leafNodes: 0 | 1 | -1 = 0): void {
     this.connections += by;
     this.leafNodes += leafNodes;
@@ -121,7 +121,7 @@ export class Account {
     this.streams?.added(subscription);
   }
 
-  /** Harmless when the subscription is gone already. */
+  /** Idempotent. */
   remove(subscription: NatsSubscription): void {
     const { place } = subscription;
     if (place === undefined) return;
@@ -131,8 +131,8 @@ export class Account {
   }
 
   /**
-   * Has requests to a subject go to another account. Members of the cluster are not told: each server does so for its own
-   * clients and leaves, as all members have the same accounts.
+   * Adds a service import. Routes do not announce it: all servers have the same accounts, and each forwards the
+   * requests of its own clients and leaf nodes.
    */
   addService(service: NatsSubscription): void {
     this.#services.set(service.subject, service);
@@ -147,21 +147,20 @@ export class Account {
     this.#tellWatchers(service, place);
   }
 
-  /** What is wanted at a place of the tree, as other members of the cluster have to know. */
+  /** Returns the interest in a subject that routes must announce. */
   ownInterest(place: Place, subject: string, queue: string | undefined, leafCluster = ""): OwnInterest {
     const hidden = queue === undefined && this.#services.has(subject) ? 1 : 0;
     const count = ownListenersAt(place, leafCluster) - (leafCluster === "" ? hidden : 0);
     return { subject, queue, leafCluster, count, total: listenersAt(place, MEMBER) - hidden };
   }
 
-  /** Adds what another server wants. */
   addRemote(interest: RemoteInterest<ServerLink>): void {
     this.tree.insertRemote(interest);
     this.#tellOfRemote(interest, interest.place!, 1);
     if (interest.route.relation !== "member") this.streams?.added(interest);
   }
 
-  /** Harmless when it is gone already. */
+  /** Idempotent. */
   removeRemote(interest: RemoteInterest<ServerLink>): void {
     const { place } = interest;
     if (place === undefined) return;
@@ -170,13 +169,13 @@ export class Account {
     this.streams?.removed(interest);
   }
 
-  /** Another server's queue group has so many members now. */
+  /** Sets the member count of another server's queue group. */
   setWeight(interest: RemoteInterest<ServerLink>, weight: number): void {
     this.tree.setWeight(interest, weight);
     this.#tellOfRemote(interest, interest.place!, 1);
   }
 
-  /** Removes a leaving connection's subscriptions, with one change told per subject and group. */
+  /** Removes a connection's subscriptions, and announces one change per subject and queue group. */
   removeAll(subscriptions: Iterable<NatsSubscription>): void {
     const touched = new Map<Place, NatsSubscription>();
     for (const subscription of subscriptions) {
@@ -189,7 +188,9 @@ export class Account {
     for (const [place, subscription] of touched) this.#tell(subscription, place, 0);
   }
 
-  /** As {@link removeAll}, a part per turn, so that others are not held up; who leaves takes no messages meanwhile. */
+  /**
+   * As {@link removeAll}, in batches so that other work continues. The closed connection receives nothing meanwhile.
+   */
   removeGradually(subscriptions: Iterable<NatsSubscription>, clock: Clock): void {
     const rest = subscriptions[Symbol.iterator]();
     const removePart = () => {
@@ -208,7 +209,9 @@ export class Account {
     else this.#tellWatchers(interest, place);
   }
 
-  /** Of plain subscriptions only a first and a last are news for routes: when there are `plainNews` now. */
+  /**
+   * Routes announce a plain subscription only when the count has become `plainNews`: 1 for the first, 0 for the last.
+   */
   #tell(interest: Interest, place: Place, plainNews: number, leafCluster = ""): void {
     this.#tellWatchers(interest, place);
     const { subject, queue } = interest;

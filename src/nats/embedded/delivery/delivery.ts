@@ -1,17 +1,17 @@
-/** Hands one message to everybody interested: plain subscriptions, one member of each queue group, other servers. */
+/** Delivers one message to plain subscriptions, to one member of each queue group, and to other servers. */
 import type { Match, MatchedGroup, NatsSubscription, RemoteInterest } from "../subjects/mod.ts";
 import type { Message } from "../message.ts";
 import type { Random } from "../../../ports/random.ts";
 import { type Origin, passes, type ServerLink } from "./server_link.ts";
 
-/** Everybody interested in a subject of one account. */
+/** The interest in one subject of one account. */
 export type Interested = Match<NatsSubscription, RemoteInterest<ServerLink>>;
 
 type Group = MatchedGroup<NatsSubscription, RemoteInterest<ServerLink>>;
 
 export class Delivery {
   #chance: number;
-  /** The servers that the message at hand goes to, and the queue groups each serves. */
+  /** The servers that the current message goes to, and the queue groups for each. */
   readonly #links: ServerLink[] = [];
   readonly #queues: string[][] = [];
   #linkCount = 0;
@@ -20,7 +20,7 @@ export class Delivery {
     this.#chance = random.below(2 ** 32) | 1;
   }
 
-  /** A message from a client or bus of this server. Returns whether anybody got it, here or elsewhere. */
+  /** Delivers a message from a local client or bus. Returns whether it had any recipient, local or remote. */
   fromClient(account: string, interested: Interested, message: Message): boolean {
     let delivered = this.#toLocals(interested.locals, message);
     if (interested.remotes.length === 0 && interested.groups.length === 0) return delivered;
@@ -35,7 +35,10 @@ export class Delivery {
     return this.#sendOn(account, message) || delivered;
   }
 
-  /** A message from another server: for this server's own, for those it is passed on to, and only for the groups that it names. */
+  /**
+   * Delivers a message from another server, locally and to the servers that it is forwarded to. Only the named queue
+   * groups get it.
+   */
   fromServer(
     from: Origin,
     account: string,
@@ -58,7 +61,7 @@ export class Delivery {
     return this.#sendOn(account, message) || delivered;
   }
 
-  /** Sends the message to the servers that were noted; answers whether any gets it. */
+  /** Sends the message to the collected servers. Returns whether any accepted it. */
   #sendOn(account: string, message: Message): boolean {
     let isSent = false;
     for (let i = 0; i < this.#linkCount; i++) {
@@ -67,12 +70,12 @@ export class Delivery {
     return isSent;
   }
 
-  /** Sends a message to another server; `false`: it may not go there. */
+  /** Sends a message to another server. Returns `false` if it is not allowed there. */
   protected pass(link: ServerLink, account: string, message: Message, queues: readonly string[]): boolean {
     return link.send(account, message, queues);
   }
 
-  /** Gives a message to a subscriber here; `false`: it does not take it. */
+  /** Delivers a message to a local subscriber. Returns `false` if the subscriber declines it. */
   protected hand(subscription: NatsSubscription, message: Message): boolean {
     return subscription.target.deliver(subscription, message);
   }
@@ -81,15 +84,15 @@ export class Delivery {
     let delivered = false;
     for (let i = 0; i < locals.length; i++) {
       const subscription = locals[i]!;
-      // It may have ended since the match was made.
+      // The subscription may have ended since the match.
       if (subscription.place !== undefined && this.hand(subscription, message)) delivered = true;
     }
     return delivered;
   }
 
   /**
-   * Every member here counts once, every other server of the cluster as often as it has members; the start is chosen evenly.
-   * Members beyond a leaf connection are only asked when nobody else can take the message.
+   * Chooses a member at random: a local member has weight 1, and a server of the cluster the number of its members.
+   * Members beyond a leaf connection are used only if no other can take the message.
    */
   #toGroup(group: Group, message: Message, from?: Origin): boolean {
     const { remotes, far } = group;
@@ -128,7 +131,7 @@ export class Delivery {
     return false;
   }
 
-  /** Notes that the message goes to a server; the index of its list of queues. */
+  /** Adds a server to the recipients, and returns the index of its queue list. */
   #link(route: ServerLink): number {
     for (let i = 0; i < this.#linkCount; i++) if (this.#links[i] === route) return i;
     const index = this.#linkCount++;
@@ -139,7 +142,7 @@ export class Delivery {
     return index;
   }
 
-  /** A fast number from 0 up to, not including, `bound`: members of a group share evenly, nothing more is asked of it. */
+  /** Returns a pseudo-random number below `bound`. It only has to spread messages evenly. */
   #below(bound: number): number {
     let x = this.#chance;
     x ^= x << 13;

@@ -1,7 +1,7 @@
 /**
- * One message on its way to everybody who wants it, within its account.
- * Knows subscriptions, queue groups and other servers by what they take.
- * Must not know sessions, sockets, or who may do what.
+ * The delivery of a message within its account.
+ * Knows subscriptions, queue groups, and the interest of other servers.
+ * Must not know sessions, sockets or permissions.
  */
 export {
   Account,

@@ -1,9 +1,9 @@
-/** Who wanted the last message of one publisher: most publish to one subject many times in a row. */
+/** Caches the match for a publisher's last subject, because most publish to one subject many times in a row. */
 import { copyBytes, sameBytes } from "../../../protocol/bytes.ts";
 import type { Account } from "./account.ts";
 import type { Interested } from "./delivery.ts";
 
-/** The longest subject that is remembered. */
+/** The longest subject that is cached. */
 const MAX_LENGTH = 256;
 
 export class RecentSubject {
@@ -13,17 +13,17 @@ export class RecentSubject {
   #version = 0;
   #account: Account | undefined;
   #interested: Interested | undefined;
-  /** The parser's number of the line that the subject was in; 0 when nobody said. */
+  /** The parser's number for the line with the subject; 0 if unknown. */
   #line = 0;
 
-  /** Whether the last subject asked for was this one. */
+  /** Whether this is the cached subject. */
   is(buffer: Uint8Array, start: number, end: number): boolean {
     return sameBytes(this.#subject, 0, this.#length, buffer, start, end);
   }
 
   /**
-   * Everybody interested in a subject of an account, as of now. `line`: the parser's number of it, which tells a repeated
-   * subject without a look; always of the same parser, or 0.
+   * Returns the current interest in a subject. An unchanged `line` means an unchanged subject, which saves the
+   * comparison; it must always come from the same parser, or be 0.
    */
   find(account: Account, buffer: Uint8Array, start: number, end: number, line = 0): Interested {
     const repeated = line !== 0 && line === this.#line;

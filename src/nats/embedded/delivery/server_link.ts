@@ -1,34 +1,34 @@
-/** Connections to other servers, and who may hear of whom through this one. */
+/** Connections to other servers, and the rules for forwarding between them. */
 import type { Message } from "../message.ts";
 import type { Place, RemoteInterest } from "../subjects/mod.ts";
 
-/** What another server is to this one: a member of its cluster, a leaf of it, or the hub that it is a leaf of itself. */
+/** The role of the other server: a member of this server's cluster, its leaf node, or its hub. */
 export type Relation = "member" | "leaf" | "hub";
 
-/** Where a message comes from that another server has sent. */
+/** The origin of a message from another server. */
 export interface Origin {
   readonly relation: Relation;
-  /** The cluster of leaves that it was published in; empty: in none. Its members have exchanged it among themselves. */
+  /** The leaf cluster that the message was published in, or empty. That cluster's members already have the message. */
   leafCluster: string;
 }
 
 /** A connection to another server, as delivery sees it. */
 export interface ServerLink extends Origin {
-  /** Whether it is gone; what was wanted there is being forgotten. */
+  /** Whether the connection has closed. Its interest may not be fully removed yet. */
   readonly closed: boolean;
   /**
-   * Sends a message once: for the plain subscriptions there, and for one member of each of `queues` (names with one
-   * character a byte; the list is reused). The message is valid during the call only. `false`: it may not go there.
+   * Sends a message once, for the plain subscriptions there and for one member of each of `queues`. The message and the
+   * list are valid only during the call. Returns `false` if the message is not allowed there.
    */
   send(account: string, message: Message, queues: readonly string[]): boolean;
 }
 
-/** Any other server of the cluster, with a message that was published there. */
+/** The origin of a message that was published on another server of the cluster. */
 export const MEMBER: Origin = { relation: "member", leafCluster: "" };
 
 /**
- * Whether a message goes on to another server that wants it. Leaves hear from everywhere and are heard everywhere. All others
- * hear each other without this server's help: members of the cluster directly, others through the hub.
+ * Whether a message is forwarded to an interested server. Messages from and to leaf nodes are forwarded. All other
+ * servers reach each other without this one: members directly, and the rest through the hub.
  */
 export function passes(from: Origin, to: RemoteInterest<ServerLink>): boolean {
   const { route, leafCluster } = to;
@@ -36,7 +36,7 @@ export function passes(from: Origin, to: RemoteInterest<ServerLink>): boolean {
   return from.relation === "leaf" || route.relation === "leaf";
 }
 
-/** How many want what a place of the tree stands for on leaves of a cluster; empty: here, or on leaves of none. */
+/** Counts the subscribers in one leaf cluster. An empty name means this server and leaf nodes outside a cluster. */
 export function ownListenersAt({ locals, remotes }: Place, leafCluster: string): number {
   let count = leafCluster === "" ? locals.length : 0;
   for (const remote of remotes as RemoteInterest<ServerLink>[]) {
@@ -45,7 +45,7 @@ export function ownListenersAt({ locals, remotes }: Place, leafCluster: string):
   return count;
 }
 
-/** The clusters of leaves that want what a place of the tree stands for; the empty name aside. */
+/** Returns the names of the leaf clusters that have interest. */
 export function leafClustersAt({ remotes }: Place): ReadonlySet<string> {
   const named = (remotes as RemoteInterest<ServerLink>[]).filter(({ route, leafCluster }) =>
     route.relation === "leaf" && leafCluster !== ""
@@ -53,7 +53,7 @@ export function leafClustersAt({ remotes }: Place): ReadonlySet<string> {
   return new Set(named.map(({ leafCluster }) => leafCluster));
 }
 
-/** How many want what a place of the tree stands for and get it through this server when it comes from `from`. */
+/** Counts the subscribers that a message from `from` reaches through this server. */
 export function listenersAt({ locals, remotes }: Place, from: Origin): number {
   let count = locals.length;
   for (const remote of remotes as RemoteInterest<ServerLink>[]) if (passes(from, remote)) count += remote.weight;

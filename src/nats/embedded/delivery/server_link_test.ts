@@ -8,7 +8,7 @@ import type { Relation, ServerLink } from "./server_link.ts";
 
 class Link implements ServerLink {
   readonly closed = false;
-  /** What came, with the queue groups that it is for. */
+  /** The received messages, each with its queue groups. */
   readonly got: string[] = [];
 
   constructor(readonly relation: Relation, readonly leafCluster = "") {}
@@ -42,7 +42,7 @@ function world() {
   return { account, told, from };
 }
 
-Deno.test("a message goes on between leaves and everybody, and not between servers that hear each other anyway", () => {
+Deno.test("messages are forwarded from and to leaf nodes, but not between servers that are connected anyway", () => {
   const { account, from } = world();
   const links = {
     member: new Link("member"),
@@ -75,7 +75,7 @@ Deno.test("a queue group beyond a leaf connection gets a message only when no ne
   assert.deepEqual([member.take().length, leaf.take()], [20, []]);
   from(leaf, ["q"]);
   assert.deepEqual([member.take(), leaf.take()], [["q"], []]);
-  // Another member of the cluster chose this server, and means its own side.
+  // Another member has chosen this server, so the message is for this side of the leaf connection.
   from(hub, ["q"]);
   assert.deepEqual([member.take(), leaf.take()], [[], ["q"]]);
   account.removeRemote(near);
@@ -84,7 +84,7 @@ Deno.test("a queue group beyond a leaf connection gets a message only when no ne
   assert.equal(from(leaf, ["q"]), false);
 });
 
-Deno.test("routes are told what leaves want, once, and not what the hub or the cluster wants", () => {
+Deno.test("routes announce the interest of leaf nodes once, and not that of the hub or the cluster", () => {
   const { account, told } = world();
   const leaves = [new Link("leaf"), new Link("leaf")];
   const [first, second] = leaves.map((leaf) => wish(leaf));

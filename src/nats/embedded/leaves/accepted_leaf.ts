@@ -1,4 +1,4 @@
-/** A leaf connection that another server has dialed: it has to say who it is, and is told what it may do. */
+/** A leaf connection that the other server has dialed. It authenticates, and is told its permissions. */
 import type { Cancel } from "../../../ports/clock.ts";
 import { isOlderVersion } from "../../../protocol/nats_version.ts";
 import { type Awaitable, isLater, type Millis } from "../../../protocol/units.ts";
@@ -19,27 +19,27 @@ import { deniedInDomain, ownSubjects, Passage } from "./passage.ts";
 /** The first letter of INFO, in lower case. */
 const LETTER_I = 105;
 
-/** What such a connection asks of the port that it came by. */
+/** What an accepted connection needs from its port. */
 export interface LeafDoor {
   readonly authTimeout: Millis;
   readonly compression: LeafCompression;
   /** The oldest release that may connect; `undefined`: any. */
   readonly minVersion: string | undefined;
-  /** `undefined`: refused. */
+  /** Returns `undefined` for a refusal. */
   admission(leaf: AcceptedLeaf, connect: LeafConnect): Awaitable<Admission | undefined>;
   hello(leaf: AcceptedLeaf, welcome?: Welcome): Uint8Array;
 }
 
 export class AcceptedLeaf extends Leaf {
-  /** The challenge for nkey signatures. */
+  /** The nonce for nkey signatures. */
   readonly nonce: string;
-  /** Resolves once it is known who the other server is. */
+  /** Resolves when the other server is authenticated. */
   readonly known: Promise<void>;
   /** What the log adds if the login is refused. */
   refusalReason = "";
   readonly #door: LeafDoor;
   #permissions: Permissions | undefined;
-  /** What it has said of itself, once it is taken in. */
+  /** Its CONNECT, once it is authenticated. */
   #introduction: LeafConnect | undefined;
   /** The permissions and limits in effect, as text for comparison. */
   #rights = "";
@@ -55,7 +55,7 @@ export class AcceptedLeaf extends Leaf {
     this.known = new Promise((resolve) => this.#tellKnown = resolve);
   }
 
-  /** Serves the other server until it is gone. `greeted`: it has had its INFO. */
+  /** Serves the connection until it closes. `greeted` means that INFO has been sent. */
   async run(greeted: boolean): Promise<void> {
     this.server.log.notice(`${this} - Leafnode connection created`);
     if (!greeted) this.write(this.#door.hello(this));
@@ -123,7 +123,7 @@ export class AcceptedLeaf extends Leaf {
     return isSame ? "remote leafnode has same cluster name" : undefined;
   }
 
-  /** Its account's or its user's token may be another one now. */
+  /** Checks the login again, because the account's JWT has changed. */
   reauthorize(): void {
     if (this.#introduction === undefined || this.closed) return;
     const admission = this.#door.admission(this, this.#introduction);
@@ -188,7 +188,7 @@ export class AcceptedLeaf extends Leaf {
     return isSent;
   }
 
-  /** Answers to what it was sent may be allowed where all else is not. */
+  /** A response permission may allow a reply that the publish rules do not. */
   protected override mayHear(message: Message): boolean {
     return super.mayHear(message) ||
       (this.#permissions?.rules.responses !== undefined &&

@@ -1,4 +1,4 @@
-/** A leaf connection that this server has dialed: it says who it is, and hears what it may do. */
+/** A leaf connection that this server has dialed. It authenticates, and learns its permissions. */
 import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -9,28 +9,28 @@ import { type HubInfo, readHubInfo } from "./leaf_info.ts";
 import type { LeafLink } from "./leaf_link.ts";
 import { ownSubjects, Passage } from "./passage.ts";
 
-/** How long the other side may take to say whether it takes this server in. */
+/** How long the hub may take to accept the login. */
 const WELCOME_TIMEOUT: Millis = 10_000;
 
-/** What such a connection asks of those who have dialed it. */
+/** What a dialed connection needs from its dialer. */
 export interface LeafDial {
-  /** The account here that is connected with one there. */
+  /** The local account that is connected. */
   readonly account: Account;
   readonly isHub: boolean;
   readonly compression: LeafCompression;
   readonly denyImports: SubjectRules;
   readonly denyExports: SubjectRules;
-  /** Whether the log need not hear that it was tried once more. */
+  /** Whether this attempt is left out of the log. */
   readonly isQuiet: boolean;
-  /** The other side has said where else it can be reached. */
+  /** Called for each INFO, which may list other addresses of the hub. */
   informed(info: HubInfo): void;
-  /** The other side has taken this server in. */
+  /** Called when the hub has accepted the login. */
   welcomed(): void;
-  /** The other side has refused, and will do so again at once. */
+  /** Called after a refusal that an immediate retry would get again. */
   postpone(): void;
 }
 
-/** What the other side says when the same will happen again with the next connection. */
+/** Errors that the next connection would get too. */
 const LASTING = /Loop detected|same cluster name|minimum version/i;
 
 export class DialedLeaf extends Leaf {
@@ -48,7 +48,7 @@ export class DialedLeaf extends Leaf {
     return this.#dial.isQuiet && this.account === undefined;
   }
 
-  /** Serves the other server until it is gone. `connect`: what is said first. */
+  /** Sends `connect`, and serves the connection until it closes. */
   async run(connect: Uint8Array): Promise<void> {
     if (!this.#dial.isQuiet) this.#announce();
     this.write(connect);
@@ -73,7 +73,7 @@ export class DialedLeaf extends Leaf {
   }
 
   #welcomed({ publish, subscribe }: HubInfo): void {
-    // Of a connection that was tried quietly the log hears when it has come about.
+    // An attempt that was not logged is logged once it succeeds.
     if (this.isQuiet) this.#announce();
     this.identified();
     this.#dial.welcomed();

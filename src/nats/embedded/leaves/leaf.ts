@@ -1,4 +1,4 @@
-/** A connection between a hub and a leaf, from either side: what is wanted there, and how messages pass. */
+/** A connection between a hub and a leaf node, on either side: the exchange of interest and messages. */
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf } from "../../wire/frames.ts";
@@ -22,41 +22,41 @@ import type { LeafView } from "./leaf_table.ts";
 import { Passage } from "./passage.ts";
 import { ToldInterest } from "./told_interest.ts";
 
-/** A line that has died silently is to be found out before much is sent in vain. */
+/** The interval is short, so that a dead line is detected before much is sent into it. */
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
-/** What may be said before it is known who says it: credentials can be long. */
+/** The limits before authentication. Credentials can be long. */
 const STRANGER_LIMITS: Readonly<FrameLimits> = { maxPayload: 1 << 16, maxControlLine: 1 << 18 };
-/** Names of queue groups come on top of what clients may say in a line. */
+/** A line has queue group names in addition to what a client may send. */
 const MAX_CONTROL_LINE = 1 << 20;
-/** Changes of interest in a row after which others get a turn. */
+/** The number of interest changes after which other connections get a turn. */
 const CHANGES_PER_TURN = 1_000;
-/** Pending bytes below which nobody asks whether a line keeps up. */
+/** Below this many pending bytes, publishers are never slowed down. */
 const MUCH = 65_536;
-/** Longer than the system of a line that is not slow takes for what it is handed at once. */
+/** A write on a fast line completes within this time. */
 const QUICK_WRITE: Millis = 50;
 /** An estimate of the bytes that a message takes beyond its payload. */
 const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
 const NO_PASSAGE = new Passage();
 
-/** What a leaf connection asks of those who manage all. */
+/** What a leaf connection needs from the collection of all. */
 export interface LeafBoard {
-  /** The subject by which an account finds what it has told coming back. */
+  /** Returns the account's loop detection subject. */
   markOf(account: Account): string;
-  /** It is in its account from now on. */
+  /** Called when the connection has joined its account. */
   joined(leaf: Leaf): void;
   /** Called once, whether it had joined or not. */
   closed(leaf: Leaf): void;
 }
 
-/** What is agreed once both sides know each other. */
+/** The settings of a connection after the handshake. */
 export interface Agreement {
   readonly account: Account;
   readonly relation: "leaf" | "hub";
-  /** The cluster that a leaf is a member of; empty: of none. */
+  /** The leaf node's cluster; empty if it has none. */
   readonly cluster: string;
   readonly headers: boolean;
-  /** Bytes that the other side takes in one message. */
+  /** The peer's maximum payload, in bytes. */
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
@@ -67,7 +67,7 @@ export interface Agreement {
 export abstract class Leaf extends Session<LeafHost> implements ServerLink, LeafView {
   relation: Relation = "leaf";
   leafCluster = "";
-  /** What the other server calls itself; empty until it has. */
+  /** The peer's server name; empty until it is known. */
   remoteName = "";
   protected readonly board: LeafBoard;
   protected readonly link: LeafLink;
@@ -82,7 +82,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #incoming = NO_PASSAGE;
   #outgoing = NO_PASSAGE;
   #changes = 0;
-  /** Messages, since the line last kept up. */
+  /** The messages dropped since the line last kept up. */
   #leftOut = 0;
 
   constructor(link: LeafLink, server: LeafHost, board: LeafBoard, compression: LeafCompression) {
@@ -104,10 +104,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#told = new ToldInterest(this);
   }
 
-  /** The other server has said who it is, or what it has to say of this one. */
+  /** Handles CONNECT or INFO. */
   protected abstract introduced(parser: FrameParser): void;
 
-  /** The other side has sent `-ERR`. */
+  /** Handles `-ERR`. */
   protected abstract complained(text: string): void;
 
   get account(): Account | undefined {
@@ -172,7 +172,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#outgoing = outgoing;
     this.relation = relation;
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
-    // What a hub takes from its own clients is not for its leaves to refuse.
+    // A leaf node accepts every message that its hub has accepted.
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
     const maxPayload = Math.min(serverLimit, agreement.userLimits?.maxPayload ?? Infinity);
     this.parser.limits = { maxPayload, maxControlLine: MAX_CONTROL_LINE };
@@ -191,7 +191,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return !this.closed;
   }
 
-  /** Whether messages for a subject or pattern may come from the other side. */
+  /** Whether messages for a subject or pattern may come from the peer. */
   mayWant(subject: string): boolean {
     return subject.startsWith("$LDS.") || this.#incoming.admitsSome(subject);
   }
@@ -216,7 +216,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return true;
   }
 
-  /** What a slow line cannot take is left out: the log hears when that begins, and how much it was. */
+  /**
+   * Messages that exceed the pending limit are dropped. The log reports when that begins, and their number when it
+   * ends.
+   */
   #hasRoomFor({ size }: Message, maxPending: number): boolean {
     const { pending } = this.outbox;
     const isFull = pending + size > maxPending;
@@ -229,7 +232,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return !isFull;
   }
 
-  /** Publishers wait a moment for a line as quick as they are, but clients of one side never for a line that is slow. */
+  /** Publishers are slowed down for a fast line only. A slow line must not hold up local clients. */
   get #keepsUp(): boolean {
     const { writingSince } = this.outbox;
     return writingSince === 0 || this.server.clock.now() - writingSince < QUICK_WRITE;
@@ -286,19 +289,19 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.server.delivery.fromServer(this, account.name, interested, sent, message.queues);
   }
 
-  /** Whether a message may come from the other side. */
+  /** Whether the peer may send this message. */
   protected mayHear(message: Message): boolean {
     return this.#incoming.admits(message);
   }
 
-  /** The other side wants something, or wants it no more. */
+  /** Handles LS+ and LS-. */
   #change(parser: FrameParser): void {
     const { account } = this;
     if (account === undefined) return this.refuse();
     this.acted();
     const subject = token(parser, 0);
     const queue = parser.tokenCount > 1 ? token(parser, 1) : undefined;
-    // Clients here ask this server about themselves.
+    // Each server replies to its own clients' user info requests.
     if (subject === USER_INFO) return;
     if (parser.verb === Verb.LeafUnsubscribe) this.#wanted.remove(account, subject, queue);
     else {
@@ -317,7 +320,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.waitFor(new Promise((resolve) => this.server.clock.soon(resolve)));
   }
 
-  /** What this side has told comes back: messages would go round for ever. */
+  /** This server's own interest has come back, so messages would circulate for ever. */
   protected foundLoop(account: Account): void {
     this.fail(
       `Loop detected for leafnode account=${quoted(account.name)}. Delaying attempt to reconnect for 30s`,

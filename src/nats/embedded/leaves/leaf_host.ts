@@ -1,4 +1,4 @@
-/** What leaf connections ask of their own server. */
+/** What leaf connections need from their server. */
 import type { Account, Delivery } from "../delivery/mod.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import type { LimitedLog } from "../../../ports/limited_log.ts";
@@ -15,16 +15,15 @@ export interface LeafHost extends SessionHost {
   readonly random: Random;
   readonly delivery: Delivery;
   readonly measures: MeasuredAnswers;
-  /** Hears of those who do what they may not. */
+  /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   /** Whether clients may use headers. */
   readonly headers: boolean;
   readonly cluster: ClusterView;
-  /** The account of a name; the global one for `undefined`. */
+  /** Returns the named account, or the global one for `undefined`. */
   accountOf(name: string | undefined): Account;
-  /** Clients here may reach others than before. */
+  /** Called when a new connection may have made more subscribers reachable. */
   routeAdded(): void;
-  /** The next number for a connection, whatever its kind. */
   nextConnectionId(): number;
   uniqueId(): string;
 }

@@ -5,31 +5,31 @@
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
 
-/** What a hub says of itself. */
+/** A hub's INFO. */
 export interface HubInfo {
-  /** Its name, or its id where it says none. */
+  /** The server's name, or its id if it has none. */
   readonly serverName: string;
   readonly headers: boolean;
   readonly tlsRequired: boolean;
   /** Its compression mode; empty if it names none. */
   readonly compression: string;
   readonly nonce: string;
-  /** Bytes; `Infinity` where it says nothing. */
+  /** Bytes; `Infinity` if INFO has no limit. */
   readonly maxPayload: number;
   /** `host:port` of the leaf ports of its cluster. */
   readonly leafUrls: readonly string[];
-  /** Whether it was said at a port for leaves. */
+  /** Whether the INFO comes from a leaf port. */
   readonly forLeaves: boolean;
-  /** Whether it knows who this leaf is, and what it may do. */
+  /** Whether this INFO confirms the login and carries the permissions. */
   readonly isWelcome: boolean;
-  /** Whether it will say so. */
+  /** Whether such an INFO will follow CONNECT. */
   readonly willWelcome: boolean;
-  /** What may be sent there, and what may be wanted from there. */
+  /** The permissions of this leaf node at the hub. */
   readonly publish: SubjectRules;
   readonly subscribe: SubjectRules;
 }
 
-/** What a leaf says of itself. */
+/** A leaf node's CONNECT. */
 export interface LeafConnect {
   readonly user: string;
   readonly password: string;
@@ -40,30 +40,30 @@ export interface LeafConnect {
   readonly serverName: string;
   readonly version: string;
   readonly headers: boolean;
-  /** Whether it wants to be the hub. */
+  /** Whether it acts as the hub. */
   readonly isHub: boolean;
-  /** The cluster that it is a member of; empty: of none. */
+  /** Its cluster; empty if it has none. */
   readonly cluster: string;
-  /** Subjects that it does not want to be sent. */
+  /** Subjects that must not be sent to it. */
   readonly denied: readonly string[];
-  /** Only clients say it: they are at the wrong port. */
+  /** Only clients send this, so it reveals a connection to the wrong port. */
   readonly lang: string;
   readonly gateway: string;
 }
 
-/** This server, as hubs and leaves are told. */
+/** This server's description for hubs and leaf nodes. */
 export interface OwnLeafInfo {
   readonly serverId: string;
   readonly serverName: string;
   readonly version: string;
   readonly headers: boolean;
   readonly cluster: string | undefined;
-  /** The name of its JetStream; empty: it has none. */
+  /** The JetStream domain; empty if there is none. */
   readonly domain: string;
   readonly jetstream: boolean;
 }
 
-/** Where leaves connect. */
+/** The leaf port's part of INFO. */
 export interface LeafPortInfo {
   readonly host: string;
   readonly port: number;
@@ -74,7 +74,7 @@ export interface LeafPortInfo {
   readonly compression: string | undefined;
 }
 
-/** What a leaf is told once it is known. */
+/** What an authenticated leaf node is told. */
 export interface Welcome {
   readonly account: string;
   readonly rules: PermissionRules | undefined;
@@ -119,7 +119,7 @@ export function hubInfoLine(
   return encoder.encode(`INFO ${JSON.stringify(info)}\r\n`);
 }
 
-/** Reads INFO's JSON; `undefined` when it is none. */
+/** Parses INFO. Returns `undefined` if it is not a JSON object. */
 export function readHubInfo(json: Uint8Array): HubInfo | undefined {
   const raw = readFields(json);
   if (raw === undefined) return undefined;
@@ -146,7 +146,7 @@ export function compressionInfoLine({ serverId, serverName, version }: OwnLeafIn
   return encoder.encode(`INFO ${JSON.stringify(info)}\r\n`);
 }
 
-/** What a leaf says besides its credentials. */
+/** The options and credentials in CONNECT. */
 export interface LeafRequest {
   readonly isHub: boolean;
   readonly denied: readonly string[];
@@ -171,7 +171,7 @@ export function leafConnectLine(own: OwnLeafInfo, { isHub, denied, credentials }
   return encoder.encode(`CONNECT ${JSON.stringify(connect)}\r\n`);
 }
 
-/** Reads CONNECT's JSON; `undefined` when it is none. */
+/** Parses CONNECT. Returns `undefined` if it is not a JSON object. */
 export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
   const raw = readFields(json);
   if (raw === undefined) return undefined;

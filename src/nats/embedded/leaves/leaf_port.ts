@@ -1,4 +1,4 @@
-/** The port for leaf nodes: lets other servers in, and knows who they are. */
+/** The port for leaf nodes: accepts and authenticates other servers. */
 import { LimitedLog } from "../../../ports/limited_log.ts";
 import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -18,7 +18,7 @@ import { LeafLink } from "./leaf_link.ts";
 const AUTH_TIMEOUT: Millis = 2_000;
 /** How long to wait before accepting again after a failure. */
 const ACCEPT_PAUSE: Millis = 100;
-/** Connections that have not said who they are; more are not accepted. */
+/** The limit on unauthenticated connections. */
 const MAX_STRANGERS = 256;
 const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
   'add them to its remote, or set "authorization" in "leafnodes" on this server';
@@ -30,7 +30,7 @@ export class LeafPortFailed extends NetworkFailed {}
 
 export interface LeafPortParts {
   readonly listener: Listener;
-  /** This machine's, for a port that is open on all of them. */
+  /** This machine's addresses, for a port that listens on all of them. */
   readonly localAddresses: readonly string[];
   authorizationOf(options: LeafPortOptions, type: "LEAFNODE" | "LEAFNODE_WS"): Gate;
   own(): OwnLeafInfo;
@@ -51,7 +51,7 @@ export class LeafPort implements LeafDoor {
   readonly #board: LeafBoard;
   readonly #parts: LeafPortParts;
   readonly #refusals: LimitedLog;
-  /** Connections of those who have not said who they are. */
+  /** The connections that are not authenticated yet. */
   readonly #strangers = new Set<Connection>();
   #options: LeafPortOptions;
   #authorization: Gate;
@@ -73,7 +73,7 @@ export class LeafPort implements LeafDoor {
     return this.#parts.listener.address;
   }
 
-  /** The same as `host:port`, from afar. */
+  /** The `host:port` addresses at which leaf nodes reach the port. */
   get urls(): readonly string[] {
     const { host, advertise = "" } = this.#options;
     const { localAddresses } = this.#parts;
@@ -102,7 +102,7 @@ export class LeafPort implements LeafDoor {
     void this.#welcome(connection);
   }
 
-  /** Takes no new leaves. */
+  /** Stops accepting. */
   stop(): void {
     this.#parts.listener.close();
   }
@@ -136,7 +136,7 @@ export class LeafPort implements LeafDoor {
     });
   }
 
-  /** Tells a leaf what it may have to know anew. */
+  /** Sends the current INFO to a leaf node. */
   tell(leaf: AcceptedLeaf): void {
     leaf.write(this.hello(leaf));
   }

@@ -1,4 +1,4 @@
-/** What the port for leaf nodes answers, takes and refuses, line by line. */
+/** The leaf port at the level of protocol lines. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../../../../tests/support/deadline.ts";
@@ -11,7 +11,7 @@ import type { AuthorizationOptions, EmbeddedNatsOptions, NatsServer } from "../m
 
 const connect = (more: object = {}) => `CONNECT ${JSON.stringify({ name: "edge", headers: true, ...more })}\r\n`;
 
-/** A leaf made of bytes that has said who it is, and what it was told then: the lines without the loop's mark. */
+/** Connects a raw leaf node. Returns it with the lines that it got, except the loop detection subject. */
 async function joined(server: NatsServer, more: object = {}): Promise<{ leaf: RawNatsClient; told: string[] }> {
   const leaf = await RawNatsClient.connect(leafPort(server));
   return { leaf, told: linesOf(await leaf.ask(connect(more))) };
@@ -31,7 +31,7 @@ async function close(...clients: RawNatsClient[]): Promise<void> {
   await Promise.all(clients.map((one) => one.close()));
 }
 
-Deno.test("a leaf is told what is wanted: plain subjects once, groups with their members, its own wishes not at all", async () => {
+Deno.test("a leaf node is told plain interest once and queue groups with their weight, but not its own interest", async () => {
   await withEmbedded(hubOptions(), async (server) => {
     const one = await client(server);
     await one.ask("SUB foo 1\r\nSUB foo 2\r\nSUB bar q 3\r\n");
@@ -48,7 +48,7 @@ Deno.test("a leaf is told what is wanted: plain subjects once, groups with their
   });
 });
 
-Deno.test("messages cross with headers, replies and the groups that they are for", async () => {
+Deno.test("messages cross with their headers, reply subjects and queue groups", async () => {
   await withEmbedded(hubOptions(), async (server) => {
     const [one, { leaf }] = await Promise.all([client(server), joined(server)]);
     await leaf.ask("LS+ down\r\nLS+ down q 1\r\n");
@@ -65,7 +65,7 @@ Deno.test("messages cross with headers, replies and the groups that they are for
   });
 });
 
-Deno.test("JetStream's own subjects stay on their side, whatever is subscribed to", async () => {
+Deno.test("JetStream subjects without a domain do not cross, whatever is subscribed to", async () => {
   await withEmbedded(hubOptions(), async (server) => {
     const [one, { leaf }] = await Promise.all([client(server), joined(server)]);
     assert.deepEqual(linesOf(await leaf.ask("LS+ >\r\nLS+ $JS.API.>\r\n")), []);
@@ -73,13 +73,13 @@ Deno.test("JetStream's own subjects stay on their side, whatever is subscribed t
     assert.deepEqual(linesOf(await leaf.ask("LMSG $KV.b.k 0\r\n\r\n")), ["LS+ $JS.edge.API.INFO", "LS+ r"]);
     await one.ask("UNSUB 1\r\nPUB $KV.a 0\r\n\r\nPUB a 0\r\n\r\n");
     assert.deepEqual(linesOf(await leaf.ask("")), ["LMSG a 0"]);
-    // So that JetStream clients learn at once that there is none.
+    // A JetStream client learns at once that there is no JetStream.
     assert.match(await one.ask("PUB $JS.API.INFO r 0\r\n\r\n"), /^HMSG r 4 16 16\r\nNATS\/1\.0 503/);
     await close(one, leaf);
   });
 });
 
-Deno.test("a leaf's user limits what it passes on, in both directions", async () => {
+Deno.test("the permissions of a leaf node's user apply in both directions", async () => {
   const rules = { publish: { allow: ["up.>"], deny: ["up.secret"] }, subscribe: { allow: ["down.*"] } };
   const authorization = { users: [{ user: "u", password: "p", permissions: rules }] };
   await withEmbedded(hubOptions({ authorization }), async (server) => {
@@ -129,7 +129,7 @@ Deno.test("a reply subject carries the shown subject only if that differs from t
   });
 });
 
-Deno.test("a leaf that comes again takes the place of its old connection; one that hears itself is sent away", async () => {
+Deno.test("a reconnect replaces the old connection, and a loop is refused", async () => {
   await withEmbedded(hubOptions(), async (server) => {
     const first = await joined(server);
     const second = await joined(server);
@@ -143,7 +143,7 @@ Deno.test("a leaf that comes again takes the place of its old connection; one th
   });
 });
 
-Deno.test("a leaf that takes nothing keeps nobody waiting: what is too much for its line is left out", async () => {
+Deno.test("a leaf node that does not read blocks no publisher; messages beyond the limit are dropped", async () => {
   const log = new RecordingLog();
   await withEmbedded({ ...hubOptions(), maxPending: 1 << 20, writeDeadline: 600_000 }, async (server) => {
     const [publisher, listener] = await Promise.all([client(server), client(server)]);
@@ -152,7 +152,7 @@ Deno.test("a leaf that takes nothing keeps nobody waiting: what is too much for 
     await leaf.write(new TextEncoder().encode(`${connect()}LS+ news\r\n`));
     await eventually(() => server.leaves.list()[0]?.interests.length || undefined, "the wish");
     const message = `PUB news 100000\r\n${"x".repeat(100_000)}\r\n`;
-    // More than two sockets hold.
+    // This is more than the two socket buffers hold.
     for (let i = 0; i < 300; i++) await publisher.ask(message);
     const heard = await listener.ask("");
     assert.equal(heard.split("MSG news 1 100000").length - 1, 300);
@@ -166,7 +166,7 @@ const strict: Partial<EmbeddedNatsOptions> = hubOptions({
   ...{ authorization: { users: [{ user: "u", password: "p" }] }, minVersion: "2.9.10" },
 });
 
-Deno.test("who may not be a leaf is told why", async (t) => {
+Deno.test("a refused leaf node is told why", async (t) => {
   await withEmbedded({ cluster: { name: "c1", host: "127.0.0.1", port: 0 }, ...strict }, async (server) => {
     const known = { version: "2.9.10", user: "u", pass: "p" };
     const cases: readonly (readonly [string, string])[] = [
@@ -231,7 +231,7 @@ const line = fc.tuple(verb, fc.array(word, { maxLength: 6 }), fc.constantFrom("\
   .map(([verb, words, end]) => [verb, ...words].join(" ") + end);
 const known = fc.constantFrom(connect(), "LS+ fuzz.>\r\n", "LS+ fuzz q 3\r\n", "LMSG fuzz | q 2\r\nhi\r\n");
 
-Deno.test("whatever comes on the leaf port, the server lives, and forgets what a leaf wanted that is gone", async () => {
+Deno.test("no input on the leaf port crashes the server or leaves interest behind", async () => {
   await withEmbedded(hubOptions(), async (server) => {
     await fc.assert(
       fc.asyncProperty(fc.boolean(), fc.array(fc.oneof(line, known), { maxLength: 8 }), async (isKnown, lines) => {

@@ -1,4 +1,4 @@
-/** What the rest of the server knows of its leaf connections: enough for totals and monitoring. */
+/** The leaf connections as the rest of the server sees them. */
 import type { Address, Connection } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafNodeOptions } from "../embedded_nats_options.ts";
@@ -7,14 +7,14 @@ import type { Interest } from "../subjects/mod.ts";
 /** One connection as monitoring shows it. */
 export interface LeafView {
   readonly id: number;
-  /** What the other server calls itself. */
+  /** The peer's server name. */
   readonly remoteName: string;
-  /** What the other server is to this one. */
+  /** The peer's role. */
   readonly relation: string;
   readonly accountName: string;
   readonly host: string;
   readonly port: number;
-  /** 0 before the first answer to a ping. */
+  /** 0 before the first reply to a ping. */
   readonly roundTrip: Millis;
   /** The S2 mode or the WebSocket extension that this side writes with; empty if there is none. */
   readonly compression: string;
@@ -22,32 +22,32 @@ export interface LeafView {
   readonly outMessages: number;
   readonly inBytes: number;
   readonly outBytes: number;
-  /** What the other server wants. */
+  /** The peer's interest. */
   readonly interests: readonly Interest[];
   close(reason: string, flush: boolean): void;
 }
 
 export interface LeafTable {
   list(): readonly LeafView[];
-  /** Messages and bytes of connections that are gone. */
+  /** The traffic of closed connections. */
   readonly past: { inMessages: number; outMessages: number; inBytes: number; outBytes: number };
-  /** Where leaves connect; `undefined` when they cannot. */
+  /** The address of the leaf port, if there is one. */
   readonly address: Address | undefined;
-  /** The same as `host:port` for the rest of the cluster to pass on. */
+  /** The `host:port` addresses that the cluster advertises for this port. */
   readonly urls: readonly string[];
   /** Takes over a connection that has asked the WebSocket port for `/leafnode`. Closes it without a leaf port. */
   acceptWebSocket(connection: Connection): void;
-  /** Other servers of the cluster have come or gone. */
+  /** Called when servers have joined or left the cluster. */
   clusterChanged(): void;
-  /** Has the log name the port. */
+  /** Logs the address of the port. */
   announce(): void;
-  /** Takes over what of its options can change while it runs. */
+  /** Applies the options that can change at run time. */
   reload(options: LeafNodeOptions): void;
-  /** Looks again at who may be a leaf in an account. */
+  /** Checks the logins of an account's leaf nodes again. */
   reauthorize(account: string): void;
-  /** An account has come to its end. */
+  /** Closes the leaf connections of an expired account. */
   expire(account: string): void;
-  /** Takes no new leaves. */
+  /** Stops accepting leaf nodes. */
   lameDuck(): void;
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
-/** Addresses of other servers' ports for leaf nodes. */
+/** The URLs of hubs. */
 import { hostPort } from "../../../protocol/addresses.ts";
 
-/** Where leaves connect unless told otherwise. */
+/** The default leaf port. */
 const USUAL_PORT = 7422;
 const WEB_PORTS: ReadonlyMap<string, number> = new Map([["ws:", 80], ["wss:", 443]]);
 /** A WebSocket request whose path ends in this comes from a leaf node. */
@@ -20,7 +20,7 @@ export interface LeafUrl {
   readonly webSocketPath?: string;
 }
 
-/** A hub as it stands in a configuration: `nats-leaf://[user:password@]host[:port]`. Throws RangeError when it is none. */
+/** Parses a configured URL, such as `nats-leaf://[user:password@]host[:port]`. Throws RangeError if it is invalid. */
 export function parseLeafUrl(text: string): LeafUrl {
   const url = urlOf(text.includes("://") ? text : `nats-leaf://${text}`);
   if (url === undefined) {
@@ -37,13 +37,13 @@ export function parseLeafUrl(text: string): LeafUrl {
   };
 }
 
-/** `host:port` as a hub tells it; `undefined` when it is none. */
+/** Parses a `host:port` that a hub advertises. Returns `undefined` if it is invalid. */
 export function parseLeafAddress(text: string): LeafUrl | undefined {
   const url = urlOf(`nats-leaf://${text}`);
   return url === undefined ? undefined : { ...addressIn(url), user: undefined, password: undefined, tls: false };
 }
 
-/** `host:port`, as log lines and comparisons want it. */
+/** Returns `host:port`. */
 export function nameOf({ host, port }: LeafUrl): string {
   return hostPort(host, port);
 }

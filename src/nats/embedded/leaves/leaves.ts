@@ -1,4 +1,4 @@
-/** All leaf connections of this server: those of its own leaves, and those to the hubs that it is a leaf of. */
+/** All leaf connections of this server, accepted and dialed. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Address, Connection, Listener } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -17,7 +17,6 @@ import { RemoteHub } from "./remote_hub.ts";
 
 const REPORTS = { first: 3_600, again: 3_600 };
 
-/** What is said of this server, and who may connect. */
 export interface LeavesParts {
   readonly jetstream: boolean;
   readonly domain: string;
@@ -25,7 +24,7 @@ export interface LeavesParts {
   readonly authorizationOf: LeafPortParts["authorizationOf"];
 }
 
-/** Throws RangeError for a remote that is no URL. */
+/** Throws RangeError for a remote with an invalid URL. */
 export function checkLeafNodes({ remotes = [] }: LeafNodeOptions): void {
   for (const { urls } of remotes) for (const url of urls) parseLeafUrl(url);
 }
@@ -36,7 +35,7 @@ export class Leaves implements LeafTable, LeafBoard {
   readonly #host: LeafHost;
   readonly #parts: LeavesParts;
   readonly #port: LeafPort | undefined;
-  /** Those that are in an account. */
+  /** The connections that have joined an account. */
   readonly #leaves = new Set<Leaf>();
   readonly #marks = new WeakMap<Account, string>();
   readonly #endWatch: Cancel;
@@ -44,7 +43,7 @@ export class Leaves implements LeafTable, LeafBoard {
   #clusterName: string | undefined;
   #isClosed = false;
 
-  /** `listener`: needed where the options have a port. */
+  /** `listener` is required if the options have a port. */
   constructor(options: LeafNodeOptions, host: LeafHost, parts: LeavesParts, listener: Listener | undefined) {
     this.#options = options;
     this.#host = host;
@@ -65,7 +64,9 @@ export class Leaves implements LeafTable, LeafBoard {
     return this.#port === undefined || this.#options.port?.noAdvertise === true ? [] : this.#port.urls;
   }
 
-  /** Leaf nodes are told where else they can go, and hubs of which cluster this server is: once, with a new connection. */
+  /**
+   * Sends the new addresses to leaf nodes. Hubs learn a new cluster name only from CONNECT, so they are dialed again.
+   */
   clusterChanged(): void {
     const { name } = this.#host.cluster;
     for (const leaf of [...this.#leaves]) if (leaf instanceof AcceptedLeaf) this.#port!.tell(leaf);
@@ -101,7 +102,7 @@ export class Leaves implements LeafTable, LeafBoard {
     hub.start();
   }
 
-  /** Connections whose options are others now are made anew. */
+  /** Reconnects the connections whose options have changed. */
   reload(options: LeafNodeOptions): void {
     const before = this.#options;
     this.#options = options;
@@ -140,7 +141,7 @@ export class Leaves implements LeafTable, LeafBoard {
     this.#port?.stop();
   }
 
-  /** What was sent before still goes out, for a second at most. Idempotent. */
+  /** Pending output is flushed for a second at most. Idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -157,7 +158,7 @@ export class Leaves implements LeafTable, LeafBoard {
     return mark;
   }
 
-  /** Another connection of the same server to the same account is one that it has given up. */
+  /** An older connection from the same server to the same account is stale, and is replaced. */
   joined(leaf: Leaf): void {
     if (leaf instanceof AcceptedLeaf && leaf.remoteName !== "") {
       const { remoteName, account, leafCluster } = leaf;

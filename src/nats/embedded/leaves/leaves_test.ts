@@ -15,7 +15,7 @@ import {
 } from "../../../../tests/support/mesh.ts";
 import type { EmbeddedNatsOptions, NatsServer } from "../mod.ts";
 
-/** A hub and a leaf of it that know each other. */
+/** Runs a test with a connected hub and leaf node. */
 async function withLeaf(
   test: (hub: NatsServer, leaf: NatsServer) => Promise<void>,
   { hub = hubOptions(), leaf = {} }: { hub?: Partial<EmbeddedNatsOptions>; leaf?: Partial<EmbeddedNatsOptions> } = {},
@@ -28,7 +28,7 @@ async function withLeaf(
   });
 }
 
-Deno.test("a hub and its leaf hear and answer each other, once", async () => {
+Deno.test("a hub and its leaf node exchange messages and requests exactly once", async () => {
   await withLeaf(async (hub, leaf) => {
     const [above, below] = [hub.openBus("above"), leaf.openBus("below")];
     const [heardAbove, heardBelow] = [gather(above, "news.*"), gather(below, "news.*")];
@@ -48,7 +48,7 @@ Deno.test("a hub and its leaf hear and answer each other, once", async () => {
   });
 });
 
-Deno.test("a request across a leaf connection that nobody answers is told so at once", async () => {
+Deno.test("a request without responders fails at once across a leaf connection", async () => {
   await withLeaf(async (hub, leaf) => {
     const [above, below] = [hub.openBus("above"), leaf.openBus("below")];
     const service = serve(below, "service", "here");
@@ -61,7 +61,7 @@ Deno.test("a request across a leaf connection that nobody answers is told so at 
   });
 });
 
-Deno.test("two clusters, one the hub of the other, hear everything once, whichever members are connected", async () => {
+Deno.test("two clusters joined as hub and leaf get every message once, whichever members are connected", async () => {
   const offices = await Promise.all(
     [1, 2].map((each) => startMember(`office${each}`, [], { name: "office" }, hubOptions())),
   );
@@ -84,7 +84,7 @@ Deno.test("two clusters, one the hub of the other, hear everything once, whichev
   }
 });
 
-Deno.test("members of a cluster without a configured name hear each other once, however late they agree on one", async () => {
+Deno.test("members of a cluster without a configured name get each message once, however late they agree on a name", async () => {
   const office = await startEmbedded(hubOptions());
   const start = (name: string, routes: readonly number[]) => {
     const urls = routes.map((port) => `nats-route://127.0.0.1:${port}`);
@@ -109,7 +109,7 @@ Deno.test("members of a cluster without a configured name hear each other once, 
   }
 });
 
-Deno.test("a leaf whose hub is gone goes to another server of its cluster", async () => {
+Deno.test("a leaf node fails over to another server of its hub's cluster", async () => {
   const office1 = await startMember("office1", [], {}, hubOptions());
   const office2 = await startMember("office2", [routePort(office1)], {}, hubOptions());
   const shop = await startEmbedded(leafOptions(leafPort(office1)));
@@ -123,7 +123,7 @@ Deno.test("a leaf whose hub is gone goes to another server of its cluster", asyn
   }
 });
 
-Deno.test("what is too large for the hub is left out, and costs neither the line nor what follows", async () => {
+Deno.test("a message too large for the hub is dropped without affecting the connection or later messages", async () => {
   await withLeaf(async (hub, leaf) => {
     const [above, below] = [hub.openBus("above"), leaf.openBus("below")];
     const heard = gather(above, "news");
@@ -136,7 +136,7 @@ Deno.test("what is too large for the hub is left out, and costs neither the line
   }, { hub: { ...hubOptions(), maxPayload: 100 } });
 });
 
-Deno.test("a hub has so many leaf nodes in an account as that may have", async () => {
+Deno.test("a hub enforces an account's limit on leaf nodes", async () => {
   const accounts = [{ name: "A", maxLeafNodes: 1 }];
   await withEmbedded({ ...hubOptions({ account: "A" }), accounts }, async (hub) => {
     const [first, second] = await Promise.all(
@@ -152,7 +152,7 @@ Deno.test("a hub has so many leaf nodes in an account as that may have", async (
   });
 });
 
-Deno.test("a server that ends leaves nobody behind who has not said who it is, on either side", async () => {
+Deno.test("a server that stops closes its unauthenticated connections, on either side", async () => {
   const silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const leaf = await startEmbedded(leafOptions((silent.addr as Deno.NetAddr).port));
   const dialed = await silent.accept();

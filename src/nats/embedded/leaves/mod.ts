@@ -1,7 +1,7 @@
 /**
- * Leaf nodes: servers that connect to a hub as a client would, and pass on what their own clients want and say.
- * Knows both sides of the leaf protocol; the server is asked through `leaf_host.ts`.
- * Must not know: clients, members of the cluster, or monitoring pages.
+ * Leaf nodes: servers that connect to a hub as a client would, and forward their clients' interest and messages.
+ * Knows both sides of the leaf protocol, and reaches the server through `leaf_host.ts`.
+ * Must not know clients, routes or monitoring pages.
  */
 export type { LeafHost } from "./leaf_host.ts";
 export { LeafPortFailed, listenForLeaves } from "./leaf_port.ts";

@@ -1,4 +1,4 @@
-/** Which messages may cross a leaf connection in one direction. Subjects hold one character a byte. */
+/** The subjects that may cross a leaf connection in one direction. Strings have one character per byte. */
 import { hasWildcard, matches, overlap } from "../../../protocol/subjects.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { SubjectRules } from "../embedded_nats_options.ts";
@@ -6,20 +6,20 @@ import type { Message } from "../message.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import { covers, JETSTREAM_API, splitEntry, wireEntries } from "../subjects/mod.ts";
 
-/** Subjects whose answer is remembered. */
+/** The number of cached results. */
 const MAX_REMEMBERED = 256;
 const DOLLAR = 0x24;
 const UNDERSCORE = 0x5f;
 const LETTER_S = 0x53;
 
-/** JetStream of two servers under the same subjects: each side keeps to its own, and asks for the other by its domain. */
+/** Each side uses these subjects for its own JetStream, and addresses the other's by its domain. */
 const OWN_JETSTREAM: readonly string[] = ["$JS.API.>", "$KV.>", "$OBJ.>"];
-/** What nodes of a streaming cluster find and tell each other. Members of a cluster of servers do so by its routes. */
+/** The Raft subjects of a streaming cluster. The members of a NATS cluster exchange them over routes. */
 const OWN_NODES: readonly string[] = ["n.>", "who", "join", "bootstrap"].map((each) => `_STAN.raft.*.${each}`);
 
 /**
- * What each side keeps to itself. Clusters on both sides may have the same id, as nobody has to choose one: they would become one
- * cluster, or refuse each other.
+ * Returns the subjects that never cross. The streaming clusters on both sides may have the same default id, and would
+ * otherwise merge or refuse each other.
  */
 export function ownSubjects({ name }: Pick<ClusterView, "name">): readonly string[] {
   return name === undefined ? OWN_JETSTREAM : [...OWN_JETSTREAM, ...OWN_NODES];
@@ -39,14 +39,18 @@ export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: st
 export class Passage {
   readonly #allow: readonly string[];
   readonly #deny: readonly string[];
-  /** Whether all that is denied begins with `$` or `_S`, and nothing has to be allowed: then most messages need no look. */
+  /**
+   * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
+   */
   readonly #isOpen: boolean;
   readonly #answers = new Map<string, boolean>();
   readonly #last = new Uint8Array(256);
   #lastLength = -1;
   #lastAnswer = false;
 
-  /** An entry that names a queue group, `subject queue`, is of no use between servers: it allows nothing, and denies all. */
+  /**
+   * Queue groups cannot be enforced between servers, so `subject queue` allows nothing and denies the whole subject.
+   */
   constructor(...rules: readonly SubjectRules[]) {
     const allow = rules.flatMap((each) => wireEntries(each.allow)).map(splitEntry);
     this.#allow = allow.filter(({ queue }) => queue === undefined).map(({ subject }) => subject);
@@ -55,7 +59,7 @@ export class Passage {
     this.#isOpen = allow.length === 0 && this.#deny.every((entry) => /^(\$|_S)/.test(entry));
   }
 
-  /** Whether a message may pass, by its subject. */
+  /** Whether the message's subject is allowed. */
   admits(message: Message): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     const first = buffer[subjectStart];
@@ -72,7 +76,7 @@ export class Passage {
     return answer;
   }
 
-  /** Whether some message may pass that a subject or pattern stands for. */
+  /** Whether any subject that matches the pattern is allowed. */
   admitsSome(pattern: string): boolean {
     if (!hasWildcard(pattern)) return this.#admitsSubject(pattern);
     return (this.#allow.length === 0 || this.#allow.some((entry) => overlap(entry, pattern))) &&

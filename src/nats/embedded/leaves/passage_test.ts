@@ -7,7 +7,7 @@ function messageOn(subject: string): Message {
   return { buffer, subjectStart: 0, subjectEnd: buffer.length, subjectText: subject } as unknown as Message;
 }
 
-Deno.test("what a side has for itself does not cross the line: nodes of a cluster are heard by its members alone", () => {
+Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () => {
   const passed = (name: string | undefined) => {
     const passage = new Passage({ deny: ownSubjects({ name }) });
     const subjects = [
@@ -27,6 +27,6 @@ Deno.test("what a side has for itself does not cross the line: nodes of a cluste
   const always = ["_INBOX.x", "orders"];
   assert.deepEqual(passed("office"), ["$JS.shop.API.INFO", ...always]);
   assert.deepEqual(passed(undefined), ["$JS.shop.API.INFO", "_STAN.raft.c.n.a.d", "_STAN.raft.c.who", ...always]);
-  // Orders to a cluster may come from afar.
+  // Admin commands may cross.
   assert.ok(new Passage({ deny: ownSubjects({ name: "office" }) }).admits(messageOn("_STAN.raft.c.node.remove")));
 });

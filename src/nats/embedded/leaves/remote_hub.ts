@@ -1,4 +1,4 @@
-/** One hub that this server is a leaf of: dialed until it is reached, and again when it is lost, ever more rarely. */
+/** Keeps a connection to one hub, and reconnects with exponential backoff. */
 import type { Cancel } from "../../../ports/clock.ts";
 import { NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -12,14 +12,14 @@ import { type HubInfo, leafConnectLine, type OwnLeafInfo } from "./leaf_info.ts"
 import { type LeafUrl, nameOf, parseLeafAddress, parseLeafUrl } from "./leaf_urls.ts";
 
 const RECONNECT_DELAY: Millis = 1_000;
-/** By how much the wait grows with failures in a row: a hub that is back is to be found soon, however long it was away. */
+/** The largest backoff factor. It is small, so that a hub is found soon after a long outage. */
 const MAX_GROWTH = 8;
-/** When a connection would fail again for the same reason. */
+/** The delay after a refusal that would repeat. */
 const LONG_DELAY: Millis = 30_000;
-/** Addresses that are remembered beside the configured ones. */
+/** The limit on discovered addresses. */
 const MAX_HEARD_OF = 64;
 
-/** What does not change from hub to hub. */
+/** The settings that all remotes share. */
 export interface DialingParts {
   readonly reconnectDelay?: Millis | undefined;
   readonly reportFailures: { readonly first: number; readonly again: number };
@@ -32,10 +32,10 @@ export class RemoteHub {
   readonly #board: LeafBoard;
   readonly #parts: DialingParts;
   readonly #urls: readonly LeafUrl[];
-  /** Of the hub's cluster, as it tells. */
+  /** The addresses that the hub advertises for its cluster. */
   #heardOf: readonly LeafUrl[] = [];
   #next = 0;
-  /** Attempts in a row, since it last was a leaf there. */
+  /** The attempts since the last successful login. */
   #attempts = 0;
   #wasReached = false;
   #mustWait = false;
@@ -45,7 +45,7 @@ export class RemoteHub {
   #session: DialedLeaf | undefined;
   #isStopped = false;
 
-  /** Throws RangeError for what is no URL. */
+  /** Throws RangeError for an invalid URL. */
   constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafBoard, parts: DialingParts) {
     this.options = options;
     this.#host = host;
@@ -55,12 +55,12 @@ export class RemoteHub {
     if (options.inOrder !== true) this.#next = host.random.below(Math.max(this.#urls.length, 1));
   }
 
-  /** Dials now, and for ever. */
+  /** Dials until it is stopped. */
   start(): void {
     void this.#pursue();
   }
 
-  /** Connects again at once: this server is not what it was. */
+  /** Reconnects at once, because what CONNECT says of this server has changed. */
   renew(): void {
     this.#mustHurry = this.#session !== undefined;
     this.#session?.close("Client Closed", true);
@@ -101,7 +101,7 @@ export class RemoteHub {
     else log.error(line);
   }
 
-  /** Whether the attempt at hand need not be heard of: nobody would read thousands of them. */
+  /** Whether the current attempt is left out of the log, which would otherwise get thousands of lines. */
   get #isQuiet(): boolean {
     const { first, again } = this.#parts.reportFailures;
     return this.#attempts > 1 && this.#attempts % (this.#wasReached ? again : first) !== 0;
@@ -111,7 +111,7 @@ export class RemoteHub {
     const { clock, random } = this.#host;
     const delay = this.#parts.reconnectDelay ?? RECONNECT_DELAY;
     const growth = Math.min(2 ** Math.max(this.#attempts - 1, 0), MAX_GROWTH);
-    // Leaves that have lost a hub together do not come back together.
+    // Jitter keeps the leaf nodes of a lost hub from reconnecting together.
     const wait = this.#mustHurry
       ? 0
       : this.#mustWait

@@ -1,4 +1,4 @@
-/** Dialing a hub over hours and days, in time that the test owns. */
+/** Dialing a hub over hours and days of virtual time. */
 import assert from "node:assert/strict";
 import { bytes, gather } from "../../../../tests/support/mesh.ts";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
@@ -16,7 +16,7 @@ class World {
   readonly log = new RecordingLog();
   #seed = 0;
 
-  /** What stands in the log of who does not debug. */
+  /** The log without debug lines. */
   get lines(): readonly string[] {
     return this.log.lines.filter((line) => !line.startsWith("DBG"));
   }
@@ -51,7 +51,7 @@ class World {
   }
 }
 
-Deno.test("a day without the hub: a few lines in the log, nothing kept, the local side goes on, and then it is found", async () => {
+Deno.test("during a day without the hub, a leaf node logs little, keeps no state and serves clients; then it reconnects", async () => {
   const world = new World();
   const leaf = await world.startLeaf();
   const [one, other] = [leaf.openBus("one"), leaf.openBus("other")];
@@ -82,7 +82,7 @@ Deno.test("a day without the hub: a few lines in the log, nothing kept, the loca
   await world.stop(again, leaf);
 });
 
-Deno.test("a hub that refuses this leaf is asked ever more rarely, and the log hears of it once", async () => {
+Deno.test("a hub that refuses the login is dialed with backoff, and the refusal is logged once", async () => {
   const world = new World();
   const hub = await world.start("10.0.0.1", {
     leafNodes: { port: { host: "10.0.0.1", port: PORT, authorization: { user: "u", password: "p" } } },
@@ -100,12 +100,12 @@ Deno.test("a hub that refuses this leaf is asked ever more rarely, and the log h
   await world.stop(leaf, hub);
 });
 
-Deno.test("a hub that hears itself through this leaf is left alone for half a minute", async () => {
+Deno.test("after a loop is detected, the hub is not dialed for 30 seconds", async () => {
   const world = new World();
   const hub = await world.startHub();
   const leaf = await world.startLeaf();
   await world.clock.until(() => hub.leaves.list().length === 1, 1_000, "the leaf");
-  // The leaf has a second way to the hub, as if that were another.
+  // The leaf node has a second connection to the hub, which forms the loop.
   const port = { host: "10.0.0.2", port: PORT, authorization: {} };
   await world.stop(leaf);
   const bridge = await world.start("10.0.0.2", {

@@ -1,20 +1,22 @@
-/** What the other side of a leaf connection was told to be wanted on this one: each change once, as it counts what it hears. */
+/**
+ * The interest that was sent to the peer of a leaf connection. Each change is sent once, because the peer counts them.
+ */
 import { type Account, listenersAt, type Origin, type PlaceWatcher } from "../delivery/mod.ts";
 import type { Place } from "../subjects/mod.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 
-/** Lines told at once before other work gets its turn: a whole interest may have hundreds of thousands. */
+/** The lines that are sent in one turn. The whole interest may have hundreds of thousands. */
 const LINES_PER_TURN = 2_000;
 
 export interface Listening extends Origin {
-  /** Whether messages for a subject or pattern may come from there. */
+  /** Whether messages for a subject or pattern may come from the peer. */
   mayWant(subject: string): boolean;
   write(bytes: Uint8Array): void;
 }
 
 export class ToldInterest implements PlaceWatcher {
   readonly #other: Listening;
-  /** How many want each `subject [queue]`. */
+  /** The weight of each `subject [queue]`. */
   readonly #told = new Map<string, number>();
 
   constructor(other: Listening) {
@@ -26,7 +28,10 @@ export class ToldInterest implements PlaceWatcher {
     if (line !== "") this.#other.write(latin1Bytes(line));
   }
 
-  /** Tells everything, a part at a time; between two parts `pause` is awaited, which answers `false` when nobody listens any more. */
+  /**
+   * Sends the whole interest in batches. `pause` is awaited between them, and returns `false` if the connection has
+   * closed.
+   */
   async tellEverything(account: Account, mark: string, pause: () => Promise<boolean>): Promise<void> {
     let lines = `LS+ ${mark}\r\n`;
     let looked = 0;
@@ -40,7 +45,7 @@ export class ToldInterest implements PlaceWatcher {
     if (lines !== "") this.#other.write(latin1Bytes(lines));
   }
 
-  /** The line to be told; empty when it knows already. */
+  /** Returns the line to send; empty if the peer is up to date. */
   #news(subject: string, queue: string | undefined, count: number): string {
     const key = queue === undefined ? subject : `${subject} ${queue}`;
     const before = this.#told.get(key) ?? 0;

@@ -1,4 +1,4 @@
-/** What an account's token says. */
+/** The claims of an account's JWT. */
 import { type Claims, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/account_sharing.ts";
@@ -8,20 +8,20 @@ import type { AccountOptions, PermissionRules } from "../embedded_nats_options.t
 import { ACCOUNT_CLAIMS } from "./claim_types.ts";
 import { rulesOf } from "./user_rules.ts";
 
-/** An export, as the token has it. */
+/** An export in a JWT. */
 interface ClaimedExport extends AccountExport {
-  /** Only accounts that show a token for it may import it. */
+  /** Whether importers need an activation token. */
   readonly isPrivate: boolean;
-  /** Since when tokens for it count no more, by the accounts that they were for; `*`: all. */
+  /** The revocation times of activation tokens, by importing account; `*` stands for all. */
   readonly revoked: ReadonlyMap<string, number>;
 }
 
 interface ClaimedImport extends AccountImport {
-  /** For a private export; empty: none. */
+  /** The activation token for a private export; empty if there is none. */
   readonly activation: string;
 }
 
-/** Who signs users, and with what rights; `undefined`: those that each user's token says. */
+/** The keys that may sign users, each with its scope; `undefined` if the user's own JWT sets the rights. */
 export type Signers = ReadonlyMap<string, Fields | undefined>;
 
 export interface AccountClaims {
@@ -32,7 +32,7 @@ export interface AccountClaims {
   /** Seconds since 1970; 0: never. */
   readonly expires: number;
   readonly signers: Signers;
-  /** Since when users' tokens count no more, by user; `*`: all. */
+  /** The revocation times of users; `*` stands for all. */
   readonly revoked: ReadonlyMap<string, number>;
   readonly takesBearers: boolean;
   readonly defaultPermissions: PermissionRules | undefined;
@@ -120,7 +120,7 @@ function timesOf(said: Fields, name: string): Map<string, number> {
   return new Map(said.entries(name).map(([key, time]) => [key, Number(time)]));
 }
 
-/** Whether a token that was issued then counts no more. */
+/** Whether a JWT that was issued at this time is revoked. */
 export function isRevoked(revoked: ReadonlyMap<string, number>, key: string, issuedAt: number): boolean {
   return [revoked.get(key), revoked.get("*")].some((time) => time !== undefined && issuedAt <= time);
 }
@@ -128,7 +128,7 @@ export function isRevoked(revoked: ReadonlyMap<string, number>, key: string, iss
 function importOf(said: Fields): ClaimedImport {
   const kind = said.text("type") === "service" ? "service" : "stream";
   const subject = said.text("subject");
-  // An older way: for streams a prefix, for services the subject there, while `subject` is the one here.
+  // The deprecated `to` is a prefix for streams. For services it is the remote subject, and `subject` the local one.
   const old = said.text("to");
   const names = kind === "service"
     ? {
@@ -170,8 +170,8 @@ function mappingOf([subject, list]: [string, unknown]): SubjectMapping {
 }
 
 /**
- * The account's exports with the accounts named that may import each: for a private one those that show a token for it.
- * `verifies`: whether the signature is the issuer's.
+ * Returns the account's exports, each private one with the importers that have a valid activation token. `verifies`
+ * checks a JWT's signature.
  */
 export function exportsFor(
   account: AccountClaims,
@@ -188,7 +188,7 @@ export function exportsFor(
         isActivation(one, key, account, revoked, now, verifies)
       )
     );
-    // Nobody is called so.
+    // An empty list would allow all accounts, and none has an empty name.
     return { ...shared, accounts: ["", ...allowed.map(({ key }) => key)] };
   });
 }
@@ -216,7 +216,7 @@ function isActivation(
   }
 }
 
-/** When something of an account ends: its token, or one that lets it use a private export. Seconds since 1970. */
+/** Returns the expiry times of the account's JWT and its activation tokens, in seconds since 1970. */
 export function endsOf({ expires, imports }: AccountClaims): number[] {
   const activations = imports.filter(({ activation }) => activation !== "").map(({ activation }) => {
     try {
@@ -228,7 +228,7 @@ export function endsOf({ expires, imports }: AccountClaims): number[] {
   return [expires, ...activations].filter((time) => time > 0);
 }
 
-/** Whether a token holds at a time, in seconds since 1970. */
+/** Whether a JWT is valid at `now`, in seconds since 1970. */
 export function isCurrent({ expires, notBefore }: Pick<Claims, "expires" | "notBefore">, now: number): boolean {
   return (expires === 0 || now < expires) && now >= notBefore;
 }

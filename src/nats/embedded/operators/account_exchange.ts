@@ -1,4 +1,4 @@
-/** Accounts' tokens that servers of a cluster keep on their disks: sent there by operators, exchanged, and asked for. */
+/** Account JWTs that servers store on disk: pushes by operators, synchronization, and lookups. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
@@ -11,11 +11,14 @@ const FETCH_TIMEOUT: Millis = 1_900;
 
 /** The system account, as the exchange uses it. */
 export interface ExchangeBoard {
-  /** Hears what is said on a subject; what `answer` gives, one message or several, goes to whom asked. */
+  /** Subscribes to a subject, and sends what `answer` returns, one message or several, as the reply. */
   serve(subject: string, answer: (text: string, subject: string) => Awaitable<string | readonly string[]>): void;
-  /** An answer in the form that tools know. */
+  /** Wraps JSON in the envelope of system replies. */
   enveloped(json: string, name: "data" | "error"): string;
-  /** Asks all servers, this one as well, and hands each answer to `heard` until it is `true`, or for so long. */
+  /**
+   * Sends a request to all servers, including this one. Passes each reply to `heard` until that returns `true` or
+   * `wait` is over.
+   */
   askAll(subject: string, text: string, wait: Millis, heard: (text: string) => boolean): Promise<void>;
 }
 
@@ -28,13 +31,13 @@ export interface ExchangeParts {
   readonly systemAccount: string;
 }
 
-/** Takes changed accounts from whoever may publish in the system account. */
+/** Accepts account updates from any user of the system account. */
 export class AccountExchange {
   readonly #parts: ExchangeParts;
   readonly #store: AccountStore | undefined;
   #next: Cancel | undefined;
 
-  /** `store`: absent where tokens are kept elsewhere; then changes count for accounts in use alone. */
+  /** Without a `store`, an update applies only to accounts that are loaded. */
   constructor(parts: ExchangeParts, store: AccountStore | undefined) {
     this.#parts = parts;
     this.#store = store;
@@ -49,12 +52,12 @@ export class AccountExchange {
     board.serve("$SYS.REQ.CLAIMS.DELETE", (text) => this.#delete(text));
     if (store.isCache) return;
     board.serve("$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", (_, subject) => store.get(subject.split(".")[3]!) ?? "");
-    // An empty message is the last.
+    // An empty message ends the list.
     board.serve("$SYS.REQ.CLAIMS.PACK", () => [...store.keys().map((key) => `${key}|${store.get(key) ?? ""}`), ""]);
     this.#exchangeLater();
   }
 
-  /** What no disk here has, another server's may. */
+  /** Looks an account up on the other servers. */
   async fetch(account: string): Promise<string | undefined> {
     let found: string | undefined;
     await this.#parts.board.askAll(
@@ -83,7 +86,7 @@ export class AccountExchange {
     return this.#said(account.key, 200, "jwt updated");
   }
 
-  /** Keeps a token that is no older than the one there is; answers what is wrong. */
+  /** Stores a JWT unless the stored one is newer. Returns an error text, if any. */
   async #keep(text: string): Promise<string | undefined> {
     const { accounts } = this.#parts;
     const account = await accounts.read(text);
@@ -98,7 +101,7 @@ export class AccountExchange {
     return await accounts.update(text);
   }
 
-  /** An operator's own token names the accounts that are to go. */
+  /** Deletes the accounts that a JWT signed by an operator lists. */
   async #delete(text: string): Promise<string> {
     const { accounts, operators, systemAccount } = this.#parts;
     const failed = (why: string) => this.#said(undefined, 500, `delete accounts request failed - ${why}`);
@@ -129,7 +132,7 @@ export class AccountExchange {
     return this.#parts.board.enveloped(JSON.stringify({ ...about, code, description: text }), "error");
   }
 
-  /** What others have and this server has not comes once in a while. */
+  /** Periodically fetches the JWTs that other servers have. */
   #exchangeLater(): void {
     const { clock, board } = this.#parts;
     const wait = this.#store?.interval ?? SYNC_INTERVAL;

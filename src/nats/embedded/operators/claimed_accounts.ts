@@ -1,4 +1,4 @@
-/** The accounts of operators: fetched when they are first asked for, and kept as their tokens say. */
+/** The accounts in operator mode. Each is fetched on first use and kept in line with its JWT. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type AccountImport, importFault } from "../../../protocol/account_sharing.ts";
@@ -7,17 +7,17 @@ import type { AccountOptions, OperatorOptions } from "../embedded_nats_options.t
 import { loadVerifier, type Verifier } from "../security/mod.ts";
 import { type AccountClaims, accountClaimsOf, endsOf, exportsFor, isCurrent } from "./account_claims.ts";
 
-/** Nobody's timer waits longer: the clock of the runtime could not tell. */
+/** The longest delay that the runtime's timers support. */
 const MAX_WAIT = 2 ** 31 - 1;
 
 export interface ClaimedAccountsHost {
   readonly clock: Clock;
   readonly log: Log;
-  /** Puts the changed ones of all accounts into effect. */
+  /** Applies the changed accounts. */
   setAccounts(changed: readonly AccountOptions[], all: ReadonlyMap<string, AccountOptions>): void;
-  /** What an account's users may do is not what it was. */
+  /** Called when the rights of an account's users may have changed. */
   recheckClients(account: string): void;
-  /** An account's token has run out, and there is no newer one. */
+  /** Called when an account's JWT has expired and there is no newer one. */
   expired(account: string): void;
 }
 
@@ -25,7 +25,7 @@ export class ClaimedAccounts {
   #operators: OperatorOptions;
   readonly #host: ClaimedAccountsHost;
   readonly #known = new Map<string, AccountClaims>();
-  /** As they are in effect. */
+  /** The options in effect. */
   readonly #options = new Map<string, AccountOptions>();
   readonly #underway = new Map<string, Promise<AccountClaims | undefined>>();
   readonly #expiries = new Map<string, Cancel>();
@@ -50,28 +50,28 @@ export class ClaimedAccounts {
     return this.#verifier ??= await loadVerifier();
   }
 
-  /** An account that is known already. */
+  /** Returns an account that is already loaded. */
   get(key: string): AccountClaims | undefined {
     return this.#known.get(key);
   }
 
-  /** The keys of all that are known. */
+  /** The keys of the loaded accounts. */
   get keys(): readonly string[] {
     return [...this.#known.keys()];
   }
 
-  /** An account by its public key, in effect with those that it imports from; `undefined`: there is none, or no more. */
+  /** Loads an account and those that it imports from. Returns `undefined` if it does not exist or has expired. */
   async find(key: string): Promise<AccountClaims | undefined> {
     const known = this.#known.get(key);
     if (known !== undefined && isCurrent(known.jwt.claims, this.now)) return known;
     const account = await this.#fetch(key);
     if (account === undefined) return undefined;
-    // Somebody else may have asked at the same time.
+    // A concurrent call may have applied it already.
     if (this.#known.get(key)?.jwt.text !== account.jwt.text) await this.#adopt(account);
     return this.#known.get(key);
   }
 
-  /** Takes an account's token that somebody sends, where the account is known; answers what is wrong with it. */
+  /** Applies a pushed JWT if its account is loaded. Returns an error text, if any. */
   async update(text: string): Promise<string | undefined> {
     const account = await this.read(text);
     if (typeof account === "string") return account;
@@ -79,7 +79,7 @@ export class ClaimedAccounts {
     return undefined;
   }
 
-  /** Looks at an account's token; answers what is wrong with it, or what it says. */
+  /** Verifies an account's JWT. Returns its claims, or an error text. */
   async read(text: string): Promise<AccountClaims | string> {
     const verify = await this.verifier();
     let jwt: Jwt;
@@ -96,7 +96,7 @@ export class ClaimedAccounts {
     return accountClaimsOf(jwt, this.#operators.strictKeys?.includes(issuer) === true);
   }
 
-  /** Takes other operators, or another source of accounts; looks for all known ones again. */
+  /** Applies new operators or a new resolver, and fetches all loaded accounts again. */
   async reload(operators: OperatorOptions): Promise<void> {
     this.#operators = operators;
     for (const { key, jwt } of [...this.#known.values()]) {
@@ -106,12 +106,12 @@ export class ClaimedAccounts {
     }
   }
 
-  /** There is no such account any more: its clients go. */
+  /** Removes a deleted account and disconnects its clients. */
   forget(key: string): void {
     if (this.#drop(key)) this.#host.recheckClients(key);
   }
 
-  /** Answers whether there was such an account. */
+  /** Returns whether the account was loaded. */
   #drop(key: string): boolean {
     if (!this.#known.delete(key)) return false;
     this.#expiries.get(key)?.();
@@ -124,7 +124,7 @@ export class ClaimedAccounts {
     this.#expiries.clear();
   }
 
-  /** An account's token from where they are kept. Several who ask at once share the answer. */
+  /** Fetches an account from the resolver. Concurrent calls share one request. */
   #fetch(key: string): Promise<AccountClaims | undefined> {
     const underway = this.#underway.get(key) ?? this.#fetchAlone(key).finally(() => this.#underway.delete(key));
     this.#underway.set(key, underway);
@@ -147,7 +147,7 @@ export class ClaimedAccounts {
     return undefined;
   }
 
-  /** Puts an account into effect, with those it imports from. */
+  /** Applies an account together with those that it imports from. */
   async #adopt(account: AccountClaims): Promise<void> {
     const adopted = [account];
     for (const { imports } of adopted) {
@@ -165,7 +165,7 @@ export class ClaimedAccounts {
     this.#host.recheckClients(account.key);
   }
 
-  /** Looks again when something of an account has ended. */
+  /** Sets a timer for the next expiry of the account's JWT or of an activation token. */
   #expectEnd(account: AccountClaims): void {
     const { key } = account;
     this.#expiries.get(key)?.();
@@ -186,9 +186,9 @@ export class ClaimedAccounts {
     this.#expiries.set(key, clock.wakeAt(clock.now() + Math.min((next - this.now) * 1_000, MAX_WAIT), look));
   }
 
-  /** Works out anew what changed accounts mean, and those that import from them. */
+  /** Recomputes the options of the changed accounts and of those that share subjects with them. */
   #apply(...changed: readonly string[]): void {
-    // Whom a private export is for shows in the tokens of those who import it.
+    // The importers of a private export are known only from their own JWTs.
     const exporters = changed.flatMap((key) => this.#known.get(key)?.imports.map(({ account }) => account) ?? []);
     const isConcerned = ({ key, imports }: AccountClaims) =>
       changed.includes(key) || exporters.includes(key) || imports.some(({ account }) => changed.includes(account));

@@ -1,7 +1,7 @@
 /**
- * Accounts and users that an operator's tokens describe instead of the configuration.
- * Knows the tokens, who may sign which, and where accounts' tokens come from.
- * Must not know: sessions, sockets, or messages.
+ * Operator mode: accounts and users that are defined by JWTs instead of the configuration.
+ * Knows the JWTs, which keys may sign them, and where account JWTs come from.
+ * Must not know sessions, sockets or messages.
  */
 export { AccountExchange } from "./account_exchange.ts";
 export { ClaimedAccounts, type ClaimedAccountsHost } from "./claimed_accounts.ts";

@@ -4,14 +4,16 @@ import type { Nanos } from "../../../protocol/units.ts";
 
 const DAY = 86_400;
 
-/** For how many seconds more somebody with these rights may stay; 0: not at this time; Infinity: always. */
+/**
+ * Returns how many seconds a user may stay connected: 0 outside the allowed times, `Infinity` without a restriction.
+ */
 export function secondsLeft(rights: Fields, wall: Nanos): number {
   const times = rights.list("times");
   if (times.length === 0) return Infinity;
   const now = timeOfDay(wall, rights.text("times_location"));
   const left = times.map((each) => {
     const [start, end] = [secondsOf(new Fields(each).text("start")), secondsOf(new Fields(each).text("end"))];
-    // One that ends before it starts goes on through midnight.
+    // A range that ends before it starts spans midnight.
     const length = (end - start + DAY) % DAY;
     const since = (now - start + DAY) % DAY;
     return since < length ? length - since : 0;
@@ -24,7 +26,7 @@ function secondsOf(text: string): number {
   return hours * 3_600 + minutes * 60 + seconds;
 }
 
-/** Seconds since midnight there; an unknown place is no time at all. */
+/** Returns the seconds since midnight in a time zone, or NaN if the zone is unknown. */
 function timeOfDay(wall: Nanos, place: string): number {
   try {
     const format = new Intl.DateTimeFormat("en-GB", {

@@ -4,7 +4,7 @@ import { isAddressWithin } from "./address_ranges.ts";
 import { secondsLeft } from "./times_of_day.ts";
 import { rulesOf } from "./user_rules.ts";
 
-Deno.test("addresses are in a range, or not", () => {
+Deno.test("isAddressWithin matches IPv4 and IPv6 ranges, and no invalid range", () => {
   const cases: [string, string, boolean][] = [
     ["127.0.0.1", "127.0.0.0/8", true],
     ["::ffff:127.0.0.1", "127.0.0.0/8", true],
@@ -30,7 +30,7 @@ Deno.test("addresses are in a range, or not", () => {
   }
 });
 
-Deno.test("times of day hold where they are meant, through midnight as well", () => {
+Deno.test("allowed times apply in their time zone, also across midnight", () => {
   const noon = BigInt(Date.UTC(2024, 0, 15, 12)) * 1_000_000n;
   const left = (start: string, end: string, place = "UTC") =>
     secondsLeft(new Fields({ times: [{ start, end }], times_location: place }), noon);
@@ -43,7 +43,7 @@ Deno.test("times of day hold where they are meant, through midnight as well", ()
   assert.equal(left("soon", "later"), 0);
 });
 
-Deno.test("placeholders stand for the user, each value of a tag for itself", () => {
+Deno.test("templates expand to the user's values, once for each value of a tag", () => {
   const account = { name: "shop", key: "AKEY", tags: ["region:eu"] };
   const person = { name: "ann", subject: "UKEY", tags: ["dept:a", "dept:b"], account };
   const rules = (allow: string[], deny: string[] = []) =>
@@ -55,7 +55,7 @@ Deno.test("placeholders stand for the user, each value of a tag for itself", () 
     "{{tag(dept)}}.{{account-tag(region)}}",
   ];
   assert.deepEqual(rules(all)?.allow, ["ann.x", "UKEY", "shop.AKEY", "a.eu", "b.eu"]);
-  // What nothing is left of allows nothing, and a denied subject that is none admits nobody.
+  // An allow list that expands to nothing allows nothing. A deny entry that does not expand refuses the login.
   assert.deepEqual(rules(["{{tag(none)}}.x"]), { allow: [], deny: [">"] });
   assert.throws(() => rules(["x"], ["{{tag(none)}}"]), RangeError);
   assert.throws(() => rules(["x"], ["{{unknown()}}"]), RangeError);

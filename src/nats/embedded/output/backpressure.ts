@@ -1,26 +1,26 @@
-/** Holding publishers back while a consumer of their messages, a client or another server, is far behind. */
+/** Backpressure: slows publishers down while a consumer of their messages, a client or a server, lags. */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Message } from "../message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** How long a publisher waits for a consumer that takes nothing at all. */
+/** How long a publisher waits for a consumer that reads nothing. */
 const STUCK_TIMEOUT: Millis = 2_000;
-/** Pending bytes of a consumer from which its publishers are held back, as a share of the limit. */
+/** Backpressure begins when a consumer's pending bytes exceed the limit divided by this. */
 const BRAKE_SHARE = 64;
-/** … but not below this, unless the limit itself is that small. */
+/** The lowest threshold for backpressure, unless the limit itself is smaller. */
 const BRAKE_MINIMUM = 262_144;
 
 export interface Consumer {
   readonly closed: boolean;
   readonly outbox: Outbox;
-  /** When the write began during which publishers waited in vain; 0 when they never did. */
+  /** The start time of the write that publishers last waited for in vain; 0 if they never did. */
   stuckWrite: number;
 }
 
 /**
- * Tells the publisher that this consumer is far behind, when it is; `maxPending` is the limit of a client. Of several
- * the one that is furthest behind counts; those that take nothing at all do not.
+ * Marks the publisher as congested if this consumer lags. The consumer with the most pending bytes counts, and stuck
+ * consumers do not. `maxPending` is the limit of a client.
  */
 export function slowDown(consumer: Consumer, message: Message, maxPending: number): void {
   if (consumer.outbox.pending <= brakeAt(maxPending)) return;
@@ -30,12 +30,12 @@ export function slowDown(consumer: Consumer, message: Message, maxPending: numbe
   if (other === undefined || other.outbox.pending < consumer.outbox.pending) origin.congested = consumer;
 }
 
-/** Whether it is worth waiting for this consumer before more is sent to it. */
+/** Whether a publisher should wait for this consumer. */
 export function isFarBehind(consumer: Consumer, maxPending: number): boolean {
   return !consumer.closed && consumer.outbox.pending > brakeAt(maxPending) && !isStuck(consumer);
 }
 
-/** Resolves when the consumer has caught up, is gone, or has turned out to take nothing at all. */
+/** Resolves when the consumer has caught up, has closed, or has turned out to be stuck. */
 export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: number): Promise<void> {
   if (consumer.closed || isStuck(consumer)) return;
   const before = consumer.outbox.writingSince;
@@ -44,7 +44,7 @@ export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: num
       if (consumer.outbox.writingSince === before) consumer.stuckWrite = before;
       resolve();
     };
-    // After a pause of this process, what the consumer has taken meanwhile is to be seen first.
+    // If this process was paused, the writes that completed meanwhile must be seen first.
     const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, () => clock.soon(judge));
     void consumer.outbox.drained(brakeAt(maxPending)).then(() => {
       cancel();
@@ -53,7 +53,7 @@ export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: num
   });
 }
 
-/** Resolves with `ready`, and at the latest after the time for which publishers wait. */
+/** Resolves with `ready`, or after the longest time that a publisher waits. */
 export function readyInTime(ready: Promise<void>, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, resolve);
@@ -64,12 +64,12 @@ export function readyInTime(ready: Promise<void>, clock: Clock): Promise<void> {
   });
 }
 
-/** Whether it has taken nothing since publishers last waited for it. */
+/** Whether the consumer has read nothing since publishers last waited for it. */
 function isStuck(consumer: Consumer): boolean {
   return consumer.stuckWrite !== 0 && consumer.stuckWrite === consumer.outbox.writingSince;
 }
 
-/** Pending bytes from which publishers are held back. */
+/** Returns the pending bytes at which backpressure begins. */
 function brakeAt(maxPending: number): number {
   return Math.max(maxPending / BRAKE_SHARE, Math.min(BRAKE_MINIMUM, maxPending / 2));
 }

@@ -1,7 +1,7 @@
 /**
- * What connections are sent: gathered, flushed once a batch, held back where a reader is slow.
+ * The output of connections: buffering, one flush per batch, and backpressure.
  * Knows bytes and time.
- * Must not know protocols, or whose connection it is.
+ * Must not know protocols, or who the peer is.
  */
 export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown } from "./backpressure.ts";
 export { drain } from "./drain.ts";

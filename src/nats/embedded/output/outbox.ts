@@ -1,6 +1,6 @@
 /**
- * What one connection still has to send. Writers fill {@link Outbox.buffer} from {@link Outbox.length} on after asking for
- * room; one write is under way at a time while the next buffer fills.
+ * The pending output of one connection. A writer reserves space, and then fills {@link Outbox.buffer} from {@link
+ * Outbox.length} on. One write is in flight while the next buffer fills.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Connection } from "../../../ports/network.ts";
@@ -15,9 +15,8 @@ interface Full {
   readonly length: number;
 }
 
-/** What the outbox tells its connection. */
 export interface OutboxOwner {
-  /** A write failed: the connection is of no use any more. */
+  /** Called once if a write fails. The connection is unusable then. */
   writeFailed(error: unknown): void;
 }
 
@@ -25,13 +24,13 @@ export class Outbox {
   /** Where the next bytes go, at {@link length}; changes with every {@link reserve}. */
   buffer: Uint8Array = empty;
   length = 0;
-  /** Bytes in full buffers and in the write under way. */
+  /** The bytes in full buffers and in the write in flight. */
   queued = 0;
-  /** When the write under way began, or last got something through; 0 when none is. On the monotonic clock. */
+  /** When the write in flight began, on the monotonic clock; 0 if there is none. */
   writingSince = 0;
   /** Set while the connection waits for its turn to be flushed. */
   dirty = false;
-  /** Set when a message is put in: pings and answers alone are no activity. */
+  /** Set when a message is queued. Pings and other control lines do not count as activity. */
   hasMessages = false;
   /** When messages last began to go out, on the monotonic clock; 0 before the first. */
   messagesSentAt: Millis = 0;
@@ -52,22 +51,21 @@ export class Outbox {
     this.#owner = owner;
   }
 
-  /** Bytes that the peer has not taken yet. */
+  /** The bytes that are not written yet. */
   get pending(): number {
     return this.queued + this.length;
   }
 
-  /** Sends through another stream from now on: the same peer after its TLS handshake. Nothing may be pending. */
+  /** Switches to another stream to the same peer, after a TLS handshake. Nothing may be pending. */
   use(connection: Connection): void {
     this.#connection = connection;
   }
 
-  /** Makes room for `size` bytes at {@link length}. */
+  /** Reserves `size` bytes at {@link length}. */
   reserve(size: number): void {
     if (this.length + size > this.buffer.length) this.#enlarge(size);
   }
 
-  /** Adds bytes. */
   write(bytes: Uint8Array): void {
     if (this.#closed) return;
     this.reserve(bytes.length);
@@ -81,7 +79,7 @@ export class Outbox {
     this.queued += line.length;
   }
 
-  /** Begins to send what is there, unless a write is under way: then it follows by itself. */
+  /** Starts writing. If a write is in flight, the new bytes follow it automatically. */
   flush(): void {
     if (!this.#writing && !this.#closed && this.pending > 0) void this.#send();
   }
@@ -92,7 +90,7 @@ export class Outbox {
     return new Promise((wake) => this.#waiters.push({ below, wake }));
   }
 
-  /** Forgets what is pending. */
+  /** Discards the pending bytes. */
   close(): void {
     this.#closed = true;
     this.#full = [];

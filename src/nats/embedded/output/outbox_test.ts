@@ -26,7 +26,7 @@ class SlowConnection implements Connection {
     return new Promise((resolve, reject) => {
       this.#finish = (error) => {
         this.#finish = undefined;
-        // The bytes are looked at only now: nobody may have touched them meanwhile.
+        // The bytes are read only now, to detect a change during the write.
         for (const byte of bytes) this.written.push(byte);
         if (error === undefined) resolve();
         else reject(error);
@@ -47,7 +47,7 @@ function setUp(failed: (error: unknown) => void = () => assert.fail("no write fa
   return { connection, outbox, slabs };
 }
 
-Deno.test("Outbox sends what came before a flush at once, and what comes during a write after it", async () => {
+Deno.test("Outbox writes at a flush, and writes what is queued meanwhile afterwards", async () => {
   const { connection, outbox } = setUp();
   outbox.flush();
   assert.equal(connection.writing, false);
@@ -94,7 +94,7 @@ Deno.test("Outbox keeps every byte in order, whatever the sizes", async () => {
   );
 });
 
-Deno.test("Outbox holds a buffer only while there is output, a small one for a little", async () => {
+Deno.test("Outbox holds a buffer only while it has output, and a small one for little output", async () => {
   const { connection, outbox, slabs } = setUp();
   assert.equal(outbox.buffer.length, 0);
   outbox.write(Uint8Array.of(1));
@@ -108,7 +108,7 @@ Deno.test("Outbox holds a buffer only while there is output, a small one for a l
   assert.equal(slabs.take(10), small);
 });
 
-Deno.test("Outbox.drained resolves when little enough is left, and at the latest when it closes", async () => {
+Deno.test("Outbox.drained resolves below the given size, or when the outbox closes", async () => {
   const { connection, outbox } = setUp();
   const woken: string[] = [];
   outbox.write(new Uint8Array(10));
@@ -126,7 +126,7 @@ Deno.test("Outbox.drained resolves when little enough is left, and at the latest
   assert.equal(connection.sizes.length, 2);
 });
 
-Deno.test("Outbox tells its owner once when a write fails, unless it was closed already", async () => {
+Deno.test("Outbox reports a failed write once, and not after it has closed", async () => {
   const failures: unknown[] = [];
   const { connection, outbox } = setUp((error) => failures.push(error));
   outbox.write(Uint8Array.of(1));

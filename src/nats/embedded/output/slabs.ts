@@ -1,8 +1,8 @@
-/** Output buffers that connections share: a connection holds some only while it has output. */
+/** A pool of output buffers. A connection holds buffers only while it has output. */
 
-/** What a connection with little to say gets. */
+/** The buffer for a connection with little output. */
 export const SMALL_SLAB = 4 * 1024;
-/** What one write takes at best (performance: larger ones gain nothing). */
+/** The usual size of one write. Larger writes are no faster. */
 export const LARGE_SLAB = 64 * 1024;
 
 const MAX_SPARE_SMALL = 512;
@@ -12,14 +12,14 @@ export class Slabs {
   readonly #small: Uint8Array[] = [];
   readonly #large: Uint8Array[] = [];
 
-  /** A buffer of at least `size` bytes with any content. */
+  /** Returns a buffer of at least `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
     if (size <= SMALL_SLAB) return this.#small.pop() ?? new Uint8Array(SMALL_SLAB);
     if (size <= LARGE_SLAB) return this.#large.pop() ?? new Uint8Array(LARGE_SLAB);
     return new Uint8Array(size);
   }
 
-  /** Takes a buffer back; its holder must not touch it any more. */
+  /** Returns a buffer to the pool. The caller must not use it afterwards. */
   give(slab: Uint8Array): void {
     if (slab.length === SMALL_SLAB && this.#small.length < MAX_SPARE_SMALL) this.#small.push(slab);
     else if (slab.length === LARGE_SLAB && this.#large.length < MAX_SPARE_LARGE) this.#large.push(slab);

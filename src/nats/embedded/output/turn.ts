@@ -1,12 +1,11 @@
 /**
- * Decides when the end of a batch is: what was published is flushed, and those who gather work are told, once per run of
- * received bytes. With one busy connection that is at once; with several it is the end of the turn, so that their work
- * shares writes.
+ * Decides when a batch ends, at which point listeners are called and output is flushed. With one busy connection a
+ * batch ends after each read. With several it ends with the event loop's turn, so that their work shares writes.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Outbox } from "./outbox.ts";
 
-/** Chunks in a row from one connection after which it is taken for the only busy one. */
+/** After this many consecutive reads from one connection, it counts as the only busy one. */
 const CHUNKS_WHEN_ALONE = 2;
 
 export class Turn {
@@ -15,7 +14,7 @@ export class Turn {
   #listeners: (() => void)[] = [];
   #scheduled = false;
   #reading = false;
-  /** Whether anything is to be done at the end of the batch. */
+  /** Whether there is work for the end of the batch. */
   #work = false;
   #lastSource: object | undefined;
   #inARow = 0;
@@ -37,7 +36,7 @@ export class Turn {
     this.#listeners = this.#listeners.filter((known) => known !== listener);
   }
 
-  /** A connection begins to hand out what it read. */
+  /** A connection begins to process what it has read. */
   begin(source: object): void {
     this.#reading = true;
     if (source === this.#lastSource) this.#inARow++;
@@ -45,7 +44,10 @@ export class Turn {
     this.#lastSource = source;
   }
 
-  /** The connection has handed out what it read; `isCutOff`: its buffer was full, and the next read belongs to the same batch. */
+  /**
+   * The connection has processed what it read. `isCutOff` means that its buffer was full, so the next read joins the
+   * batch.
+   */
   end(isCutOff = false): void {
     this.#reading = false;
     if (this.#scheduled || !this.#work) return;
@@ -53,7 +55,7 @@ export class Turn {
     else this.#schedule();
   }
 
-  /** This outbox has something to send, in this batch or outside of any. */
+  /** Schedules the outbox for a flush. */
   mark(outbox: Outbox): void {
     if (outbox.dirty) return;
     outbox.dirty = true;
@@ -61,7 +63,7 @@ export class Turn {
     this.touch();
   }
 
-  /** There is something to do at the end of the batch. */
+  /** Schedules the end of the batch. */
   touch(): void {
     this.#work = true;
     if (!this.#reading) this.#schedule();

@@ -17,7 +17,7 @@ function setUp() {
   return { clock, events, turn, outbox, read };
 }
 
-Deno.test("Turn ends a batch at once for the only busy connection, and with the turn for several", () => {
+Deno.test("Turn ends a batch at once with one busy connection, and at the end of the turn with several", () => {
   const { clock, events, outbox, read } = setUp();
   const [a, b] = [{}, {}];
   const out = outbox("flush");
@@ -36,7 +36,7 @@ Deno.test("Turn ends a batch at once for the only busy connection, and with the 
   assert.deepEqual(events, ["end", "flush"]);
 });
 
-Deno.test("Turn takes reads that filled their buffer together with the next one", () => {
+Deno.test("Turn joins a read that filled its buffer with the next one", () => {
   const { clock, events, turn, outbox, read } = setUp();
   const connection = {};
   const out = outbox("flush");
@@ -77,7 +77,7 @@ Deno.test("Turn flushes each outbox once, after the listeners, with what they pu
   assert.deepEqual(events, ["end", "second"]);
 });
 
-Deno.test("Turn flushes what is published outside of any batch with the turn", () => {
+Deno.test("Turn flushes what is published outside a batch at the end of the turn", () => {
   const { clock, events, turn, outbox } = setUp();
   turn.mark(outbox("timer"));
   assert.deepEqual(events, []);

@@ -1,4 +1,4 @@
-/** What pages tell of an account's options, as nats-server writes operators' tokens: exports, imports, mappings, the token itself. */
+/** An account's exports, imports, mappings and JWT, in the form of nats-server's `/accountz`. */
 import { type AccountExport, type AccountImport, exportFor } from "../../../protocol/account_sharing.ts";
 import { parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
@@ -16,7 +16,7 @@ export function exportView({ kind, subject, manyAnswers, latency, accounts = [] 
   };
 }
 
-/** `exporter`: whose it is, to tell whether answers are measured. */
+/** `exporter` is needed to tell whether latency is tracked. */
 export function importView(one: AccountImport, exporter?: AccountOptions) {
   const { kind, account, subject, to, share = false } = one;
   return {
@@ -38,7 +38,6 @@ export function mappingsView(mappings: readonly SubjectMapping[]) {
   ]));
 }
 
-/** What the operator has signed. */
 export function tokenView(jwt: string) {
   const { claims } = parseJwt(jwt);
   const { issuer, subject, name, issuedAt, expires, nats } = claims;
@@ -53,7 +52,9 @@ export function tokenView(jwt: string) {
   };
 }
 
-/** Who the user is and who has signed for it, by its token; nothing without one. The token itself may be all that it needs to get in. */
+/**
+ * Returns the user's name, issuer and tags from its JWT. The JWT itself is omitted, because it may be a bearer token.
+ */
 export function userTokenView(jwt: string) {
   if (jwt === "") return {};
   const { issuer, name, nats } = parseJwt(jwt).claims;

@@ -69,7 +69,7 @@ export function accstatz(server: ShownServer, query: URLSearchParams): unknown {
   };
 }
 
-/** Who is connected to an account, and what they have sent and got. */
+/** Returns an account's connection counts and traffic. */
 export function trafficOf(server: ShownServer, account: Account) {
   const connections = connectionsOf(server, account);
   const sum = (of: (each: Traffic) => number) => connections.reduce((total, each) => total + of(each), 0);

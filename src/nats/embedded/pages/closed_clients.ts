@@ -1,4 +1,4 @@
-/** The connections that ended lately, for monitoring; the oldest make room. */
+/** The recently closed connections, for monitoring. The oldest are evicted first. */
 import type { ConnectionView } from "./connection_view.ts";
 
 export class ClosedClients {
@@ -6,12 +6,12 @@ export class ClosedClients {
   #next = 0;
   #total = 0;
 
-  /** How many have ended since the start, forgotten ones included. */
+  /** The number closed since the start, including evicted ones. */
   get total(): number {
     return this.#total;
   }
 
-  /** Notes one; at most `limit` are kept. */
+  /** Adds a connection, keeping at most `limit`. */
   add(view: ConnectionView, limit: number): void {
     this.#total++;
     if (limit <= 0) return;
@@ -23,7 +23,7 @@ export class ClosedClients {
     this.#next++;
   }
 
-  /** Those that are kept, in no particular order. */
+  /** Returns the kept connections in no particular order. */
   list(): readonly ConnectionView[] {
     return this.#ring;
   }

@@ -1,10 +1,10 @@
-/** A connection as monitoring shows it, as plain values: nothing of a closed session is kept but these. */
+/** A connection as plain values for monitoring. Nothing else of a closed session is retained. */
 import type { Client } from "../clients/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { NatsSubscription } from "../subjects/mod.ts";
 
-/** What pages say of a subscription; texts hold one character a byte. */
+/** A subscription for monitoring. Strings have one character per byte. */
 export interface SubscriptionFacts {
   readonly subject: string;
   readonly queue: string | undefined;
@@ -43,13 +43,13 @@ export interface ConnectionView {
   readonly tlsCipher: string;
 }
 
-/** Subscriptions of a closed connection that are remembered. */
+/** The number of subscriptions that are retained for a closed connection. */
 const MAX_SUBSCRIPTIONS = 64;
 
-/** The round trip of a bus, which is a call. */
+/** The nominal round trip of an in-process bus. */
 const BUS_ROUND_TRIP: Millis = 0.001;
 
-/** A client. Of a closed one, only the first few subscriptions are told. */
+/** Describes a client. For a closed one, only the first subscriptions are included. */
 export function viewOfSession(session: Client): ConnectionView {
   const { connection, request } = session;
   const subscriptions: SubscriptionFacts[] = [];
@@ -85,7 +85,7 @@ export function viewOfSession(session: Client): ConnectionView {
   };
 }
 
-/** A bus of this process, at the address that clients connect to, with the server's own `version`. */
+/** Describes an in-process bus, with the client port's address and the server's `version`. */
 export function viewOfBus(
   bus: InProcessBus,
   address: { host: string; port: number },

@@ -1,4 +1,4 @@
-/** `/connz`: the connections, open or closed, in the order and with the details that are asked for. */
+/** `/connz`: the open or closed connections, in the requested order and detail. */
 import { uptimeText } from "../../../protocol/json_page.ts";
 import { overlap } from "../../../protocol/subjects.ts";
 import {
@@ -92,7 +92,7 @@ function sorting(query: URLSearchParams): { readonly order: Order; readonly stat
   return { order, state };
 }
 
-/** The subject that connections must want something of; throws BadParameter. */
+/** Returns the subject that listed connections must have interest in. Throws BadParameter. */
 function subjectParameter(query: URLSearchParams): string {
   const subject = query.get("filter_subject") || ">";
   if (subject === ">" || query.get("acc")) return subject;

@@ -1,7 +1,7 @@
 /**
  * The monitoring pages of the NATS server, as functions of its state.
- * Knows the form of the reference's answers; the server is read through `shown_server.ts`.
- * Must not know: HTTP, or how to change anything.
+ * Knows the format of the Go server's pages, and reads the server through `shown_server.ts`.
+ * Must not know HTTP, and must not change the server.
  */
 export { userTokenView } from "./account_view.ts";
 export { trafficOf } from "./accountz.ts";

@@ -41,10 +41,10 @@ const jetStreamZeros = {
   bytes: 0,
 };
 
-/** Pages that are no JSON in the usual form. */
+/** The pages that need their own format. */
 const others: ReadonlySet<string> = new Set(["/", "/healthz", "/ipqueuesz", "/stacksz"]);
 
-/** Parameters that are read for their form alone. */
+/** Parameters that are validated but have no effect here. */
 const switches = new Map<string, readonly string[]>([
   ["/healthz", ["js-enabled", "js-enabled-only", "js-server-only"]],
   ["/gatewayz", ["accs"]],
@@ -58,7 +58,7 @@ function checkParameters(path: string, query: URLSearchParams): void {
   if (path === "/jsz") pageParameters(query);
 }
 
-/** Answers a path; `undefined` when the NATS server has no such page. */
+/** Returns the page for a path, or `undefined` if the NATS server has none. */
 export function monitoringPage(server: ShownServer, path: string, query: URLSearchParams): Page | undefined {
   const callback = query.get("callback");
   const view = views.get(path);
@@ -86,13 +86,13 @@ function healthz(server: ShownServer, callback: string | null): Page {
   return jsonPage({ status: "unavailable", error: "server is shutting down" }, callback, "", 503);
 }
 
-/** What runs at the moment: with one thread, this answer. */
+/** With one thread, the only stack is that of this request. */
 function stacks(): Page {
   const body = new Error("stack").stack ?? "";
   return { status: 200, headers: { "Content-Type": "application/json", "Access-Control-Allow-Origin": "*" }, body };
 }
 
-/** What waits inside the server: nothing ever does between two turns. Empty queues are listed with `all` only. */
+/** The internal queues are always empty between turns, and empty queues are listed only with `all`. */
 function queues(query: URLSearchParams) {
   if (!booleanParameter(query, "all")) return {};
   return { "SendQ": { pending: 0 }, "System recvQ": { pending: 0 }, "System sendQ": { pending: 0 } };
@@ -114,7 +114,7 @@ function indexPage(server: ShownServer): Page {
     ["gatewayz", "Gateways"],
     ["healthz", "Health Probe"],
   ];
-  // From the page's own place, wherever a proxy puts that.
+  // The links are relative, so they work behind a proxy.
   const folder = /[^/]+(?=\/*$)/.exec(server.options.http?.basePath ?? "");
   const place = folder === null ? "." : `./${folder[0]}`;
   const links = pages.map(([page, title]) => `    <a href="${place}/${page}">${title}</a><br/>`).join("\n");

@@ -1,8 +1,8 @@
-/** What the NATS pages' parameters and texts look like. */
+/** Parses the parameters of the NATS pages, and formats their values. */
 import type { Page } from "../../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 
-/** A parameter that cannot be taken; the message is the answer, with status 400. */
+/** An invalid parameter. The message is the body of a response with status 400. */
 export class BadParameter extends Error {
   override readonly name = "BadParameter";
 }
@@ -12,7 +12,7 @@ export function badRequest(text: string): Page {
   return { status: 400, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: text };
 }
 
-/** Text of one byte a character, as the tree holds subjects, read as UTF-8. */
+/** Decodes a string with one character per byte as UTF-8. */
 export function readable(text: string): string {
   for (let i = 0; i < text.length; i++) {
     if (text.charCodeAt(i) > 127) return new TextDecoder().decode(Uint8Array.from(text, (c) => c.charCodeAt(0)));
@@ -28,7 +28,7 @@ export function timeText(time: Nanos): string {
   return `${whole}${fraction === "" ? "" : `.${fraction}`}Z`;
 }
 
-/** A span in Go's form with the unit that fits, e.g. `168µs`, `1.027103ms`, `2.5s`. */
+/** Formats a duration as Go does, e.g. `168µs`, `1.027103ms`, `2.5s`. */
 export function spanText(span: Millis): string {
   const nanos = Math.round(span * 1e6);
   if (nanos < 1_000) return `${nanos}ns`;
@@ -51,7 +51,7 @@ export function numberParameter(query: URLSearchParams, name: string, absent: nu
   );
 }
 
-/** An id of a connection; 0 when missing. */
+/** Parses a connection id; 0 if it is missing. */
 export function idParameter(query: URLSearchParams, name: string): number {
   const text = query.get(name);
   if (text === null || text === "") return 0;
@@ -71,13 +71,13 @@ export function booleanParameter(query: URLSearchParams, name: string): boolean 
   throw new BadParameter(`Error decoding boolean for '${name}': strconv.ParseBool: parsing ${quoted}: invalid syntax`);
 }
 
-/** Whether subscriptions are wanted, and with their details. */
+/** Whether subscriptions are requested, and whether in detail. */
 export function subsParameter(query: URLSearchParams): { readonly list: boolean; readonly detail: boolean } {
   const detail = query.get("subs")?.toLowerCase() === "detail";
   return { list: detail || booleanParameter(query, "subs"), detail };
 }
 
-/** The part of a list that is asked for. */
+/** Parses `offset` and `limit`. */
 export function pageParameters(query: URLSearchParams): { readonly offset: number; readonly limit: number } {
   const limit = numberParameter(query, "limit", 0);
   return { offset: Math.max(0, numberParameter(query, "offset", 0)), limit: limit <= 0 ? 1_024 : limit };

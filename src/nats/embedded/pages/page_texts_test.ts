@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { jsonPage } from "../../../protocol/json_page.ts";
 import { booleanParameter, pageParameters, readable, spanText, timeText } from "./page_texts.ts";
 
-Deno.test("spans and times read as Go writes them", () => {
+Deno.test("durations and times are formatted as in Go", () => {
   const spans: [number, string][] = [
     [0.0005, "500ns"],
     [0.168, "168µs"],
@@ -18,7 +18,7 @@ Deno.test("spans and times read as Go writes them", () => {
   assert.equal(timeText(1_795_340_891_000_000_000n), "2026-11-22T09:48:11Z");
 });
 
-Deno.test("pages escape what HTML would take for its own, and call back when asked", () => {
+Deno.test("pages escape HTML characters and support a JSONP callback", () => {
   assert.equal(jsonPage({ a: "<&>\u2028" }, null, "").body, '{"a":"\\u003c\\u0026\\u003e\\u2028"}');
   assert.equal(jsonPage([1], "f", "").body, "f([1])");
   assert.equal(readable("foo.\xc3\xa9"), "foo.é");

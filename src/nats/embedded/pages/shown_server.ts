@@ -1,4 +1,4 @@
-/** What the pages read of their server. */
+/** The server's state, as the pages read it. */
 import type { Account } from "../delivery/mod.ts";
 import type { Address } from "../../../ports/network.ts";
 import type { Client } from "../clients/mod.ts";
@@ -20,9 +20,9 @@ export interface ShownServer {
   readonly options: EmbeddedNatsOptions;
   readonly limits: Limits;
   readonly clock: Clock;
-  /** Where clients connect. */
+  /** The address of the client port. */
   readonly address: Address;
-  /** Where browsers do; `undefined` when they cannot. */
+  /** `undefined` without a WebSocket port. */
   readonly webSocketAddress: Address | undefined;
   /** Wall time of the start, and of the last change of the options. */
   readonly started: Nanos;
@@ -36,6 +36,6 @@ export interface ShownServer {
   readonly localBuses: { readonly all: ReadonlySet<InProcessBus> };
   readonly routes: RouteTable;
   readonly leaves: LeafTable;
-  /** Counts the pages that are asked for, too. */
+  /** Also counts the requests for pages. */
   readonly totals: Totals;
 }

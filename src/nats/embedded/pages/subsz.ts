@@ -65,7 +65,7 @@ function subscriptionsOf(accounts: readonly Account[], test: string): [Account, 
   return found;
 }
 
-/** What the subject trees and caches of some accounts hold and did. */
+/** Returns the statistics of the accounts' subject trees and caches. */
 export function statistics(accounts: readonly Account[]) {
   const sum = (of: (account: Account) => number) => accounts.reduce((total, account) => total + of(account), 0);
   const fanouts: number[] = [];

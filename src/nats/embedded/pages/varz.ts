@@ -8,7 +8,7 @@ import { timeText } from "./page_texts.ts";
 
 const nanosOf = (time: Millis) => Math.round(time * 1e6);
 
-/** The page's object, keys in the reference's order. */
+/** Returns the page's object, with keys in the Go server's order. */
 export function varz(server: ShownServer): unknown {
   const now = server.clock.wall();
   return { ...identity(server), ...limits(server), ...times(server, now), ...counters(server), ...tail(server) };

@@ -1,7 +1,7 @@
-/** A connection of which a part was read before its session began. */
+/** A connection from which some bytes were read before its session began. */
 import type { Connection } from "../../../ports/network.ts";
 
-/** The connection, whose reader gets `ahead` first. */
+/** Returns a connection that yields `ahead` first. */
 export function withAhead(connection: Connection, ahead: Uint8Array): Connection {
   if (ahead.length === 0) return connection;
   let rest = ahead;

@@ -1,4 +1,4 @@
-/** The lines with which a connection between servers begins, read one by one until a stream goes on over it. */
+/** Reads the handshake lines of a connection between servers, one by one, before its session takes over. */
 import { Buffer } from "node:buffer";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import { latin1 } from "../../../protocol/bytes.ts";
@@ -7,7 +7,7 @@ const LINE_FEED = 10;
 const LONGEST = 1 << 20;
 
 export class FirstLines {
-  /** What has come behind the lines that were read. */
+  /** The bytes that arrived after the lines that were read. */
   rest: Uint8Array = new Uint8Array(0);
   readonly #connection: Connection;
 
@@ -15,7 +15,7 @@ export class FirstLines {
     this.#connection = connection;
   }
 
-  /** What follows `verb` in the next line that begins so; others are passed over. Rejects with NetworkFailed. */
+  /** Returns the rest of the next line that begins with `verb`, skipping other lines. Rejects with NetworkFailed. */
   async next(verb: string): Promise<Uint8Array> {
     for (;;) {
       const end = this.rest.indexOf(LINE_FEED);

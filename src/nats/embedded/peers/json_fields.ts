@@ -1,11 +1,11 @@
-/** Reads the JSON by which servers introduce themselves: what is missing or of another kind counts as empty. */
+/** Reads the JSON in a peer's INFO and CONNECT. A missing or mistyped field counts as empty. */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 
 const decoder = new TextDecoder();
 
 export type JsonFields = Readonly<Record<string, unknown>>;
 
-/** `undefined` when the bytes are no JSON object. */
+/** Returns `undefined` if the bytes are not a JSON object. */
 export function readFields(json: Uint8Array): JsonFields | undefined {
   try {
     const value: unknown = parseClientJson(decoder.decode(json));

@@ -9,18 +9,18 @@ const PLUS = 43;
 const BAR = 124;
 const AT = 64;
 const ZERO = 48;
-/** Room for indicator, numbers, blanks and line ends. */
+/** Space for the indicator, sizes, separators and line ends. */
 const EXTRA_ROOM = 64;
 
-/** How messages to another server begin, each with a blank at its end: the verb, and the account where that is said. */
+/** The prefixes of message frames to another server: the verb, the account if needed, and a space. */
 export interface MessageVerbs {
   readonly plain: Uint8Array;
   readonly withHeader: Uint8Array;
-  /** Whether the size of headers is said even where there are none. */
+  /** Whether the header size is written even if it is 0. */
   readonly isExplicit?: boolean;
 }
 
-/** Queues one message. `queues` names the groups that it is for as well; `headers`: whether the peer takes those. */
+/** Queues one message. `queues` are its queue groups; `headers` tells whether the peer accepts headers. */
 export function writePeerMessage(
   outbox: Outbox,
   verbs: MessageVerbs,
@@ -46,7 +46,7 @@ export function writePeerMessage(
     queues.length === 0 && message.tailStart >= 0 &&
     (withHeader || (message.headerSize === 0 && verbs.isExplicit !== true))
   ) {
-    // The rest reads as the publisher wrote it.
+    // The rest is copied as the publisher wrote it.
     outbox.length = copyBytes(message.buffer, message.tailStart, message.tailEnd, out, at);
     return;
   }

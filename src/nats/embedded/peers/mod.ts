@@ -1,7 +1,7 @@
 /**
- * What connections to other servers have in common: how they begin, what is wanted there, and the lines of messages.
- * Knows accounts, and what other servers may say in the same way whatever they are to this one.
- * Must not know how servers find each other, or what one is to the other.
+ * What routes and leaf connections have in common: the handshake lines, remote interest, and message frames.
+ * Knows accounts, and the parts of the protocol that both kinds share.
+ * Must not know how servers discover each other, or their roles.
  */
 export { withAhead } from "./ahead.ts";
 export { FirstLines } from "./first_lines.ts";

@@ -1,9 +1,9 @@
-/** What another server wants, as it has told. */
+/** The interest that another server has announced. */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Account, ServerLink } from "../delivery/mod.ts";
 import { RemoteInterest } from "../subjects/mod.ts";
 
-/** Interests that are forgotten in one turn: there may be hundreds of thousands. */
+/** The interests that are removed in one turn. There may be hundreds of thousands. */
 const REMOVALS_PER_TURN = 2_000;
 
 export class PeerInterests {
@@ -11,7 +11,7 @@ export class PeerInterests {
   readonly #mayHonour: (subject: string) => boolean;
   readonly #interests = new Map<string, { account: Account; interest: RemoteInterest<ServerLink> }>();
 
-  /** `mayHonour`: whether messages may go to those who want a subject or pattern. */
+  /** `mayHonour` tells whether messages for a subject or pattern may be sent to the peer. */
   constructor(link: ServerLink, mayHonour: (subject: string) => boolean) {
     this.#link = link;
     this.#mayHonour = mayHonour;
@@ -22,8 +22,8 @@ export class PeerInterests {
   }
 
   /**
-   * Takes a wish; the same again only changes the weight. The subject must be valid. Wishes of another `kind` are apart.
-   * `leafCluster`: the cluster of leaf nodes that it is from, where it is not the other server's own.
+   * Adds an interest, or changes its weight. The subject must be valid. Interests of different `kind` are separate.
+   * `leafCluster` is the leaf cluster that the interest comes from, if it is not the peer's own.
    */
   add(
     account: Account,
@@ -45,7 +45,6 @@ export class PeerInterests {
     account.addRemote(interest);
   }
 
-  /** Takes a wish back. */
   remove(account: Account, subject: string, queue: string | undefined, kind = ""): void {
     const key = kind + keyOf(account, subject, queue);
     const known = this.#interests.get(key);
@@ -54,7 +53,7 @@ export class PeerInterests {
     account.removeRemote(known.interest);
   }
 
-  /** Forgets everything, a part per turn: the connection is gone, and takes no messages meanwhile. */
+  /** Removes all interests in batches. The closed connection receives nothing meanwhile. */
   clear(clock: Clock): void {
     const rest = this.#interests.values();
     const forgetPart = () => {

@@ -13,18 +13,18 @@ const ACK_PREFIX = new Uint8Array([36, 74, 83, 46, 65, 67, 75, 46]);
 /** The dots in the shortest form of an ack subject. */
 const ACK_DOTS = 8;
 
-/** The message at hand, reused for every one of a connection. */
+/** The current message of a connection. The object is reused. */
 export class PeerMessage extends Message {
-  /** The queue groups that it is for, beside plain subscriptions; one character a byte. */
+  /** The queue groups that the message is for, with one character per byte. */
   readonly queues: string[] = [];
 
-  /** Whether another server asks how long the answer takes: the reply subject ends with `.T`. */
+  /** Whether another server tracks the reply's latency: the reply subject ends in `.T`. */
   get isMeasured(): boolean {
     const { buffer, replyStart, replyEnd } = this;
     return replyEnd > replyStart + 2 && buffer[replyEnd - 1] === T && buffer[replyEnd - 2] === DOT;
   }
 
-  /** Takes the parser's frame, whose subject is its argument `first`. `false`: the line is malformed. */
+  /** Fills the message from a frame whose subject is argument `first`. Returns `false` if the line is malformed. */
   read(parser: FrameParser, first: number, withHeader: boolean): boolean {
     const tokens = parser.tokens;
     // Arguments before the sizes are told apart by their count.
@@ -68,8 +68,8 @@ export class PeerMessage extends Message {
 }
 
 /**
- * Whether the subject that recipients are to be shown stands behind the reply subject: then that ends before it. Only replies
- * to JetStream have it.
+ * Splits `reply@subject` into the reply subject and the shown subject, and returns whether it did. Only JetStream's ack
+ * subjects have this form.
  */
 function findShownSubject(message: Message): boolean {
   const { buffer, replyStart, replyEnd } = message;

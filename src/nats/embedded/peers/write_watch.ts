@@ -1,11 +1,11 @@
-/** Closes connections whose other end takes nothing at all for too long. */
+/** Closes connections whose write has exceeded the write deadline. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Session, SessionHost } from "../sessions/mod.ts";
 
 const LONGEST_PAUSE: Millis = 1_000;
 
-/** Looks at the sessions from now on, until it is cancelled. */
+/** Checks the sessions periodically until it is cancelled. */
 export function watchWrites(host: SessionHost, sessions: () => Iterable<Session>): Cancel {
   const { clock, log, limits } = host;
   let next: Cancel = () => {};

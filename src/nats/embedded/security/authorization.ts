@@ -1,4 +1,4 @@
-/** Decides which user a connection is, and so its account and rights. */
+/** Authenticates the users in the configuration, and determines their account and rights. */
 import type { Account } from "../delivery/mod.ts";
 import type { Admission, Applicant, Credentials, Gate } from "./admission.ts";
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
@@ -16,11 +16,11 @@ export interface AuthorizationParts {
   readonly clock: Clock;
   /** Needed only where hashes are configured. */
   readonly passwords: PasswordHasher | undefined;
-  /** The account of a name; the global one for `undefined`. */
+  /** Returns the named account, or the global one for `undefined`. */
   account(name: string | undefined): Account;
-  /** Users are found by their certificates. */
+  /** Whether users are identified by their certificates. */
   readonly mapCertificates: boolean;
-  /** Whether this process logs in as the user of that name. */
+  /** Whether the in-process buses are logged in as this user. */
   isOwn(user: string): boolean;
 }
 
@@ -39,40 +39,35 @@ export class Authorization implements Gate {
     if (parts.passwords === undefined && secrets.some(isHash)) throw new TypeError("bcrypt needs a password hasher");
   }
 
-  /** Whether connections are asked for credentials at all. */
   get configured(): boolean {
     return this.#options.user !== undefined || this.#options.token !== undefined || this.#users.size > 0 ||
       this.#nkeys.size > 0;
   }
 
-  /** Whether a connection must say who it is; what INFO calls `auth_required`. */
   get required(): boolean {
     return this.configured && this.#guest === undefined;
   }
 
-  /** Whether INFO carries a challenge. */
   get challenges(): boolean {
     return this.#nkeys.size > 0;
   }
 
-  /** Whether a user or key of this name is configured. */
   knows(name: string): boolean {
     return this.#users.has(name) || this.#nkeys.has(name) || this.#options.user === name;
   }
 
-  /** What the log says of refused credentials, worded as by the Go server: scripts that shut addresses out look for it. */
+  /** The text is the Go server's, because scripts that block addresses search for it. */
   refusalOf({ nkey, user }: Credentials): string {
     if (this.#nkeys.size > 0) return `authentication error - Nkey ${JSON.stringify(nkey)}`;
     return this.#users.size > 0 ? `authentication error - User ${JSON.stringify(user)}` : "authentication error";
   }
 
-  /** The rights of a connection that has not said who it is; `undefined`: it must say so first. */
   anonymous(): Admission | undefined {
     if (!this.configured) return { account: this.#parts.account(undefined), permissions: undefined, user: "" };
     return this.#guest === undefined ? undefined : this.#admit(this.#guest, this.#guest.user);
   }
 
-  /** Checks credentials; `undefined`: refused. Answers later when a hash must be computed. */
+  /** Returns a promise if a hash or a signature must be computed. */
   check(applicant: Applicant): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();
     const { request } = applicant;
@@ -85,14 +80,12 @@ export class Authorization implements Gate {
     return this.#checkPassword(password ?? "", request.password, { user });
   }
 
-  /** The accounts whose users may connect, in the order of the configuration. */
   get inhabited(): readonly Account[] {
     const { users = [], nkeys = [] } = this.#options;
     const names = [...users, ...nkeys].filter(({ barred }) => barred !== true).map(({ account }) => account);
     return [...new Set((names.length === 0 ? [undefined] : names).map((name) => this.#parts.account(name)))];
   }
 
-  /** Whether some user of an account may connect and publish to a subject. */
   someoneMayPublish(subject: string, account: Account): boolean {
     const { users = [], nkeys = [] } = this.#options;
     const everybody = [...users, ...nkeys];
@@ -122,7 +115,7 @@ export class Authorization implements Gate {
     return this.#checkPassword(user.password ?? "", request.password, user);
   }
 
-  /** The first user whom the certificate names: by e-mail, DNS name, URI, then subject. */
+  /** Returns the first user that the certificate names: by e-mail, DNS name, URI, then subject. */
   #userOf(certificate: PeerCertificate | undefined): UserOptions | undefined {
     if (certificate === undefined) return undefined;
     for (const name of [...certificate.emails, ...certificate.dnsNames, ...certificate.uris]) {
@@ -151,7 +144,7 @@ export class Authorization implements Gate {
   }
 }
 
-/** Rules that name some of the reserved subjects are taken at their word. */
+/** Denies the reserved subjects, unless the rules name some of them or allow everything. */
 export function withoutReserved(rules: PermissionRules, reserved: string): PermissionRules {
   const { allow = [], deny = [] } = rules.publish ?? {};
   const isNamed = [...allow, ...deny].some((entry) => covers(reserved, entry));

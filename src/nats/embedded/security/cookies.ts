@@ -1,8 +1,8 @@
-/** Who a browser's user is by its cookies: a page may connect without knowing a password or token. */
+/** Credentials from a browser's cookies, so that a script can connect without knowing them. */
 import type { CredentialCookies } from "../embedded_nats_options.ts";
 import type { Credentials } from "./admission.ts";
 
-/** `cookies`: what the browser has sent; of several with one name the last holds, as in the reference. */
+/** `cookies` is the Cookie header. Of several cookies with one name the last counts, as in the Go server. */
 export function cookieCredentials(cookies: string, names: CredentialCookies): Partial<Credentials> {
   const values = new Map(
     cookies.split(";").map((cookie) => {

@@ -1,7 +1,7 @@
 /**
- * Who a client is and what it may do: passwords, nkeys, certificates, permissions.
+ * Authentication and authorization: passwords, nkeys, certificates and permissions.
  * Knows the configured users and the credentials in CONNECT.
- * Must not know: sessions, sockets, or messages.
+ * Must not know sessions, sockets or messages.
  */
 export { ACCOUNT_EXPIRED, USER_EXPIRED } from "./admission.ts";
 export type { Admission, Applicant, ConnectionType, Credentials, Gate, OwnLogin } from "./admission.ts";

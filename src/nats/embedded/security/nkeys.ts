@@ -1,13 +1,13 @@
-/** Checks signatures by nkeys: Ed25519, and public keys as texts. */
+/** Verifies Ed25519 signatures by nkeys. */
 import { Buffer } from "node:buffer";
 import { decodePublicKey, isPublicKey } from "../../../protocol/nkeys.ts";
 
 const encoder = new TextEncoder();
 
-/** Whether `signature`, in either form of base64, is the key holder's over a text. */
+/** Whether `signature`, in either base64 alphabet, is the key's signature of `text`. */
 export type Verifier = (nkey: string, text: string, signature: string) => boolean;
 
-/** Loaded for the first key: few servers have any, and every start would wait for it. */
+/** The crypto module is loaded on first use, because it slows the start and few servers need it. */
 export async function loadVerifier(): Promise<Verifier> {
   const { createPublicKey, verify } = await import("node:crypto");
   return (nkey, text, signature) => {
@@ -19,7 +19,7 @@ export async function loadVerifier(): Promise<Verifier> {
   };
 }
 
-/** Whether `signature` is a user's over `nonce`. */
+/** Whether `signature` is a user key's signature of `nonce`. */
 export async function signed(nkey: string, nonce: string, signature: string): Promise<boolean> {
   return isPublicKey(nkey, "user") && (await loadVerifier())(nkey, nonce, signature);
 }

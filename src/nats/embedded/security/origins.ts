@@ -1,8 +1,8 @@
-/** Which pages may connect: browsers tell where a page is from, and nobody else has to. */
+/** The WebSocket origin check. Only browsers send an Origin header, so other clients always pass. */
 import type { OriginRules } from "../embedded_nats_options.ts";
 import type { WebSocketRequest } from "../../../ports/network.ts";
 
-/** Why a client is refused because of the page that it is in; `undefined` when it is not. */
+/** Returns why the request's origin is refused, if it is. */
 export function originFault(
   { host, origin, isEncrypted }: Omit<WebSocketRequest, "cookies" | "path">,
   rules: OriginRules,

@@ -9,7 +9,7 @@ const notListed = "origin not allowed: not in the allowed list";
 
 const cases: readonly [rules: OriginRules, host: string, tls: boolean, origin: string | undefined, fault?: string][] = [
   [{}, "a.test", false, "https://anywhere.example"],
-  // Programs name no origin, or any that they like.
+  // Other clients send no origin, or any that they like.
   [same, "a.test", false, undefined],
   [listed, "a.test", false, undefined],
   [same, "a.test", false, "http://a.test"],
@@ -31,7 +31,7 @@ const cases: readonly [rules: OriginRules, host: string, tls: boolean, origin: s
   [listed, "a.test", false, "https://other.example", notListed],
   [{ ...same, ...listed }, "shop.example", true, "https://shop.example"],
   [{ ...same, ...listed }, "a.test", false, "http://a.test", notListed],
-  // What browsers say of pages without a place, such as files.
+  // Browsers send "null" for pages without a host, such as files.
   [same, "a.test", false, "null", 'origin not allowed: "null" names no host'],
   [listed, "a.test", false, "null", 'origin not allowed: "null" names no host'],
 ];

@@ -9,12 +9,12 @@ export function isHash(configured: string | undefined): boolean {
   return configured !== undefined && BCRYPT.test(configured);
 }
 
-/** Whether `given` is what `configured` stands for. A hash is compared elsewhere, later, and never equals itself. */
+/** Whether `given` matches the configured secret. A hash is compared asynchronously, and never matches its own text. */
 export function samePassword(configured: string, given: string, hasher: PasswordHasher): Awaitable<boolean> {
   return isHash(configured) ? hasher.compare(given, configured) : equal(configured, given);
 }
 
-/** Compares in a time that does not tell where two texts differ. */
+/** Compares in constant time. */
 function equal(a: string, b: string): boolean {
   let difference = a.length ^ b.length;
   for (let i = 0; i < b.length; i++) difference |= b.charCodeAt(i) ^ a.charCodeAt(i % Math.max(a.length, 1));

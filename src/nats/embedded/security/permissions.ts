@@ -7,11 +7,11 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import { sameBytes } from "../../../protocol/bytes.ts";
 
-/** Publish subjects whose answer is remembered. */
+/** The number of cached publish results. */
 const MAX_REMEMBERED = 128;
-/** Reply subjects that may be open at once; beyond that the expired ones go, then the oldest. */
+/** The limit on open reply subjects. Beyond it, expired ones are evicted first, then the oldest. */
 const MAX_REPLIES = 4_096;
-/** How long a request may be answered by those who may do little else. */
+/** The default lifetime of a response permission. */
 export const REPLY_EXPIRY: Millis = 120_000;
 
 interface Reply {
@@ -24,7 +24,7 @@ interface SubscribeEntry {
   readonly queue: string | undefined;
 }
 
-/** The rights of one connection. Subjects hold one character a byte. */
+/** The permissions of one connection. Subjects have one character per byte. */
 export class Permissions {
   readonly rules: PermissionRules;
   readonly #clock: Clock;
@@ -34,7 +34,7 @@ export class Permissions {
   readonly #subscribeDeny: readonly SubscribeEntry[];
   readonly #maxReplies: number;
   readonly #expiry: Millis;
-  /** Requests that may be answered; `undefined` when replies have no rule of their own. */
+  /** The reply subjects that may be published to; `undefined` without a response permission. */
   readonly #replies: Map<string, Reply> | undefined;
   readonly #published = new Map<string, boolean>();
   readonly #lastSubject = new Uint8Array(256);
@@ -56,7 +56,7 @@ export class Permissions {
     this.#expiry = rules.responses?.expires ?? REPLY_EXPIRY;
   }
 
-  /** Whether the message's subject may be published to. Counts replies, where only those are allowed. */
+  /** Whether the message may be published. A reply that only the response permission allows counts against it. */
   mayPublish(message: Message, domainPrefix = ""): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
@@ -91,7 +91,7 @@ export class Permissions {
     return this.#subscriptionAllowed(subject, queue) && !this.#subscriptionDenied(subject, queue);
   }
 
-  /** Whether a message that a wide subscription matches may reach its holder. */
+  /** Whether a message that matches a wildcard subscription may be delivered. */
   mayReceive(subscription: NatsSubscription, message: Message): boolean {
     // A literal subscription on a denied subject was refused in the first place.
     if (subscription.literal || this.#subscribeDeny.length === 0) return true;
@@ -99,7 +99,7 @@ export class Permissions {
     return !this.#subscribeDeny.some((entry) => entry.queue === undefined && matches(entry.subject, subject));
   }
 
-  /** A message was delivered: its reply subject may be answered now. */
+  /** Records a delivered message, whose reply subject may now be published to. */
   received(message: Message): void {
     if (this.#replies === undefined || !message.hasReply) return;
     if (this.#replies.size >= MAX_REPLIES) this.#pruneReplies();
@@ -135,7 +135,9 @@ export class Permissions {
     }
   }
 
-  /** An entry with a queue opens its subject to that group only; beside a plain entry it limits which groups. */
+  /**
+   * An entry with a queue allows its subject to that group only. Next to a plain entry, it limits the allowed groups.
+   */
   #subscriptionAllowed(subject: string, queue: string | undefined): boolean {
     if (this.#subscribeAllow === undefined) return true;
     const covering = this.#subscribeAllow.filter((entry) => covers(entry.subject, subject));

@@ -1,10 +1,10 @@
-/** What a TLS session must show beside a valid handshake: a pinned key, a suite that is listed. */
+/** Checks a TLS session for a pinned key and an allowed cipher suite. */
 import type { TlsInfo } from "../../../ports/network.ts";
 import type { TlsRules } from "../embedded_nats_options.ts";
 
 /**
- * What is wrong with a session; `undefined`: nothing. The runtime chooses the suite by itself, so that one which is not
- * listed shows here only. A list concerns TLS 1.2: the suites of TLS 1.3 are no matter of choice, as in the reference.
+ * Returns what is wrong with a session, if anything. The runtime chooses the suite itself, so it can be checked only
+ * afterwards. As in the Go server, the list of suites applies to TLS 1.2 only.
  */
 export function tlsFault(session: TlsInfo | undefined, rules: TlsRules): string | undefined {
   const pins = rules.pinnedCerts ?? [];

@@ -1,8 +1,8 @@
 /**
- * Connections that speak the NATS protocol: reading, pinging, and ending them.
- * Knows bytes, time, and how lines are cut. A new kind of session is a subclass of `Session`, in a file of its own: it names its
- * verbs, and says what each does.
- * Must not know what a line means, nor who is at the other end.
+ * Connections that speak the NATS protocol: reading, pings and closing.
+ * Knows bytes, time and framing. A new kind of session is a subclass of `Session` that lists its verbs and handles
+ * each.
+ * Must not know what a line means, or who the peer is.
  */
 export { FRUGAL, GENEROUS } from "./read_buffer.ts";
 export { Session, type SessionHost } from "./session.ts";

@@ -1,24 +1,24 @@
-/** What a connection is read into: as large as its traffic asks for. */
+/** A connection's read buffer, which grows and shrinks with the traffic. */
 
 const SMALL: number = 1024;
 const LARGE: number = 64 * 1024;
-/** After so many small reads in a row a large buffer is given up. */
+/** A large buffer is released after this many consecutive small reads. */
 const SMALL_READS = 8;
 
 export interface BufferSizes {
   readonly smallest: number;
-  /** A larger one is given up whenever it is empty. */
+  /** A buffer above this size is released whenever it is empty. */
   readonly kept: number;
 }
 
-/** Of connections that are often silent, and there are many of them. */
+/** For client connections, which are many and often idle. */
 export const FRUGAL: BufferSizes = { smallest: SMALL, kept: LARGE };
-/** Of connections that carry what many others say. */
+/** For connections between servers. */
 export const GENEROUS: BufferSizes = { smallest: LARGE, kept: 16 * LARGE };
 
 export class ReadBuffer {
   bytes: Uint8Array;
-  /** Bytes that are there and not used yet. */
+  /** The bytes that are not consumed yet. */
   filled = 0;
   readonly #sizes: BufferSizes;
   #smallReads = 0;
@@ -40,9 +40,9 @@ export class ReadBuffer {
   }
 
   /**
-   * Of what is there the first `used` bytes are done with; `count` came with the last read, and the unfinished rest is known
-   * to need `wanted`. The buffer grows with what has come, not with what was announced, until a large message has shown that
-   * announcements are kept.
+   * Discards the first `used` bytes and resizes the buffer. `count` is the size of the last read, and `wanted` that of
+   * the incomplete frame. The buffer grows with the bytes that arrive, not with an announced size, until the peer has
+   * actually sent a message that large.
    */
   settle(used: number, count: number, wanted: number): void {
     const wasFull = this.isFull;

@@ -1,4 +1,4 @@
-/** One connection to this server, whoever is at the other end: reads its bytes, keeps its time limits, ends it. */
+/** One connection of any kind: reads and parses its input, enforces its timeouts, and closes it. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
@@ -12,11 +12,12 @@ import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type T
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
 
-/** A flooding connection lets others have a turn after so many bytes, or so much time. */
+/** A busy connection yields to others after this many bytes, or this much time. */
 const YIELD_BYTES = 256 * 1024;
 const YIELD_TIME: Millis = 2;
 /**
- * How long input is still taken in, and dropped, after a refusal: hanging up on unread bytes would take the refusal back.
+ * How long input is read and discarded after an error. Closing with unread input would reset the connection and lose
+ * the error.
  */
 const LINGER_TIME: Millis = 100;
 /** The first letter of CONNECT, in lower case. */
@@ -24,20 +25,20 @@ const LETTER_C = 99;
 
 const nothing = new Uint8Array(0);
 
-/** What any session asks of its server. */
+/** What every session needs from its server. */
 export interface SessionHost {
   readonly limits: Limits;
   readonly clock: Clock;
   readonly log: Log;
   readonly turn: Turn;
   readonly slabs: Slabs;
-  /** A random wait to be added to a first ping, at most `upTo`. */
+  /** Returns a random delay of at most `upTo`, for the first ping. */
   spread(upTo: Millis): Millis;
 }
 
-/** What sets one kind of session apart before a line is said. */
+/** The fixed properties of one kind of session. */
 export interface SessionKind {
-  /** What may be said here. */
+  /** The verbs that are accepted. */
   readonly verbs: readonly VerbRule[];
   readonly limits: Readonly<FrameLimits>;
   readonly buffers: BufferSizes;
@@ -53,9 +54,9 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   readonly started: Nanos;
   /** Resolves once the connection is closed. */
   readonly ended: Promise<void>;
-  /** Kept by `slowDown`: a consumer that this session's messages have swamped, and when it last took nothing itself. */
+  /** Set by `slowDown`: a lagging consumer of this session's messages. */
   congested: Consumer | undefined = undefined;
-  /** Set by whoever takes this session's messages and has no room for more: it is not read from before. */
+  /** Set by a recipient that cannot take more messages. The session is not read until it resolves. */
   heldBack: Promise<void> | undefined = undefined;
   stuckWrite = 0;
   protected readonly parser: FrameParser;
@@ -70,7 +71,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   #outBytes = 0;
   /** What the next line must wait for. */
   #waitFor: Promise<void> | undefined;
-  /** Whether it has published, or changed what it wants, since the last read: that is activity, pings and pongs are not. */
+  /** Whether the peer has published or changed its interest since the last read. Pings and pongs are not activity. */
   #spoke = false;
   #identityTimer: Cancel | undefined;
 
@@ -93,19 +94,19 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.pings = new SessionPings(this, clock, limits, kind.pings);
   }
 
-  /** Takes one line, which takes full effect before the next is looked at. `false`: the session waits or ends here. */
+  /** Handles one frame completely. Returns `false` if the session must wait or has closed. */
   abstract frame(parser: FrameParser): boolean;
 
-  /** Whether nothing but CONNECT may be said now. */
+  /** Whether the peer has yet to authenticate. */
   protected abstract get isStranger(): boolean;
 
-  /** Ends a session whose credentials are not taken. */
+  /** Closes a session whose credentials are refused. */
   abstract refuse(): void;
 
-  /** What the log and its kind have to know, once, when the session is over; its counters no longer change. */
+  /** Called once when the session closes. Its counters no longer change. */
   protected abstract left(reason: string): void;
 
-  /** As log lines name it. */
+  /** Returns the session's name in log lines. */
   abstract toString(): string;
 
   /** Whether an unauthenticated peer may send a line that begins with this letter, given in lower case. */
@@ -127,7 +128,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return this.#closed;
   }
 
-  /** Whether the next line may be taken. */
+  /** Whether the next frame may be handled. */
   get isReady(): boolean {
     return !this.#closed && this.#waitFor === undefined;
   }
@@ -148,17 +149,17 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return this.#outBytes;
   }
 
-  /** Of the last ping, milliseconds; 0 before the first. */
+  /** The round trip of the last ping; 0 before the first. */
   get roundTrip(): Millis {
     return this.pings.roundTrip;
   }
 
-  /** When a message or a change of interest last came, or a message went out; wall time. */
+  /** The wall time of the last message in either direction, or of the last change of interest. */
   get lastActivity(): Nanos {
     return this.started + nanosFromMillis(Math.max(this.pings.activeAt, this.outbox.messagesSentAt) - this.#startedAt);
   }
 
-  /** Serves the connection until it is gone. */
+  /** Serves the connection until it closes. */
   protected async serve(): Promise<void> {
     this.pings.start((upTo) => this.server.spread(upTo));
     try {
@@ -178,13 +179,13 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     });
   }
 
-  /** It has said who it is. Whether that is true may still be looked into: it has done its part in time. */
+  /** Cancels the authentication timeout. The credentials have arrived, even if they are still being checked. */
   protected identified(): void {
     this.#identityTimer?.();
     this.#identityTimer = undefined;
   }
 
-  /** The next line is taken when this is done. */
+  /** Defers the next frame until `done` resolves. */
   protected waitFor(done: Promise<void>): void {
     this.#waitFor = done;
   }
@@ -193,19 +194,19 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return this.#waitFor !== undefined;
   }
 
-  /** It has changed what it wants. */
+  /** Records a change of interest. */
   protected acted(): void {
     this.#spoke = true;
   }
 
-  /** It has published a message with so many bytes. */
+  /** Counts a message from the peer. */
   protected published(bytes: number): void {
     this.#spoke = true;
     this.#inMessages++;
     this.#inBytes += bytes;
   }
 
-  /** A message with so many bytes was queued for it. */
+  /** Counts a message that was queued for the peer. */
   protected received(bytes: number): void {
     this.outbox.hasMessages = true;
     this.#outMessages++;
@@ -219,12 +220,12 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.server.turn.mark(this.outbox);
   }
 
-  /** `-ERR` without closing. */
+  /** Sends `-ERR` without closing. */
   complain(text: string): void {
     this.write(errorFrame(text));
   }
 
-  /** `-ERR`, then the end, for the reason that monitoring shows. `logged`: what the log says instead of `text`. */
+  /** Sends `-ERR` and closes. Monitoring shows `reason`, and the log gets `logged`. */
   fail(text: string, reason: string, logged = readable(text)): void {
     if (this.#closed) return;
     this.noteFailure(reason, logged);
@@ -232,7 +233,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.close(reason, true);
   }
 
-  /** Ends the session for what came. Only the log is told why. */
+  /** Closes the session for a protocol error. The cause is logged, but not sent. */
   protected breakOff(fault: string, reason = "Protocol Violation"): void {
     if (this.#closed) return;
     this.server.log.error(`${this} - ${fault}`);
@@ -247,12 +248,12 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.write(PING);
   }
 
-  /** Too many pings were not answered. */
+  /** Called when too many pings are unanswered. */
   stale(): void {
     this.fail("Stale Connection", "Stale Connection");
   }
 
-  /** Ends the session. `flush`: what is queued may still go out. Idempotent. */
+  /** Closes the session. With `flush`, pending output is written first. Idempotent. */
   close(reason: string, flush = false): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -269,25 +270,25 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     drain(this.outbox, this.server.clock, isLingering ? () => this.#linger() : hangUp, hangUp);
   }
 
-  /** More of what is too large is on its way. */
+  /** Discards the rest of an oversized message. */
   #linger(): void {
     this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#hangUp());
     const rest = new Uint8Array(64 * 1024);
     const drop = async () => {
       while (await this.connection.read(rest) > 0);
     };
-    // The connection is given up anyway.
+    // The connection is being closed anyway.
     drop().catch(() => {});
   }
 
   #hangUp(): void {
     this.outbox.close();
     void Promise.resolve(this.connection.close()).then(this.#end);
-    // Not at once: a message of this session may be on its way to others at this very moment.
+    // A message in the read buffer may be in the middle of its delivery.
     this.server.clock.soon(() => this.release());
   }
 
-  /** Lets go of the read buffer, since results that are remembered may outlive the session. */
+  /** Releases the read buffer, because cached matches may keep the session reachable. */
   protected release(): void {
     this.parser.buffer = nothing;
   }
@@ -324,7 +325,10 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     }
   }
 
-  /** Takes what is in the buffer from `from` on; answers up to where it is used. `isCutOff`: the next read goes on with it. */
+  /**
+   * Parses the buffer from `from` on, and returns the offset of the unconsumed rest. `isCutOff` means that the buffer
+   * was full.
+   */
   #push({ bytes, filled }: ReadBuffer, from: number, isCutOff = false): number {
     if (from < filled && this.isStranger && !this.mayPrecedeLogin(bytes[from]! | 32)) {
       this.refuse();
@@ -338,14 +342,14 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     return used;
   }
 
-  /** What came is no line that may be said here. */
+  /** Handles a parse error. */
   protected misspoke(failure: Failure): void {
     const fault = parseFault(this.parser, failure);
     if (failure === Failure.UnknownOperation) this.fail("Unknown Protocol Operation", "Protocol Violation", fault);
     else this.breakOff(fault);
   }
 
-  /** Slows this session down to the pace of the consumer that it swamps, unless that one takes nothing at all. */
+  /** Slows this session down to the pace of a lagging consumer, unless that is stuck. */
   #waitForConsumer(): Promise<void> {
     const consumer = this.congested!;
     this.congested = undefined;

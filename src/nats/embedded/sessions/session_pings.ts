@@ -1,40 +1,39 @@
-/** Whether a peer is still there: when it was last heard, and pings while it is silent, which also measure the round trip. */
+/** Pings a silent peer to detect that it is gone, and measures the round trip. */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Limits } from "../embedded_nats_options.ts";
 
-/** Besides the server's limits. */
+/** Rules in addition to the server's limits. */
 export interface PingRules {
-  /** When the first ping comes, and up to a fifth later: early, as it measures the round trip. */
+  /** The delay of the first ping, plus up to a fifth. It is short, because that ping measures the round trip. */
   readonly first: Millis;
-  /** The most between two pings. */
+  /** The longest interval between two pings. */
   readonly longestInterval: Millis;
-  /** How old a measured round trip may get before it is measured anew, however busy the peer is; 0: every ping is sent. */
+  /** The age at which the round trip is measured again even for a busy peer; 0 means that every ping is sent. */
   readonly roundTripAge: Millis;
 }
 
-/** Who is pinged. */
 export interface Pinged {
   /** Whether a ping may be sent now. */
   readonly pingable: boolean;
   ping(): void;
-  /** Too many pings were not answered. */
+  /** Called when too many pings are unanswered. */
   stale(): void;
 }
 
 export class SessionPings {
   /** Round trip of the last ping, milliseconds; 0 before the first. */
   roundTrip: Millis = 0;
-  /** When the peer last did something. */
+  /** When the peer was last active. */
   activeAt: Millis;
   readonly #peer: Pinged;
   readonly #clock: Clock;
   readonly #limits: Pick<Limits, "pingInterval" | "pingMax">;
   readonly #rules: PingRules;
   readonly #startedAt: Millis;
-  /** When it last showed by itself that it is there: by what it did, or by a ping. */
+  /** When the peer was last active or sent a ping. */
   #heardAt: Millis;
-  /** When the round trip was last asked for. */
+  /** When the round trip was last measured. */
   #measuredAt: Millis = -Infinity;
   #unanswered = 0;
   #pingedAt: Millis = 0;
@@ -48,7 +47,7 @@ export class SessionPings {
     this.#startedAt = this.activeAt = this.#heardAt = clock.now();
   }
 
-  /** Begins to ping. `spread` gives a random part of a time, so that peers are not pinged in step. */
+  /** Starts the timer. `spread` returns a random delay, so that peers are not pinged in step. */
   start(spread: (upTo: Millis) => Millis): void {
     const first = Math.min(this.#limits.pingInterval, this.#rules.first);
     this.#tickIn(first + spread(first / 5));
@@ -58,12 +57,14 @@ export class SessionPings {
     this.#timer?.();
   }
 
-  /** The peer did something at `now`. */
+  /** Records activity of the peer. */
   acted(now: Millis): void {
     this.activeAt = this.#heardAt = now;
   }
 
-  /** The peer pings. A client's first one comes right after CONNECT and tells the round trip well enough for a start. */
+  /**
+   * Records a ping from the peer. A client's first one follows CONNECT, and gives a first estimate of the round trip.
+   */
   pinged(): void {
     this.#heardAt = this.#clock.now();
     if (this.roundTrip === 0) this.roundTrip = this.#heardAt - this.#startedAt;
@@ -89,7 +90,7 @@ export class SessionPings {
     const { roundTripAge, longestInterval } = this.#rules;
     const pingInterval = Math.min(this.#limits.pingInterval, longestInterval);
     const now = this.#clock.now();
-    // What a peer does by itself shows that it lives. An answer to a ping does not: it would save every second one.
+    // Only the peer's own activity saves a ping. If a pong counted, every second ping would be skipped.
     const needed = now - this.#measuredAt >= roundTripAge || now - this.#heardAt >= pingInterval;
     if (needed && this.#peer.pingable) {
       if (this.#unanswered + 1 > pingMax) return this.#peer.stale();

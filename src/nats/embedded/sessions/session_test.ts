@@ -9,7 +9,7 @@ import { FRUGAL, Session } from "./mod.ts";
 
 const PINGS = { first: 60_000, longestInterval: 60_000, roundTripAge: 0 };
 
-/** All that a new kind of session takes: it answers PING, and no other verb. */
+/** A minimal kind of session, which handles only PING. */
 class PingedSession extends Session {
   protected readonly isStranger = false;
 
@@ -34,7 +34,7 @@ class PingedSession extends Session {
   }
 }
 
-Deno.test("a new kind of session is one class that says what its verbs do", async () => {
+Deno.test("a new kind of session needs only one subclass", async () => {
   await withEmbedded({}, async (server) => {
     const network = new MemoryNetwork().host("10.0.0.1");
     const listener = await network.listen({ host: "10.0.0.1", port: 1 });
@@ -52,7 +52,7 @@ Deno.test("a new kind of session is one class that says what its verbs do", asyn
   });
 });
 
-Deno.test("a verb that a port takes, and for which its sessions have no case, is an error and not silence", async () => {
+Deno.test("an accepted verb without a handler is an error", async () => {
   await withEmbedded({}, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
     await client.ask(quietConnect());

@@ -1,4 +1,4 @@
-/** The way of answers from the account that has a service back to the one that asked. */
+/** Routes replies from the account that exports a service back to the account that sent the request. */
 import type { AccountExport } from "../../../protocol/account_sharing.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -11,15 +11,15 @@ import { LatencyReports, type Measured } from "./latency_reports.ts";
 import { SharingSubscription } from "./sharing_subscription.ts";
 import type { ServiceHost } from "./service_import.ts";
 
-/** How long an answer may take where the export does not say it. */
+/** The default response threshold. */
 const THRESHOLD: Millis = 120_000;
-/** Requests that may wait for answers; the oldest give way. */
+/** The limit on pending requests. The oldest are evicted first. */
 const MAX_WAITING = 1_000_000;
 
 type AnswerRules = Pick<AccountExport, "manyAnswers" | "threshold" | "latency">;
 
 interface Waiting {
-  /** The subject that the asker listens on. */
+  /** The requester's reply subject. */
   readonly reply: string;
   readonly until: Millis;
   readonly measured: Measured | undefined;
@@ -31,12 +31,12 @@ export class AnswerWay implements Target {
   readonly #asker: Account;
   readonly #rules: AnswerRules;
   readonly #reports: LatencyReports | undefined;
-  /** Open requests by the subjects that they are answered on; the first expire first. */
+  /** The pending requests by their reply subject in the service's account, in the order of expiry. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #prefix: string;
   #subscription: NatsSubscription | undefined;
   #nextLook: Cancel | undefined;
-  /** For answers that want an answer themselves. */
+  /** For replies that have a reply subject themselves. */
   #back: AnswerWay | undefined;
 
   constructor(
@@ -53,7 +53,7 @@ export class AnswerWay implements Target {
     this.#prefix = `_R_.${host.uniqueId()}.`;
   }
 
-  /** The subject on which a request is to be answered there. */
+  /** Returns the reply subject to use in the service's account. */
   open(request: Message, requester?: object): Uint8Array {
     if (this.#subscription === undefined) {
       this.#subscription = new SharingSubscription(this, `${this.#prefix}>`, undefined, "");
@@ -61,7 +61,7 @@ export class AnswerWay implements Target {
     }
     const now = this.#host.clock.now();
     this.#forgetExpired(now);
-    // Whoever could guess it could answer in the service's place.
+    // The subject must be unguessable, or another client could reply in the service's place.
     const { random } = this.#host;
     const name = `${this.#prefix}${random.below(2 ** 32).toString(36)}${random.below(2 ** 32).toString(36)}`;
     const measured = this.#reports?.begin(request, requester);
@@ -71,13 +71,13 @@ export class AnswerWay implements Target {
     return latin1Bytes(subject);
   }
 
-  /** A request that says no subject to be answered on. */
+  /** Reports a request without a reply subject. */
   notWanted(request: Message, requester?: object): void {
     const measured = this.#reports?.begin(request, requester);
     if (measured !== undefined) this.#reports!.failed(measured, "no reply subject");
   }
 
-  /** Nobody got the request. */
+  /** Removes a request that had no responders. */
   forget(subject: string): void {
     const measured = this.#waiting.get(subject)?.measured;
     if (measured !== undefined) this.#reports!.failed(measured, "nobody there");
@@ -125,7 +125,7 @@ export class AnswerWay implements Target {
     }
   }
 
-  /** Where answers are measured, it is told as well when none comes. */
+  /** With latency tracking, a missing reply is reported too. */
   #reportExpiredLater(): void {
     const [first] = this.#waiting.values();
     if (this.#nextLook !== undefined || first === undefined) return;

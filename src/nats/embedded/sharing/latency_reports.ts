@@ -1,4 +1,4 @@
-/** How long answers of a service take, published in its account for who has asked for that in the export. */
+/** Publishes the latency of a service in its account, if the export asks for that. */
 import type { LatencyReports as Rules } from "../../../protocol/account_sharing.ts";
 import { type Millis, nanosFromMillis } from "../../../protocol/units.ts";
 import { textOf, utf8 } from "../../wire/frames.ts";
@@ -11,11 +11,11 @@ import { traceIn } from "./trace_headers.ts";
 export interface Measured {
   readonly begun: Millis;
   readonly requester: object | undefined;
-  /** The headers that asked for it, where it was them. */
+  /** The tracing headers, if they triggered the measurement. */
   readonly header: object | undefined;
 }
 
-/** What became of a request that nobody has answered. */
+/** The statuses of requests without a reply. */
 const FAILURES = {
   "no reply subject": { status: 400, description: "Bad Request" },
   "the asker has gone": { status: 408, description: "Request Timeout" },
@@ -27,7 +27,7 @@ interface Outcome {
   readonly status: number;
   readonly description?: string;
   readonly responder?: object | undefined;
-  /** How long the service took, in nanoseconds, where its own server says so. */
+  /** The service's own time in nanoseconds, if its server has reported it. */
   readonly service?: number;
 }
 
@@ -42,7 +42,7 @@ export class LatencyReports {
     this.#rules = rules;
   }
 
-  /** Begins to measure a request; `undefined`: it is none of those that count. */
+  /** Begins to measure a request. Returns `undefined` if it is not sampled. */
   begin({ payload, payloadStart, headerSize }: Message, requester: object | undefined): Measured | undefined {
     const { sampling } = this.#rules;
     const isChosen = sampling >= 100 || (sampling > 0 && this.#host.random.below(100) < sampling);

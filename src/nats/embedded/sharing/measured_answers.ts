@@ -1,6 +1,6 @@
 /**
- * Answers that come from other servers, where a service's latency is measured: the server that the service is connected to says
- * who has answered, and how long that took there.
+ * Latency tracking across servers. The server that the service is connected to reports who replied, and how long it
+ * took.
  */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
@@ -12,14 +12,14 @@ import type { Message } from "../message.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
 import { SharingSubscription } from "./sharing_subscription.ts";
 
-/** Requests whose answers are waited for, on either side; the oldest give way. */
+/** The limit on tracked requests, on either side. The oldest are evicted first. */
 const MAX_WAITING = 10_000;
-/** Whoever has not answered by then will not. */
+/** A request without a reply is dropped after this time. */
 const LONGEST_SERVICE: Millis = 600_000;
-/** An answer and what is said of it may come on different ways; nobody waits longer for the other. */
+/** A reply and its measurement may take different routes. This is how long the reply waits for the measurement. */
 const PATIENCE: Millis = 1_000;
 
-/** Of two measures this is the second: the first is that of the asker's server. */
+/** The service's server takes the second measurement, and the requester's server the first. */
 const SECOND = 2;
 
 function subjectOf(server: string): string {
@@ -30,11 +30,11 @@ export interface MeasuringHost {
   readonly clock: Clock;
   readonly serverId: string;
   requesterOf(origin: object, isShared: boolean): object | undefined;
-  /** Says something in the system account; one character a byte. */
+  /** Publishes in the system account. Strings have one character per byte. */
   tellSystem(subject: string, text: string): void;
 }
 
-/** What the service's server knows. */
+/** The measurement from the service's server. */
 export interface RemoteMeasure {
   readonly responder: object;
   /** Nanoseconds. */
@@ -43,12 +43,12 @@ export interface RemoteMeasure {
 
 export class MeasuredAnswers implements Target {
   readonly #host: MeasuringHost;
-  /** Requests of other servers' clients, by the subjects that they are answered on. */
+  /** The tracked requests from other servers, by reply subject. */
   readonly #expected = new Map<
     string,
     { readonly account: Account; readonly place: NatsSubscription; since: Millis }
   >();
-  /** Measures that have come before their answers, and who waits for those that have not. */
+  /** The measurements that arrived before their replies, and the replies that wait for one. */
   readonly #known = new Map<string, RemoteMeasure>();
   readonly #awaited = new Map<string, { readonly end: (measure?: RemoteMeasure) => void; readonly cancel: Cancel }>();
 
@@ -56,12 +56,12 @@ export class MeasuredAnswers implements Target {
     this.#host = host;
   }
 
-  /** The end of subjects for answers that are measured: other servers see by it whom to tell. */
+  /** The suffix of tracked reply subjects, which tells other servers where to send their measurement. */
   get mark(): string {
     return `.${this.#name}.T`;
   }
 
-  /** Where other servers tell it. */
+  /** The subject on which measurements arrive. */
   get subject(): string {
     return subjectOf(this.#name);
   }
@@ -70,7 +70,7 @@ export class MeasuredAnswers implements Target {
     return this.#host.serverId.slice(1, 9);
   }
 
-  /** A client here may answer a request that is measured elsewhere. */
+  /** Watches for a local reply to a request that another server tracks. */
   expect(account: Account, { replyText: reply }: Message): void {
     if (!reply.startsWith("_R_.") || this.#expected.has(reply)) return;
     const now = this.#host.clock.now();
@@ -78,13 +78,13 @@ export class MeasuredAnswers implements Target {
       if (this.#expected.size < MAX_WAITING && now - since < LONGEST_SERVICE) break;
       this.#forget(oldest);
     }
-    // Nobody else needs to know of this interest: it only listens in.
+    // The subscription only observes, so its interest is not announced.
     const place = new SharingSubscription(this, reply, undefined, "");
     account.tree.insert(place);
     this.#expected.set(reply, { account, place, since: now });
   }
 
-  /** A client answers; its message goes on to where it is wanted by itself. */
+  /** Observes a local reply. The normal delivery forwards it. */
   deliver(_subscription: NatsSubscription, { subjectText: reply, origin }: Message): boolean {
     const expected = this.#expected.get(reply);
     const responder = expected === undefined || origin === undefined ? undefined : this.#host.requesterOf(origin, true);
@@ -104,7 +104,7 @@ export class MeasuredAnswers implements Target {
     return false;
   }
 
-  /** Another server says how long the service took. */
+  /** Handles a measurement from another server. */
   heard(text: string): void {
     const said = fieldsIn(text);
     const [request, m2] = [said.text("req_id"), said.fields("m2")];
@@ -119,7 +119,7 @@ export class MeasuredAnswers implements Target {
     this.#known.set(request, measure);
   }
 
-  /** Calls `done` with what the other server says of an answer, soon; without when it says nothing. */
+  /** Calls `done` with the other server's measurement, or with `undefined` after a timeout. */
   of(request: string, done: (measure: RemoteMeasure | undefined) => void): void {
     const known = this.#known.get(request);
     if (known !== undefined) {

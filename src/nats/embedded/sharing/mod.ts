@@ -1,7 +1,8 @@
 /**
- * What accounts get of each other: an import is interest of one account in another, so that routes carry it like any other.
- * Knows subjects, subscriptions and who asked.
- * Must not know: sessions, sockets, or who may do what.
+ * Imports and exports between accounts. An import is interest in the exporting account, so routes carry it like any
+ * other.
+ * Knows subjects, subscriptions and requesters.
+ * Must not know sessions, sockets or permissions.
  */
 export { MeasuredAnswers } from "./measured_answers.ts";
 export { Sharing, type SharingHost } from "./sharing.ts";

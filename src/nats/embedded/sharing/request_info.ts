@@ -1,16 +1,16 @@
-/** Tells a service of another account who asks, in a header of the request. */
+/** The header that describes the requester to a service in another account. */
 import { parseClientJson } from "../../../protocol/client_json.ts";
 import { isObject } from "../../../protocol/unchecked_fields.ts";
 import { latin1Bytes, readable, textOf, utf8 } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
 
 const NAME = "Nats-Request-Info";
-/** What a client may have put there itself counts for nothing. */
+/** A header of this name from a client is not trusted, and is removed. */
 const EARLIER = new RegExp(`^${NAME}:.*\r\n`, "gim");
 
 const HEADER = new RegExp(`^${NAME}: (.*)\r\n`, "im");
 
-/** Who asks, as the server says that the message comes from; `undefined`: it does not say so. */
+/** Returns the requester that the sending server has put into the header, if any. */
 export function requestInfoIn({ payload, payloadStart, headerSize }: Message): object | undefined {
   const line = headerSize === 0
     ? undefined
@@ -23,7 +23,7 @@ export function requestInfoIn({ payload, payloadStart, headerSize }: Message): o
   }
 }
 
-/** Puts the header into a message that nobody else has. */
+/** Adds the header. The message must not be shared. */
 export function addRequestInfo(message: Message, requester: object): void {
   const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
   const before = headerSize === 0

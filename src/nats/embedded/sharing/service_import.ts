@@ -1,4 +1,4 @@
-/** A service of another account: requests go there under its subject there, answers come back. */
+/** A service import: forwards requests to the exporting account, and replies back. */
 import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/account_sharing.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -14,16 +14,15 @@ import { SharingSubscription } from "./sharing_subscription.ts";
 
 export interface ServiceHost {
   readonly delivery: Delivery;
-  /** The next unique id. */
   uniqueId(): string;
   readonly clock: Clock;
   readonly random: Random;
   readonly measures: MeasuredAnswers;
-  /** What a service is told of whom a message is from: the account, and the rest where `isShared`; `undefined`: it was told already. */
+  /** Describes a publisher: its account, and with `isShared` its details. Returns `undefined` for an unknown origin. */
   requesterOf(origin: object, isShared: boolean): object | undefined;
 }
 
-/** Replies to JetStream keep their subject, which says what is acknowledged. */
+/** JetStream's ack subjects are not replaced, because they identify the message. */
 const ACK_PREFIX = "$JS.ACK.";
 
 export class ServiceImport implements Target {
@@ -34,7 +33,7 @@ export class ServiceImport implements Target {
   readonly #outwards: (subject: string) => string;
   readonly #answers: AnswerWay;
   readonly #subscription: NatsSubscription;
-  /** A message that comes back here goes round in a circle. */
+  /** Set during a delivery, to break cycles of imports. */
   #busy = false;
 
   constructor(
@@ -55,7 +54,7 @@ export class ServiceImport implements Target {
   }
 
   deliver(_subscription: NatsSubscription, message: Message): boolean {
-    // What comes from another server was passed on there.
+    // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
     const requester = message.requester === undefined
       ? this.#askerOf(message, message.origin)
@@ -78,7 +77,7 @@ export class ServiceImport implements Target {
     return delivered;
   }
 
-  /** A leaf node has told already who asks, where its own accounts share. */
+  /** A leaf node may have described the requester already, for an import between its own accounts. */
   #askerOf(message: Message, origin: object): object | undefined {
     const told = "relation" in origin ? requestInfoIn(message) : undefined;
     return told ?? this.#host.requesterOf(origin, this.#isShared);

@@ -1,4 +1,4 @@
-/** Puts the accounts' imports into effect, at the start and with each change of the options. */
+/** Applies the accounts' imports, at the start and after each change. */
 import { type AccountImport, exportFor, type SharingAccount } from "../../../protocol/account_sharing.ts";
 import type { Account } from "../delivery/mod.ts";
 import { type Interest, RemoteInterest } from "../subjects/mod.ts";
@@ -6,13 +6,12 @@ import { type ServiceHost, ServiceImport } from "./service_import.ts";
 import { StreamImports } from "./stream_imports.ts";
 
 export interface SharingHost extends ServiceHost {
-  /** The account of a name. */
   account(name: string): Account;
 }
 
-/** One account's imports, as they are in effect. */
+/** The active imports of one account. */
 interface InEffect {
-  /** What they were made of. */
+  /** The options that they were built from, as text for comparison. */
   readonly said: string;
   readonly streams: StreamImports | undefined;
   readonly services: readonly ServiceImport[];
@@ -26,7 +25,7 @@ export class Sharing {
     this.#host = host;
   }
 
-  /** Imports that are as before stay untouched, with the requests that wait for answers. */
+  /** Unchanged imports are kept, together with their pending requests. */
   change(changed: readonly SharingAccount[], find: (name: string) => SharingAccount | undefined): void {
     for (const { name, imports = [] } of changed) this.#set(name, imports, find);
   }

@@ -1,5 +1,5 @@
-/** Subscriptions that the server itself makes for accounts to share. */
+/** The subscriptions that the server makes for imports. */
 import { NatsSubscription } from "../subjects/mod.ts";
 
-/** None of them follows imports. */
+/** Such a subscription does not itself trigger imports. */
 export class SharingSubscription extends NatsSubscription {}

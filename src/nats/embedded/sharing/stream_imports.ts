@@ -1,4 +1,4 @@
-/** Streams of other accounts: who wants here what one has here is subscribed there as well. */
+/** Stream imports: each matching interest gets a shadow subscription in the exporting account. */
 import { type AccountImport, type ImportNames, namesOf, wantedThere } from "../../../protocol/account_sharing.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, InterestListener, ServerLink } from "../delivery/mod.ts";
@@ -11,7 +11,7 @@ interface Stream extends ImportNames {
   readonly exporter: Account;
 }
 
-/** An interest's double in the account whose stream it gets. It shares a queue group with that account's own members. */
+/** The shadow of an interest in the exporting account. It shares a queue group with that account's own members. */
 class Double extends SharingSubscription {
   readonly exporter: Account;
 
@@ -21,7 +21,7 @@ class Double extends SharingSubscription {
   }
 }
 
-/** Gives a message of another account to whom a double stands for. */
+/** Delivers an imported message to the interest that a shadow stands for. */
 class Importer implements Target {
   readonly #give: (message: Message) => boolean;
   readonly #inwards: (subject: string) => string;
@@ -32,7 +32,7 @@ class Importer implements Target {
   }
 
   deliver(_double: NatsSubscription, message: Message): boolean {
-    // A request to a service goes no further; otherwise what one account has from another could come back to that.
+    // Service requests are not imported as streams, because they could return to the account that they came from.
     return !message.crossed && this.#give(readdressed(message, latin1Bytes(this.#inwards(message.subjectText))));
   }
 }
@@ -75,7 +75,7 @@ export class StreamImports implements InterestListener {
     for (const interest of [...this.#doubles.keys()]) this.removed(interest);
   }
 
-  /** Sends a message to another server, once: the first of several interests that match it counts. */
+  /** Sends a message to another server once. Of several matching interests, only the first sends it. */
   #send(interest: RemoteInterest<ServerLink>, message: Message): boolean {
     const { route, queue } = interest;
     const { name, cache } = this.#importer;

@@ -1,11 +1,11 @@
-/** Headers by which a request says that it is part of a trace: Jaeger's, B3's in both forms, and the W3C's. */
+/** The tracing headers that trigger latency tracking: Jaeger, both forms of B3, and W3C. */
 
-/** Values by names, as HTTP writes these. */
+/** Values by name, in HTTP's canonical spelling. */
 type Headers = Readonly<Record<string, readonly string[]>>;
 
 const B3 = ["X-B3-Sampled", "X-B3-Traceid", "X-B3-Parentspanid", "X-B3-Spanid"] as const;
 
-/** What in a block of headers asks for a measurement; `undefined`: nothing, or it is denied. */
+/** Returns the tracing headers if they ask for sampling. */
 export function traceIn(block: string): Headers | undefined {
   const headers = headersIn(block);
   const first = (name: string) => headers.get(name)?.[0];

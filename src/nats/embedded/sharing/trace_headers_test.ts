@@ -3,7 +3,7 @@ import { traceIn } from "./trace_headers.ts";
 
 const TRACE = "80f198ee56343ba864fe8b2a57d3eff7";
 
-Deno.test("headers ask for a measurement, or not", () => {
+Deno.test("tracing headers ask for sampling or decline it", () => {
   const cases: [Record<string, string>, boolean][] = [
     [{}, false],
     [{ "Other": "1" }, false],
@@ -35,6 +35,6 @@ Deno.test("headers ask for a measurement, or not", () => {
   }
 });
 
-Deno.test("other headers are not told", () => {
+Deno.test("other headers are not reported", () => {
   assert.deepEqual(traceIn("NATS/1.0\r\nSecret: x\r\nB3: 1\r\nUberctx-Y: z\r\n\r\n"), { B3: ["1"] });
 });

@@ -1,17 +1,17 @@
-/** What the subject tree holds: who wants messages of a subject, here or on another server. */
+/** The entries of the subject tree: local and remote interest. */
 import type { Place } from "./subject_tree.ts";
 
-/** Somebody's wish for the messages of a subject. Subjects and queue names hold one byte a character. */
+/** Interest in the messages of a subject. Subjects and queue names have one character per byte. */
 export abstract class Interest {
   readonly subject: string;
   /** Members of one queue group share its messages. */
   readonly queue: string | undefined;
-  /** Where the tree keeps this interest; the tree's own. */
+  /** Where the tree keeps this interest. Only the tree writes it. */
   place: Place | undefined = undefined;
-  /** Index in the list at `place`; the tree's own. */
+  /** The index in the list at `place`. Only the tree writes it. */
   index = -1;
 
-  /** Whether it is another server's. */
+  /** Whether the interest belongs to another server. */
   readonly remote: boolean;
 
   constructor(subject: string, queue: string | undefined, remote: boolean) {
@@ -31,9 +31,9 @@ export class RemoteInterest<Link> extends Interest {
   readonly route: Link;
   /** How many members of the queue group are there; 1 without a group. Change it through `SubjectTree.setWeight`. */
   weight: number;
-  /** Whether nearer members of the queue group get its messages, as long as there are any. */
+  /** Whether it gets a queue group's messages only if there is no nearer member. */
   readonly isFar: boolean;
-  /** The cluster of leaves that it is from; empty: from none. */
+  /** The leaf cluster that it comes from, or empty. */
   readonly leafCluster: string;
 
   constructor(

@@ -1,7 +1,7 @@
 /**
- * Who wants messages of a subject: the tree, its cache, the rules of patterns.
+ * Subject matching: the tree, its cache, and the rules for patterns.
  * Knows tokens, wildcards, queue groups and weights.
- * Must not know: connections, or what messages hold.
+ * Must not know connections, or the contents of messages.
  */
 export { type Interest, RemoteInterest } from "./interest.ts";
 export { isSingleField, publishable } from "./publishable.ts";

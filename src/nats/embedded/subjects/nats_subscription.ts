@@ -4,21 +4,21 @@ import { Interest } from "./interest.ts";
 import { latin1Bytes, messagePrefix } from "../../wire/frames.ts";
 import type { Message } from "../message.ts";
 
-/** Who gets the messages of a subscription. */
+/** The recipient of a subscription's messages. */
 export interface Target {
-  /** Takes a message; `false` when it cannot (closed, own message unwanted, denied), so that another may have it. */
+  /** Delivers a message. Returns `false` if the target is closed or declines it, so that another member may get it. */
   deliver(subscription: NatsSubscription, message: Message): boolean;
 }
 
 export class NatsSubscription extends Interest {
   readonly target: Target;
-  /** The client's name for it, one character a byte. */
+  /** The client's id for the subscription, with one character per byte. */
   readonly sid: string;
-  /** Whether every message has the same subject: the subscription's is no pattern. */
+  /** Whether the subject has no wildcard. */
   readonly literal: boolean;
-  /** Messages after which it ends, counted from its beginning; 0: never. */
+  /** The subscription ends after this many messages in total; 0 means never. */
   max = 0;
-  /** Messages delivered so far, "no responders" statuses aside. */
+  /** The messages delivered so far, excluding "no responders" statuses. */
   delivered = 0;
 
   #sidBytes: Uint8Array | undefined = undefined;
@@ -31,7 +31,7 @@ export class NatsSubscription extends Interest {
     this.literal = !hasWildcard(subject);
   }
 
-  /** The sid's bytes; made when first needed, as many subscriptions never get a message. */
+  /** Encoded on first use, because many subscriptions never get a message. */
   get sidBytes(): Uint8Array {
     return this.#sidBytes ??= latin1Bytes(this.sid);
   }
@@ -43,8 +43,8 @@ export class NatsSubscription extends Interest {
 }
 
 /**
- * A sid as a key of a map. Most sids are whole numbers, and the runtime hashes texts of those so badly that a map of many
- * becomes a list.
+ * Returns a map key for a sid. The runtime hashes numeric strings so poorly that a large map of them degrades to a
+ * list.
  */
 export function sidKey(sid: string): string {
   return `s${sid}`;

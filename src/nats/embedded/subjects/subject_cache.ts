@@ -1,12 +1,9 @@
 /**
- * Remembers who wants the messages of recent subjects, looked up by bytes without making a string.
- *
- * Bounded: two generations of entries, the older one dropped when the younger is full. A subject gets in only when it is
- * seen again soon, so that inboxes used once cost no memory. Invisible: an entry counts only while the tree's version is
- * the one it was made for.
- *
- * Clients number their inboxes, `_INBOX.<client>.<request>`, and listen to them all by one wildcard. So where no pattern
- * names a last token, one entry stands for all subjects that differ in it alone: its key ends in a dot, as no subject does.
+ * Caches the matches of recent subjects, keyed by bytes so that a hit creates no string.
+ * The cache has two generations, and drops the older when the younger is full. A subject is admitted only on its second
+ * miss, so single-use inboxes cost no memory. An entry is valid only for the tree version that it was made for.
+ * Clients number their inboxes, `_INBOX.<client>.<request>`, and subscribe with one wildcard. If no pattern names a
+ * last token, one entry covers all subjects that differ only there. Its key ends in a dot, which no subject does.
  */
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
@@ -25,7 +22,7 @@ interface Entry<Result> {
 /** Entries of one generation. */
 const GENERATION_SIZE = 2048;
 const DOORKEEPER_SIZE = 4096;
-/** After so many new entries those go that do not hold any more: they would keep clients in memory that have left. */
+/** Stale entries are swept after this many insertions, because they keep closed clients in memory. */
 const SWEEP_INTERVAL = 256;
 const DOT = 46;
 
@@ -33,7 +30,7 @@ export class SubjectCache<Local extends Interest, Route> {
   readonly #tree: SubjectTree<Local, Route>;
   #young = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
   #old = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
-  /** Hashes of subjects that missed lately. */
+  /** The hashes of recent misses. */
   readonly #seen = new Int32Array(DOORKEEPER_SIZE);
   #sinceSweep = 0;
   #lookups = 0;
@@ -49,11 +46,11 @@ export class SubjectCache<Local extends Interest, Route> {
   get lookups(): number {
     return this.#lookups;
   }
-  /** Look-ups that needed no walk. */
+  /** The lookups that did not walk the tree. */
   get hits(): number {
     return this.#hits;
   }
-  /** Calls `visit` with each result that still holds. */
+  /** Calls `visit` with each valid result. */
   forEach(visit: (match: Match<Local, RemoteInterest<Route>>) => void): void {
     for (const generation of [this.#young, this.#old]) {
       for (let entry of generation.values()) {
@@ -65,11 +62,11 @@ export class SubjectCache<Local extends Interest, Route> {
     }
   }
 
-  /** Everybody interested in the subject `buffer[start, end)`. */
+  /** Returns the interest in the subject `buffer[start, end)`. */
   find(buffer: Uint8Array, start: number, end: number): Match<Local, RemoteInterest<Route>> {
     this.#lookups++;
     const lastToken = startOfLastToken(buffer, start, end);
-    // Not a subject: nobody's.
+    // An invalid subject matches nothing.
     if (lastToken === end) return this.#tree.match("");
     const family = hashOf(buffer, start, lastToken);
     let entry = this.#known(hashOf(buffer, lastToken, end, family), buffer, start, end);
@@ -101,7 +98,7 @@ export class SubjectCache<Local extends Interest, Route> {
     return entry;
   }
 
-  /** Remembers a result for the subjects with the key `buffer[start, end)`, if one of them missed before. */
+  /** Caches a result under the key `buffer[start, end)` if that key has missed before. */
   #noteMiss(result: Match<Local, RemoteInterest<Route>>, buffer: Uint8Array, start: number, end: number): void {
     const hash = hashOf(buffer, start, end);
     const door = hash & (DOORKEEPER_SIZE - 1);
@@ -121,7 +118,7 @@ export class SubjectCache<Local extends Interest, Route> {
       this.#young = new Map();
     }
     const known = this.#young.get(hash);
-    // Of two subjects with one hash the later replaces the earlier beyond a chain of two.
+    // A chain has at most two entries, and the oldest is evicted.
     if (known !== undefined) known.next = undefined;
     entry.next = known;
     this.#young.set(hash, entry);
@@ -141,7 +138,7 @@ export class SubjectCache<Local extends Interest, Route> {
   }
 }
 
-/** Where the last token of a subject begins; `start` where there is no other, and `end` where it is empty. */
+/** Returns the offset of the last token: `start` if it is the only one, and `end` if it is empty. */
 function startOfLastToken(buffer: Uint8Array, start: number, end: number): number {
   let at = end;
   while (at > start && buffer[at - 1] !== DOT) at--;

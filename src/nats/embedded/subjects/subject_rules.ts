@@ -1,7 +1,7 @@
-/** Entries of permissions, and what everybody may ask. Texts hold one character a byte. */
+/** Permission entries and well-known subjects. Strings have one character per byte. */
 import { utf8 } from "../../wire/frames.ts";
 
-/** By which clients ask their server who they are and what they may do. */
+/** The subject on which a client asks for its user, account and permissions. */
 export const USER_INFO = "$SYS.REQ.USER.INFO";
 
 /** The prefix of JetStream requests that name no domain. */

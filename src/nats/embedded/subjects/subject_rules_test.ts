@@ -8,7 +8,7 @@ const pattern = fc.array(fc.constantFrom("a", "b", "*"), { minLength: 1, maxLeng
   .chain((tokens) => fc.boolean().map((rest) => [...tokens, ...(rest ? [">"] : [])].join(".")));
 const literal = fc.array(fc.constantFrom("a", "b"), { minLength: 1, maxLength: 6 }).map((tokens) => tokens.join("."));
 
-Deno.test("matches() and covers() know tokens, `*` and `>`", () => {
+Deno.test("matches() and covers() handle tokens, `*` and `>`", () => {
   for (const [wide, subject] of [["a.*", "a.b"], ["a.>", "a.b.c"], [">", "a"], ["*.b", "a.b"], ["a.*", "a.*"]]) {
     assert.ok(matches(wide!, subject!), `${wide} ${subject}`);
   }
@@ -22,7 +22,7 @@ Deno.test("matches() and covers() know tokens, `*` and `>`", () => {
   assert.equal(covers("a.b", "a.*"), false);
 });
 
-Deno.test("what a covered pattern matches is matched by the covering one", () => {
+Deno.test("a pattern matches every subject of a pattern that it covers", () => {
   fc.assert(
     fc.property(pattern, pattern, literal, (wide, narrow, subject) => {
       if (covers(wide, narrow) && matches(narrow, subject)) assert.ok(matches(wide, subject));

@@ -1,13 +1,11 @@
 /**
- * Finds who is interested in a subject.
- *
- * A trie by token. Matching costs the depth of the subject and the wildcards on its way, whatever else is subscribed to.
- * Lists are flattened per match, so that a result stays as it is while its subscriptions come and go; whoever delivers
- * asks each one whether it is still active.
+ * Finds the interest in a subject, with a trie of tokens. The cost of a match depends on the subject's depth and the
+ * wildcards on its path, not on other subscriptions. A result is a flat copy, so it is unaffected by later changes; the
+ * caller checks that each subscription is still active.
  */
 import type { Interest, RemoteInterest } from "./interest.ts";
 
-/** Stands for every empty list: most lists of most patterns stay empty. Never written to. */
+/** The shared empty list. It is never written to. */
 const nobody: Interest[] = [];
 
 /** The interests in one pattern and one queue group (or none). */
@@ -29,7 +27,7 @@ export type Place = Lists;
 class Node {
   readonly parent: Node | undefined;
   readonly token: string;
-  /** The only child with a literal token, as long as there was never a second: a map costs more than all the rest. */
+  /** The only literal child, until there is a second. A map would cost more memory than the rest of the node. */
   only: Node | undefined = undefined;
   children: Map<string, Node> | undefined = undefined;
   /** The child for `*`. */
@@ -59,16 +57,16 @@ export interface MatchedGroup<Local, Remote> {
   readonly remotes: Remote[];
   /** Sum of the weights of `remotes`. */
   remoteWeight: number;
-  /** Those whose turn comes when nobody nearer can take a message; `undefined`: there are none. */
+  /** The members that are used only if no nearer one can take a message; `undefined` if there are none. */
   far: Remote[] | undefined;
 }
 
-/** Everybody interested in one subject. Shared: never change it. */
+/** The interest in one subject. The object is shared and must not be changed. */
 export interface Match<Local, Remote> {
   readonly locals: readonly Local[];
   readonly remotes: readonly Remote[];
   readonly groups: readonly MatchedGroup<Local, Remote>[];
-  /** Whether any other last token gives the same: no pattern on the way names one. */
+  /** Whether the result is the same for any last token, because no pattern on the path names one. */
   readonly anyLastToken: boolean;
 }
 
@@ -81,10 +79,7 @@ interface MatchInProgress<Local, Remote> {
 
 /** Version counters by the first token, so that churn of inboxes leaves results for other subjects valid. */
 const VERSION_SLOTS = 256;
-/**
- * Empty nodes that are kept for a while. A subject that comes and goes finds its node again; deleting and adding the same
- * key of a large map over and over is slow.
- */
+/** The number of empty nodes that are kept for reuse. Repeatedly deleting and adding one key of a large map is slow. */
 const MAX_IDLE_NODES = 256;
 
 export class SubjectTree<Local extends Interest, Route> {
@@ -99,11 +94,11 @@ export class SubjectTree<Local extends Interest, Route> {
   #removes = 0;
   #matches = 0;
 
-  /** How many interests of this server are held. */
+  /** The number of local interests. */
   get localCount(): number {
     return this.#locals;
   }
-  /** How many interests of other servers are held. */
+  /** The number of remote interests. */
   get remoteCount(): number {
     return this.#remotes;
   }
@@ -118,7 +113,7 @@ export class SubjectTree<Local extends Interest, Route> {
     return this.#matches;
   }
 
-  /** The slot whose version tells whether results for this subject still hold. */
+  /** Returns the slot whose version validates cached results for this subject. */
   slotOf(subject: string): number {
     let hash = 7;
     for (let i = 0; i < subject.length; i++) {
@@ -141,7 +136,7 @@ export class SubjectTree<Local extends Interest, Route> {
     return (this.#versions[slot]! + this.#wildVersion) | 0;
   }
 
-  /** Adds an interest of this server's own. The subject must be valid (see `validSubject`). */
+  /** Adds a local interest. The subject must pass `validSubject`. */
   insert(interest: Local): void {
     this.#put(interest);
     this.#locals++;
@@ -159,7 +154,7 @@ export class SubjectTree<Local extends Interest, Route> {
     this.#changed(interest.subject);
   }
 
-  /** Takes an interest out; harmless when it is not in. Cost does not depend on how many others there are. */
+  /** Removes an interest in constant time. Idempotent. */
   remove(interest: Interest): void {
     const lists = interest.place;
     if (lists === undefined) return;
@@ -208,7 +203,7 @@ export class SubjectTree<Local extends Interest, Route> {
     return found;
   }
 
-  /** Calls `visit` for every interest, this server's and others'. */
+  /** Calls `visit` for every interest, local and remote. */
   forEach(visit: (interest: Interest) => void): void {
     for (const lists of this.#lists()) {
       for (const interest of lists.locals) visit(interest);
@@ -217,8 +212,8 @@ export class SubjectTree<Local extends Interest, Route> {
   }
 
   /**
-   * Each subject and queue group that somebody wants. The tree may change between two steps: what came meanwhile may be left
-   * out, what stays throughout is not.
+   * Yields each subject and queue group with interest. The tree may change during the iteration: new entries may be
+   * missed, but those that exist throughout are not.
    */
   *places(): IterableIterator<{ subject: string; queue: string | undefined; place: Place }> {
     for (const place of this.#lists()) {
@@ -282,8 +277,8 @@ function groupOf(node: Node, queue: string): Lists {
 }
 
 /**
- * A token as a key of a map. The runtime hashes texts that are whole numbers so badly that maps of many become lists; a
- * mark in front makes other texts of them.
+ * Returns a map key for a token. The runtime hashes numeric strings so poorly that a large map of them degrades to a
+ * list, so they get a prefix.
  */
 function keyOf(token: string): string {
   const first = token.charCodeAt(0);

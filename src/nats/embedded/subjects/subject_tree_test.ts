@@ -16,7 +16,7 @@ function bytes(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
-/** Who is found, in a form that compares. */
+/** Returns a match in a form that can be compared. */
 function summary(match: ReturnType<SubjectTree<Wish, string>["match"]>) {
   const names = (interests: readonly Interest[]) => interests.map(({ subject }) => subject).sort();
   return {
@@ -45,7 +45,7 @@ Deno.test("SubjectTree matches literals, `*` for one token and `>` for the rest"
   for (const invalid of ["", ".a", "a.", "a..b", "."]) assert.deepEqual(found(invalid), [], invalid);
 });
 
-Deno.test("SubjectTree merges groups of one name over patterns and counts other servers by weight", () => {
+Deno.test("SubjectTree merges queue groups of one name across patterns, and weights other servers", () => {
   const tree = new SubjectTree<Wish, string>();
   tree.insert(new Wish("work", "q"));
   tree.insert(new Wish("*", "q"));
@@ -141,7 +141,7 @@ Deno.test("SubjectCache stays bounded over twenty thousand subjects used twice, 
   assert.equal(tree.matchCount, walks);
 });
 
-Deno.test("SubjectCache lets go of those who have left, though nobody asks for their subjects again", () => {
+Deno.test("SubjectCache releases removed subscriptions even if their subjects are never looked up again", () => {
   const tree = new SubjectTree<Wish, string>();
   const cache = new SubjectCache(tree);
   for (let i = 0; i < 2_000; i++) {
@@ -154,7 +154,7 @@ Deno.test("SubjectCache lets go of those who have left, though nobody asks for t
   assert.ok(cache.size <= 256, `${cache.size} entries`);
 });
 
-Deno.test("SubjectCache knows whom a numbered inbox belongs to without a walk", () => {
+Deno.test("SubjectCache matches numbered inboxes without walking the tree", () => {
   const tree = new SubjectTree<Wish, string>();
   tree.insert(new Wish("_INBOX.one.*"));
   const cache = new SubjectCache(tree);
@@ -167,7 +167,7 @@ Deno.test("SubjectCache knows whom a numbered inbox belongs to without a walk", 
   assert.deepEqual(ask("_INBOX.one.8"), ["_INBOX.one.*"]);
 });
 
-/** Processor time of this thread, milliseconds: others on the machine do not count. */
+/** The CPU time of this thread in milliseconds, which other load does not affect. */
 function threadTime(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1_000;
@@ -179,7 +179,7 @@ Deno.test("SubjectTree removes 400,000 interests on one subject without quadrati
   for (const wish of wishes) tree.insert(wish);
   const begun = threadTime();
   for (const wish of wishes) tree.remove(wish);
-  // Tenths of a second; with quadratic work the better part of a minute.
+  // This takes tenths of a second, and would take most of a minute with quadratic work.
   assert.ok(threadTime() - begun < 5_000);
   assert.equal(tree.localCount, 0);
 });

@@ -1,21 +1,23 @@
-/** How many are connected to each account: servers of a cluster tell each other, so that accounts' limits hold for all of them. */
+/**
+ * The servers of a cluster exchange their connection counts, so that an account's limits apply to the whole cluster.
+ */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Account } from "../delivery/mod.ts";
 
-/** Changes are told together. */
+/** Changes within this time are published together. */
 const DELAY: Millis = 50;
-/** A server that has not said anything for so long is gone; it repeats itself every 30 seconds. */
+/** Counts are repeated every 30 seconds. A server that is silent for this long is considered gone. */
 const SILENCE: Millis = 90_000;
 
 export interface ConnectionsBoard {
   readonly clock: Clock;
   readonly serverId: string;
   readonly accounts: ReadonlyMap<string, Account>;
-  /** Tells the system account how many are connected to an account. */
+  /** Publishes an account's counts in the system account. */
   tell(account: Account): void;
-  /** Asks other servers the same; answers come as what they tell. */
+  /** Requests the counts of the other servers. */
   ask(account: Account): void;
 }
 
@@ -27,7 +29,7 @@ interface Crowd {
 
 export class AccountConnections {
   readonly #board: ConnectionsBoard;
-  /** Accounts in use on this server; others have been asked about them. */
+  /** The accounts with local connections. Their counts have been requested from the other servers. */
   readonly #used = new Set<Account>();
   readonly #changed = new Set<Account>();
   /** By account, then by the server's id. */
@@ -38,14 +40,14 @@ export class AccountConnections {
     this.#board = board;
   }
 
-  /** Somebody has come to an account, or left it. */
+  /** Called when a connection joins or leaves an account. */
   changed(account: Account): void {
     const { clock } = this.#board;
     this.#changed.add(account);
     this.#next ??= clock.wakeAt(clock.now() + DELAY, () => this.#tellChanges());
   }
 
-  /** Repeats what is so, and forgets servers that do not. */
+  /** Publishes the counts again, and drops those of silent servers. */
   repeat(): void {
     const now = this.#board.clock.now();
     for (const account of this.#used) this.#board.tell(account);
@@ -55,10 +57,10 @@ export class AccountConnections {
     }
   }
 
-  /** What another server has told. */
+  /** Handles the counts of another server. */
   heard(said: Fields): void {
     const [name, server] = [said.text("acc"), said.fields("server").text("id")];
-    // Only accounts in use here matter; about others their servers are asked when they are.
+    // Only loaded accounts matter. The counts of another are requested when it is first used.
     if (server === this.#board.serverId || !this.#board.accounts.has(name)) return;
     const crowds = this.#elsewhere.get(name) ?? new Map<string, Crowd>();
     const leafNodes = said.number("leafnodes");
@@ -69,7 +71,7 @@ export class AccountConnections {
     this.#count(name);
   }
 
-  /** A server has ended. */
+  /** Drops the counts of a server that has stopped. */
   left(server: string): void {
     for (const [name, crowds] of this.#elsewhere) if (crowds.delete(server)) this.#count(name);
   }

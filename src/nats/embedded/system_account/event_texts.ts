@@ -1,11 +1,11 @@
-/** Servers and clients as events and answers in the system account describe them. */
+/** Servers and clients, as system events and replies describe them. */
 import { nanosFromMillis } from "../../../protocol/units.ts";
 import type { Client } from "../clients/mod.ts";
 import type { LeafView } from "../leaves/mod.ts";
 import { type ShownServer, timeText, userTokenView } from "../pages/mod.ts";
 import { REPLY_EXPIRY } from "../security/mod.ts";
 
-/** `seq` counts what this server has said. */
+/** `seq` counts this server's system messages. */
 export function serverView(server: ShownServer, seq: number) {
   const { serverTags = [], jetstream = false, jetstreamDomain = "" } = server.options;
   return {
@@ -20,7 +20,7 @@ export function serverView(server: ShownServer, seq: number) {
   };
 }
 
-/** What a service of another account is told of a client: no more than its account, unless `isShared`. */
+/** Describes a client to a service in another account: only its account, unless `isShared`. */
 export function requesterView(client: Client, isShared: boolean, server: ShownServer) {
   const rtt = Number(nanosFromMillis(client.roundTrip));
   if (!isShared) return { acc: client.account.name, ...(rtt === 0 ? {} : { rtt }) };
@@ -32,7 +32,7 @@ export function requesterView(client: Client, isShared: boolean, server: ShownSe
   };
 }
 
-/** The same of a leaf node, whose clients are not known here. */
+/** Describes a leaf node in the same way. Its clients are not known here. */
 export function leafView(leaf: LeafView, isShared: boolean, server: ShownServer) {
   const rtt = Number(nanosFromMillis(leaf.roundTrip));
   const known = { acc: leaf.accountName, ...(rtt === 0 ? {} : { rtt }) };
@@ -63,7 +63,7 @@ export function clientView(client: Client) {
   };
 }
 
-/** What a client is told of itself: its user, account and rights. */
+/** Returns a client's user, account and permissions. */
 export function userView({ user, account, permissions, until }: Client, { clock }: ShownServer) {
   const { publish, subscribe, responses } = permissions?.rules ?? {};
   const rights = {
@@ -80,7 +80,7 @@ export function userView({ user, account, permissions, until }: Client, { clock 
   };
 }
 
-/** Without what is empty. */
+/** Omits empty values. */
 function given(texts: Record<string, string>): Record<string, string> {
   return Object.fromEntries(Object.entries(texts).filter(([, text]) => text !== ""));
 }

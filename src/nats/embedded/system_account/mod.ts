@@ -1,7 +1,7 @@
 /**
- * What the server says and answers in the system account: events, and what tools such as `nats server list` ask for.
- * Knows the monitoring pages and who connects.
- * Must not know: sockets, or what clients' messages mean.
+ * The system account: events, and replies to tools such as `nats server list`.
+ * Knows the monitoring pages and the connections.
+ * Must not know sockets, or what clients' messages mean.
  */
 export { leafView, requesterView, serverView, userView } from "./event_texts.ts";
 export { SystemAccount, type SystemHost } from "./system_account.ts";

@@ -1,4 +1,4 @@
-/** Requests for monitoring pages: their options, which come as JSON, as the pages' parameters. */
+/** Converts the JSON options of system requests to the parameters of monitoring pages. */
 import type { Fields } from "../../../protocol/unchecked_fields.ts";
 
 /** The pages by the last token of the subject. */
@@ -14,7 +14,7 @@ export const PAGES: ReadonlyMap<string, string> = new Map([
   ["HEALTHZ", "/healthz"],
 ]);
 
-/** The same of requests that are about one account. */
+/** The pages for requests about one account. */
 export const ACCOUNT_PAGES: ReadonlyMap<string, string> = new Map([
   ["SUBSZ", "/subsz?subs=1"],
   ["CONNZ", "/connz"],
@@ -24,11 +24,11 @@ export const ACCOUNT_PAGES: ReadonlyMap<string, string> = new Map([
   ["STATZ", "/accstatz"],
 ]);
 
-/** What of the page is told of one account, where that is not all. */
+/** The member of the page that is the reply, for requests that do not get the whole page. */
 export const PARTS: ReadonlyMap<string, string> = new Map([["INFO", "account_detail"], ["JSZ", "account_details"]]);
 
 const STATES = ["open", "closed", "any"];
-/** Switches in requests, and as parameters. */
+/** Boolean options, and their parameter names. */
 const SWITCHES = new Map([
   ...[["auth", "auth"], ["include_unused", "unused"], ["accounts", "accounts"], ["streams", "streams"]] as const,
   ...[["consumer", "consumers"], ["config", "config"], ["leader_only", "leader-only"]] as const,
@@ -36,10 +36,10 @@ const SWITCHES = new Map([
 ]);
 const VALUES = ["sort", "cid", "user", "acc", "offset", "limit", "test", "filter_subject", "stream", "consumer"];
 
-/** `page`: with its own parameters, if it has any. */
+/** `page` may have parameters of its own. */
 export function parametersOf(page: string, options: Fields, account?: string): URLSearchParams {
   const query = new URLSearchParams(page.split("?")[1]);
-  // Lists come with all that they say of themselves, even when they are empty.
+  // Lists include their metadata even if they are empty.
   query.set("whole", "1");
   for (const [name, parameter] of SWITCHES) if (options.isSet(name)) query.set(parameter, "1");
   for (const name of VALUES) {
@@ -49,7 +49,7 @@ export function parametersOf(page: string, options: Fields, account?: string): U
   if (options.isSet("subscriptions_detail")) query.set("subs", "detail");
   else if (options.isSet("subscriptions")) query.set("subs", "1");
   if (options.number("state") > 0) query.set("state", STATES[options.number("state")] ?? "open");
-  // Who may ask about one account is told of no other, whatever the options name.
+  // A request about one account must not reveal another, whatever its options say.
   if (account !== undefined) query.delete("acc");
   const accounts = account === undefined ? [options.text("account"), ...options.texts("accounts")] : [account];
   for (const name of accounts) if (name !== "") query.append("acc", name);

@@ -1,4 +1,4 @@
-/** Answers in the system account, and tells there what happens. */
+/** Replies to requests in the system account, and publishes events there. */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/client_json.ts";
@@ -17,14 +17,13 @@ import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
 import { type ControlledServer, SERVER_COMMANDS } from "./server_commands.ts";
 import { statistics } from "./statistics.ts";
 
-/** Between two statistics that are told without being asked for. */
+/** The interval of the unsolicited STATSZ messages. */
 const STATISTICS_INTERVAL: Millis = 30_000;
 const TYPE_PREFIX = "io.nats.server.advisory.v1.";
 
 export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadConfiguration"> {
-  /** A monitoring page, by its path without the pages' common beginning. */
+  /** Returns a monitoring page by its path below the base path. */
   readonly pages: (path: string, query: URLSearchParams) => Awaitable<Page | undefined>;
-  /** The next unique id. */
   uniqueId(): string;
   readonly measures: MeasuredAnswers;
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
@@ -41,7 +40,7 @@ export class SystemAccount {
   #next: Cancel | undefined;
   readonly #connections: AccountConnections;
 
-  /** `bus`: within the system account. */
+  /** `bus` belongs to the system account. */
   constructor(server: SystemHost, bus: InProcessBus) {
     this.#server = server;
     this.#bus = bus;
@@ -103,20 +102,20 @@ export class SystemAccount {
     this.#tellStatistics();
   }
 
-  /** One character a byte. */
+  /** Publishes a message. Strings have one character per byte. */
   say(subject: string, text: string): void {
     this.#bus.publish(latin1Bytes(subject), latin1Bytes(text));
   }
 
-  /** Somebody has come to an account, or left it. */
+  /** Called when a connection joins or leaves an account. */
   crowdChanged(account: Account): void {
     // The global account has no limits, so its connections are not counted across the cluster.
     if (account.name !== GLOBAL_ACCOUNT) this.#connections.changed(account);
   }
 
   /**
-   * Answers requests with what `make` gives: JSON as text, or `undefined` where it is for others to answer. Those that filter
-   * servers are asked of the right ones only.
+   * Replies to JSON requests with what `make` returns, or not at all for `undefined`. A request whose filters exclude
+   * this server is ignored.
    */
   answer(subject: string, make: (options: Fields, subject: string) => Awaitable<string | undefined>): void {
     this.serve(subject, (text, asked) => {
@@ -129,7 +128,7 @@ export class SystemAccount {
     });
   }
 
-  /** Hears what is said on a subject; what `answer` gives, one message or several, goes to whom asked. */
+  /** Subscribes to a subject, and sends what `answer` returns, one message or several, as the reply. */
   serve(subject: string, answer: (text: string, subject: string) => Awaitable<string | readonly string[]>): void {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
@@ -144,7 +143,10 @@ export class SystemAccount {
     });
   }
 
-  /** Asks all servers, this one as well, and hands each answer to `heard` until it is `true`, or for so long. */
+  /**
+   * Sends a request to all servers, including this one. Passes each reply to `heard` until that returns `true` or
+   * `wait` is over.
+   */
   askAll(subject: string, text: string, wait: Millis, heard: (text: string) => boolean): Promise<void> {
     const { clock, routes } = this.#server;
     const inbox = `_INBOX.${this.#server.uniqueId()}`;
@@ -175,13 +177,13 @@ export class SystemAccount {
     }
   }
 
-  /** Its credentials were not taken. */
+  /** Publishes an authentication error. */
   refused(client: Client): void {
     const subject = `$SYS.SERVER.${this.#server.serverId}.CLIENT.AUTH.ERR`;
     this.#tell(subject, "client_disconnect", () => ending(client, "Authentication Failure"));
   }
 
-  /** The server ends, or sends its clients away. */
+  /** Announces lame duck mode or the shutdown. */
   leaving(how: "LAMEDUCK" | "SHUTDOWN"): void {
     this.#next?.();
     this.#connections.close();
@@ -199,7 +201,7 @@ export class SystemAccount {
     this.#next = clock.wakeAt(clock.now() + STATISTICS_INTERVAL, () => this.#tellStatistics());
   }
 
-  /** Each release of nats-server listens to one of the subjects. */
+  /** Different releases of nats-server subscribe to different subjects. */
   #tellCrowd(account: Account): void {
     for (const subject of [`$SYS.ACCOUNT.${account.name}.SERVER.CONNS`, `$SYS.SERVER.ACCOUNT.${account.name}.CONNS`]) {
       const to = latin1Bytes(subject);
@@ -209,7 +211,7 @@ export class SystemAccount {
 
   #crowd(account: Account) {
     const { connections, leafNodes } = account;
-    // Limits do not concern this process's own connections.
+    // The in-process buses do not count towards limits.
     const counts = { conns: connections - leafNodes, total_conns: connections };
     return this.#event("account_connections", { ...trafficOf(this.#server, account), ...counts });
   }
@@ -220,7 +222,7 @@ export class SystemAccount {
   }
 
   #tellOf(client: Client, what: string, type: string, more: () => object): void {
-    // As in the reference, of those who need no account nothing is told.
+    // As in the Go server, the global account has no connection events.
     if (client.account.name !== GLOBAL_ACCOUNT) this.#tell(`$SYS.ACCOUNT.${client.account.name}.${what}`, type, more);
   }
 
@@ -238,7 +240,7 @@ export class SystemAccount {
     };
   }
 
-  /** `part`: all that is wanted of the page. */
+  /** With `part`, the reply is only that member of the page. */
   #page(path: string, options: Fields, account?: string, part?: string): Awaitable<string | undefined> {
     const page = this.#server.pages(path.split("?")[0]!, parametersOf(path, options, account));
     const answer = (page: Page | undefined) => {
@@ -246,7 +248,7 @@ export class SystemAccount {
       if (page === undefined || (page.status === 400 && page.body.trim() === "not leader")) return undefined;
       if (path === "/healthz") return this.enveloped(healthOf(page), "data");
       if (page.status !== 200) return this.#refused(page.body, page.status);
-      // One line: tools take each for an answer. Texts in JSON hold no line ends.
+      // Tools expect one line per reply. JSON strings contain no line breaks.
       if (part === undefined) return this.enveloped(page.body.replace(/\n */g, ""), "data");
       const wanted = [JSON.parse(page.body)[part]].flat()[0];
       return wanted === undefined
@@ -260,7 +262,7 @@ export class SystemAccount {
     return this.enveloped(JSON.stringify({ code, description }), "error");
   }
 
-  /** An answer in the form that tools know. */
+  /** Wraps JSON in the envelope of system replies. */
   enveloped(json: string, name: "data" | "error"): string {
     return `{"server":${JSON.stringify(serverView(this.#server, ++this.#said))},"${name}":${json}}`;
   }
@@ -284,7 +286,7 @@ export class SystemAccount {
   }
 }
 
-/** Who asks through NATS sees no status but this one. */
+/** A NATS reply has no HTTP status, so the body carries it. */
 function healthOf({ body, status }: Page): string {
   return JSON.stringify({ ...JSON.parse(body), status_code: status });
 }
@@ -302,7 +304,7 @@ function payloadOf({ buffer, payloadStart, payloadEnd }: Inbound): string {
   return decoder.decode(buffer.subarray(payloadStart, payloadEnd));
 }
 
-/** `undefined`: there are some, but they are no JSON. */
+/** Returns `undefined` for invalid JSON. */
 function optionsIn(text: string): Fields | undefined {
   try {
     return new Fields(text === "" ? {} : parseClientJson(text));
