@@ -1,6 +1,6 @@
 /**
- * The way to a NATS server, until it has said who it is: TCP, its INFO, and TLS behind or before that. A server that wants TLS
- * first says nothing at all, as does one that is slow: both ways are tried then, and the first answer decides.
+ * Connects to a NATS server up to its INFO, with TLS before or after it. A server that wants TLS first is as silent as
+ * a slow one, so both orders are tried then, and the first reply decides.
  */
 import type { Server, ServerInfo } from "./library.ts";
 import type { Cancel, Clock } from "../../ports/clock.ts";
@@ -10,27 +10,27 @@ import { Frame, MessageParser } from "../wire/message_parser.ts";
 import { NatsFailed } from "./errors.ts";
 import type { ClientTls } from "./tls_options.ts";
 
-/** How long TCP may take to connect, and TLS to shake hands. */
+/** The timeout of the TCP connect, and of the TLS handshake. */
 const DIAL_TIMEOUT: Millis = 2_000;
-/** A server that speaks first has done so by now, unless it is busy or far away. */
+/** A server that sends INFO first has done so by now, unless it is busy or far away. */
 const SILENCE: Millis = 500;
 const FIRST_SIZE = 4 * 1024;
 
 export interface ApproachParts {
   readonly network: Network;
   readonly clock: Clock;
-  /** Choices for TLS; absent means "only if the server demands it, with the system's authorities". */
+  /** If absent, TLS is used only when the server requires it, with the system's certificate authorities. */
   readonly tls?: ClientTls;
 }
 
-/** A server that has said who it is. */
+/** A connection whose INFO has arrived. */
 export interface Greeted {
   readonly connection: Connection;
-  /** INFO, and whatever came with it. */
+  /** INFO, and the bytes that arrived with it. */
   readonly received: Uint8Array<ArrayBuffer>;
 }
 
-/** Servers that were found to want TLS first. */
+/** The servers that are known to want TLS first. */
 const tlsFirst = new WeakSet<Server>();
 
 export class Approach {
@@ -38,7 +38,7 @@ export class Approach {
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
   #isGivenUp = false;
-  /** The server speaks before TLS: what fails on the other way says nothing of it. */
+  /** The server has sent INFO before TLS, so a failure of the TLS-first attempt is irrelevant. */
   #speaksFirst = false;
 
   constructor(server: Server, parts: ApproachParts) {
@@ -58,7 +58,7 @@ export class Approach {
     }
   }
 
-  /** Closes what was opened. Idempotent. */
+  /** Closes the connections that were opened. Idempotent. */
   giveUp(): void {
     this.#isGivenUp = true;
     for (const connection of this.#connections) connection.close();
@@ -67,7 +67,7 @@ export class Approach {
 
   async #greeted(): Promise<Greeted> {
     if (tlsFirst.has(this.#server)) {
-      // It may have changed its mind since.
+      // The server's configuration may have changed.
       tlsFirst.delete(this.#server);
       const greeted = await this.#encryptedFirst();
       tlsFirst.add(this.#server);
@@ -86,12 +86,12 @@ export class Approach {
     }
   }
 
-  /** Whether the server has answered, or failed to, before it counts as silent. */
+  /** Whether the attempt succeeds or fails before the server counts as silent. */
   async #isSettled(spoken: Promise<Greeted>): Promise<boolean> {
     const { clock } = this.#parts;
     let cancel: Cancel = () => {};
     const silence = new Promise<boolean>((resolve) => {
-      // After a pause of this process, what came meanwhile is to be seen first.
+      // If this process was paused, the input that arrived meanwhile must be seen first.
       cancel = clock.wakeAt(clock.now() + SILENCE, () => clock.soon(() => resolve(false)));
     });
     const isSettled = await Promise.race([spoken.then(() => true, () => true), silence]);
@@ -105,7 +105,7 @@ export class Approach {
     let greeting = await readGreeting(connection);
     this.#speaksFirst = true;
     if (greeting.info.tls_required === true && !isUpgradable) {
-      // Streams that can be upgraded are slower, so they are asked for only where the server wants TLS.
+      // Upgradable streams are slower, so they are used only if the server wants TLS.
       connection.close();
       isUpgradable = true;
       connection = await this.#reach(isUpgradable);
@@ -125,7 +125,7 @@ export class Approach {
     return { connection, received: (await readGreeting(connection)).received };
   }
 
-  /** Tries all addresses that the server's name stands for at this moment, each time beginning with another one. */
+  /** Tries all addresses that the server's name resolves to, beginning with a different one each time. */
   async #reach(upgradable: boolean): Promise<Connection> {
     const { network } = this.#parts;
     const { hostname, port, reconnects } = this.#server;
@@ -167,7 +167,7 @@ export class Approach {
   }
 }
 
-/** The line that every NATS server begins with; `length` of it in what was received. */
+/** Reads the INFO line. `length` is its length within the received bytes. */
 async function readGreeting(
   connection: Connection,
 ): Promise<{ info: ServerInfo; received: Uint8Array<ArrayBuffer>; length: number }> {

@@ -30,8 +30,8 @@ const MAX_PENDING = 64 * 1024 * 1024;
 const CLOSE_TIMEOUT = 1_000;
 
 /**
- * Connects to the first server of the list that takes the connection; rejects with NatsFailed when none does, at once and
- * without a second try. A connection lost later is made again, however long that takes, and meanwhile publishing is refused.
+ * Connects to the first server in the list that accepts. Rejects with NatsFailed if none does, without a retry. A
+ * connection that is lost later is restored however long that takes, and publishing is refused meanwhile.
  */
 export async function connectBus(options: ClientBusOptions, ports: ClientBusPorts): Promise<MessageBus> {
   const bus = new ClientBus(options, ports);
@@ -49,14 +49,14 @@ class ClientBus implements MessageBus {
   readonly #servers: ServerList;
   readonly #library: ProtocolHandler;
   readonly #connectionListeners: ((connected: boolean) => void)[] = [];
-  /** What to do to each flush under way when the connection breaks. */
+  /** Rejects the flushes in flight when the connection breaks. */
   readonly #flushes = new Set<(error: Error) => void>();
   #batchEnd: () => void = () => {};
   /** The transport in use; undefined while disconnected. */
   #transport: NatsTransport | undefined;
   #stopWatching: Cancel = () => {};
   #topologyChanged: (() => void) | undefined;
-  /** What the connection listeners were told last; undefined before the first connection. */
+  /** The state last reported to the connection listeners; `undefined` before the first connection. */
   #told: boolean | undefined;
   readonly #trouble = new LastingTrouble();
   #closing: Promise<void> | undefined;
@@ -90,7 +90,7 @@ class ClientBus implements MessageBus {
       await this.#library.close();
       throw connectFailure(cause);
     }
-    // A connection that broke at once is coming back already.
+    // If the connection broke at once, a reconnect is already in progress.
     this.#told = this.#attach();
     this.#watch();
   }
@@ -182,7 +182,7 @@ class ClientBus implements MessageBus {
     cancel();
   }
 
-  /** Puts the library's present transport into use, once; `false` when it is in use already or broken. */
+  /** Starts using the library's current transport. Returns `false` if it is in use already, or broken. */
   #attach(): boolean {
     const transport = this.#library.transport as NatsTransport;
     if (transport.isClosed || transport.output === undefined || this.#transport === transport || this.#closing) {
@@ -192,14 +192,14 @@ class ClientBus implements MessageBus {
     this.#plane.attach(transport.output);
     this.#stopWatching = watchForSilence(this.#clock, {
       progress: () => transport.progress,
-      // Whether an answer comes is seen by the progress.
+      // The reply shows in the transport's progress.
       ask: () => void this.flush().catch(() => {}),
       onSilence: () => transport.disconnect(),
     });
     return true;
   }
 
-  /** Follows what the library reports until it is closed. */
+  /** Handles the library's status reports until it is closed. */
   async #watch(): Promise<void> {
     const reports = new QueuedIteratorImpl<Status>();
     this.#library.listeners.push(reports);
@@ -215,24 +215,24 @@ class ClientBus implements MessageBus {
     }
   }
 
-  /** The connection is back; says so once NATS has taken the subscriptions. */
+  /** Reports the reconnect once NATS has confirmed the subscriptions. */
   async #returned(): Promise<void> {
     const transport = this.#transport;
     try {
       await this.flush();
     } catch {
-      // Lost again: the next return tells.
+      // The connection was lost again, and the next reconnect is reported instead.
       return;
     }
     if (this.#transport !== transport || this.#closing) return;
     this.#trouble.end();
     this.#log.notice(`connection "${this.#name}" reconnected to NATS Server at "${this.url}"`);
     this.#tell(true);
-    // Perhaps it is another server, with others around it.
+    // It may be another server, with other peers.
     this.#topologyChanged?.();
   }
 
-  /** The server sent an error. One that ends the connection is told with that. */
+  /** Logs an error from the server. An error that ends the connection is logged with the disconnect instead. */
   async #warned(text: string): Promise<void> {
     const line = `Asynchronous error on connection ${this.#name}: nats: ${text}`;
     if (!this.connected || !this.#trouble.isNews(line)) return;
@@ -240,14 +240,14 @@ class ClientBus implements MessageBus {
       await this.flush();
       this.#log.error(line);
     } catch {
-      // Lost.
+      // The disconnect logs it.
     }
   }
 
-  /** One server did not take the connection; another one is tried, or the same later. */
+  /** Logs a failed attempt. Another server is tried next, or the same one later. */
   #failed(reason: Error): void {
     const starting = this.#told === undefined;
-    // Who starts with a single server is told by the failed start.
+    // With a single server, the failed start reports the error.
     if (this.#closing || (starting && !this.#servers.hasOthers)) return;
     const line = `connection "${this.#name}" failed to connect to NATS Server at "${this.url}": ${reasonOf(reason)}`;
     if (!this.#trouble.isNews(line)) return;

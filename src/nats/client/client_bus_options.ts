@@ -1,4 +1,4 @@
-/** What an operator says about the connection to an external NATS server, in the terms of `@nats-io/nats-core`. */
+/** Converts the options for an external NATS server to those of `@nats-io/nats-core`. */
 import { type Auth, type ConnectionOptions, jwtAuthenticator, nkeyAuthenticator, nkeys } from "./library.ts";
 import { NatsFailed, textOf } from "./errors.ts";
 import { type KnownServer, ServerList } from "./server_list.ts";
@@ -7,7 +7,7 @@ import { checkedTls, type ClientTls } from "./tls_options.ts";
 
 /** Where to connect, and with which credentials. */
 export interface ClientBusOptions {
-  /** URLs in order of preference, see {@link serverUrls}. User and password, or a token, may stand in each. */
+  /** URLs in order of preference; see {@link serverUrls}. Each may contain a user and password, or a token. */
   readonly servers: readonly string[];
   /** Shown by the NATS server's monitoring, e.g. `_NSS-test-cluster-send`. */
   readonly name: string;
@@ -18,11 +18,11 @@ export interface ClientBusOptions {
   readonly credentials?: string | undefined;
   /** Content of a file with a user nkey seed. */
   readonly nkeySeed?: string | undefined;
-  /** Demands TLS. Without it, TLS is used where the server demands it, with the system's authorities. */
+  /** Requires TLS. Without it, TLS is used if the server requires it, with the system's certificate authorities. */
   readonly tls?: ClientTls | undefined;
-  /** Most bytes that may wait to be sent; publishing is refused above. 64 MiB unless told otherwise. */
+  /** The limit on pending bytes, above which publishing is refused; 64 MiB by default. */
   readonly maxPending?: number | undefined;
-  /** Milliseconds between two tries to reconnect; 250 unless told otherwise. */
+  /** The milliseconds between two reconnect attempts; 250 by default. */
   readonly reconnectWait?: number | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface Link {
   readonly tls?: ClientTls;
 }
 
-/** As the Go client: how long a handshake may take, connecting and TLS included, milliseconds. */
+/** The timeout of the whole handshake, including TCP and TLS, as in the Go client. */
 const CONNECT_TIMEOUT = 4_000;
 
 const RECONNECT_WAIT = 250;
@@ -51,7 +51,7 @@ export function linkOf(options: ClientBusOptions): Link {
       name: options.name,
       authenticator: (nonce) => {
         const server = servers.getCurrentServer();
-        // As in the Go client, the URL's user goes before an nkey, but not before credentials.
+        // As in the Go client, the URL's user takes precedence over an nkey, but not over a credentials file.
         const signed = server.login === undefined || options.credentials !== undefined;
         return { ...loginOf(server, options), ...(signed ? keys?.(nonce) : {}) } as Auth;
       },
@@ -68,7 +68,7 @@ export function linkOf(options: ClientBusOptions): Link {
   };
 }
 
-/** The URL's user goes before that of the options. */
+/** The URL's user takes precedence over that in the options. */
 function loginOf({ login }: KnownServer, options: ClientBusOptions): Record<string, string> {
   if (login !== undefined) {
     return "token" in login ? { auth_token: login.token } : { user: login.user, pass: login.password };
@@ -79,7 +79,7 @@ function loginOf({ login }: KnownServer, options: ClientBusOptions): Record<stri
   };
 }
 
-/** Answers a server's challenge by what the options hold of keys. Throws NatsFailed `BAD_CREDENTIALS`. */
+/** Returns a function that signs a server's nonce with the configured key. Throws NatsFailed `BAD_CREDENTIALS`. */
 export function keyAuthentication(options: ClientBusOptions): ((nonce?: string) => Auth) | undefined {
   if (options.credentials !== undefined) {
     const jwt = decorated(options.credentials, "JWT") ?? fail("nats: no user JWT found in the credentials file");
@@ -93,7 +93,7 @@ export function keyAuthentication(options: ClientBusOptions): ((nonce?: string) 
   return undefined;
 }
 
-/** The line below a `-----BEGIN … <what>-----` line. */
+/** Returns the line after `-----BEGIN … <what>-----`. */
 function decorated(text: string, what: string): string | undefined {
   return new RegExp(`-{3,}[^\\n]*BEGIN[^\\n]*${what}[^\\n]*-{3,}\\s*\\n\\s*(\\S+)`, "i").exec(text)?.[1];
 }

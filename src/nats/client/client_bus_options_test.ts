@@ -9,7 +9,7 @@ function link(options: Partial<ClientBusOptions>) {
   return linkOf({ servers: ["nats://localhost:4222"], name: "n", ...options });
 }
 
-/** What the library would put into CONNECT for the server that is tried as the `nth`. */
+/** Returns the credentials that CONNECT would have for the `nth` server that is tried. */
 function credentials(options: Partial<ClientBusOptions>, nth = 1, nonce?: string): Record<string, string> {
   const { connection, servers } = link(options);
   for (let i = 0; i < nth; i++) servers.selectServer();
@@ -23,7 +23,7 @@ Deno.test("linkOf() demands TLS of all servers when one URL does", () => {
   assert.throws(() => link({ servers: [] }), { code: "BAD_URL" });
 });
 
-Deno.test("linkOf() prefers what stands in the dialed server's URL", () => {
+Deno.test("linkOf() prefers the credentials in the dialed server's URL", () => {
   const servers = ["nats://u:p%40@A:1", "nats://t0ken@b:2", "nats://me:@c:3", "nats://d:4"];
   const options = { servers, user: "me", password: "mine" };
   assert.deepEqual(credentials(options, 1), { user: "u", pass: "p@" });
@@ -36,7 +36,7 @@ Deno.test("linkOf() prefers what stands in the dialed server's URL", () => {
   assert.deepEqual(credentials({ ...options, nkeySeed: seed }, 1, "challenge"), { user: "u", pass: "p@" });
 });
 
-Deno.test("linkOf() signs the server's challenge with the nkey, or with the credentials' key and their JWT", () => {
+Deno.test("linkOf() signs the nonce with the nkey, or with the key and JWT of a credentials file", () => {
   const { seed, publicKey } = makeUserKey();
   const nkey = credentials({ nkeySeed: seed }, undefined, "challenge");
   assert.equal(nkey["nkey"], publicKey);
@@ -46,7 +46,7 @@ Deno.test("linkOf() signs the server's challenge with the nkey, or with the cred
   assert.ok(file.includes(creds["jwt"]!) && creds["sig"]!.length > 80);
 });
 
-Deno.test("linkOf() refuses keys, credentials and certificates that are none, before anything is dialed", () => {
+Deno.test("linkOf() refuses invalid keys, credentials and certificates before dialing", () => {
   const bad: [Partial<ClientBusOptions>, RegExp][] = [
     [{ nkeySeed: "" }, /^nats: no nkey seed found$/],
     [{ nkeySeed: "SUAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA" }, /^nats: invalid nkey seed: /],
@@ -70,7 +70,7 @@ Deno.test("linkOf() refuses keys, credentials and certificates that are none, be
   });
 });
 
-Deno.test("connectFailure() says what happened in the Go client's words", () => {
+Deno.test("connectFailure() uses the Go client's error texts", () => {
   const tls = (code: string, text: string) => new NetworkFailed(code, `TLS handshake error: ${text}`);
   const cases: [unknown, string, string][] = [
     [new NetworkFailed("ECONNREFUSED", "x"), "NO_SERVERS", "nats: no servers available for connection"],

@@ -1,23 +1,23 @@
 /**
- * The server's own messages on a connection that a library keeps: subscriptions whose ids begin with a letter (the
- * library's are numbers) are served from the bytes received, and publishes are written as bytes to be sent. What the
- * library itself says and hears passes by (`transport.ts`).
+ * The fast path for the server's own messages on a connection that the library maintains. Subscriptions whose id begins
+ * with a letter are served directly from the received bytes, and publishes are written directly as bytes. The library's
+ * own traffic, with numeric ids, bypasses it; see `transport.ts`.
  */
 import type { BusSubscription, Handler, Inbound, SubjectBytes } from "../../ports/message_bus.ts";
 import { isPublishable, isSubscribable } from "../wire/publish_subject.ts";
 import { NatsFailed } from "./errors.ts";
 import type { OutputBuffer } from "./output_buffer.ts";
 
-/** Most digits of a size. */
+/** The maximum digits of a size. */
 const DIGITS = 9;
 
-/** Room for `PUB`, the blanks, the size and two line ends. */
+/** Space for `PUB`, the separators, the size and two line ends. */
 const FRAME_EXTRA = DIGITS + 10;
 
-/** What the library's ids never begin with. */
+/** The library's ids never begin with a letter. */
 const SID_LETTER = "s";
 
-/** Most argument bytes of one line that a NATS server takes by default; one more and it closes the connection. */
+/** The default `max_control_line` of a NATS server, which closes the connection for a longer line. */
 const MAX_CONTROL_LINE = 4096;
 
 /** Below this many bytes a loop copies faster than `set`. */
@@ -34,7 +34,7 @@ interface Listening {
 }
 
 export class DataPlane {
-  /** Largest payload that the server takes, bytes. */
+  /** The server's maximum payload, in bytes. */
   maxPayload = 1024 * 1024;
   readonly #subscriptions = new Map<number, Listening>();
   readonly #encoder = new TextEncoder();
@@ -46,7 +46,7 @@ export class DataPlane {
     return this.#output !== undefined;
   }
 
-  /** Takes a fresh connection, whose handshake is done, into use: all subscriptions are made again on it first. */
+  /** Starts using a new connection whose handshake is complete. All subscriptions are sent on it first. */
   attach(output: OutputBuffer): void {
     this.#output = output;
     let lines = "";
@@ -54,7 +54,7 @@ export class DataPlane {
     if (lines !== "") output.append(this.#encoder.encode(lines));
   }
 
-  /** The connection is gone: publishing is refused until the next {@link attach}. */
+  /** Refuses publishes until the next {@link attach}. */
   detach(): void {
     this.#output = undefined;
   }
@@ -77,12 +77,12 @@ export class DataPlane {
     };
   }
 
-  /** Forgets every subscription without a word to the server. */
+  /** Removes all subscriptions without sending UNSUB. */
   clear(): void {
     this.#subscriptions.clear();
   }
 
-  /** Hands a message to the subscription `sid`; `false` when that has ended. */
+  /** Delivers a message to a subscription. Returns `false` if that has ended. */
   deliver(sid: number, message: Inbound): boolean {
     const listening = this.#subscriptions.get(sid);
     if (listening === undefined) return false;
@@ -90,7 +90,10 @@ export class DataPlane {
     return true;
   }
 
-  /** Writes one message, `payload[start, end)`, with a reply subject unless that is empty; `false` when that cannot be. */
+  /**
+   * Writes `payload[start, end)` as one message, with a reply subject unless that is empty. Returns `false` if it
+   * cannot.
+   */
   publish(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array, start: number, end: number): boolean {
     const output = this.#output;
     const size = end - start;
@@ -119,7 +122,7 @@ export class DataPlane {
     return true;
   }
 
-  /** As {@link publish}, refusing a reply subject that cannot be answered to. */
+  /** As {@link publish}, and refuses an invalid reply subject. */
   publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
     return isPublishable(reply) && this.publish(subject, reply, payload, 0, payload.length);
   }

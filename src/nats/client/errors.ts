@@ -1,4 +1,4 @@
-/** Why the connection to a NATS server failed, in the words operators know from the NATS clients. */
+/** The errors of a connection to a NATS server, with the texts that operators know from the NATS clients. */
 import { NetworkFailed } from "../../ports/network.ts";
 
 export type NatsFailureCode =
@@ -22,7 +22,7 @@ export class NatsFailed extends Error {
   }
 }
 
-/** What {@link connectBus} rejects with when no server of the list took the connection; `cause` is what the last one said. */
+/** The error of {@link connectBus} if no server accepted. `cause` is the last server's error. */
 export function connectFailure(cause: unknown): NatsFailed {
   if (cause instanceof NatsFailed) return cause;
   const text = textOf(cause);
@@ -37,13 +37,13 @@ export function connectFailure(cause: unknown): NatsFailed {
   return new NatsFailed("OTHER", text.startsWith("nats: ") ? text : `nats: ${text}`, { cause });
 }
 
-/** Why one server did not take the connection. */
+/** Returns why one server did not accept the connection. */
 export function reasonOf(cause: unknown): string {
   const failure = connectFailure(cause);
   return failure.code === "NO_SERVERS" ? textOf(failure.cause) : failure.message;
 }
 
-/** Nobody listens at any address of the list. */
+/** No server listens at any address in the list. */
 export function noServers(cause: unknown): NatsFailed {
   return new NatsFailed("NO_SERVERS", "nats: no servers available for connection", { cause });
 }
@@ -53,13 +53,13 @@ export function textOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** What a server says in `-ERR`. */
+/** Returns the error for a server's `-ERR`. */
 export function serverRefusal(text: string, cause?: unknown): NatsFailed {
   const known = serverText(text);
   return new NatsFailed(known?.code ?? "OTHER", `nats: ${known?.text ?? text}`, { cause });
 }
 
-/** The refusals that clients know, spelled as the Go client spells them. */
+/** The refusals that clients know, with the Go client's texts. */
 function serverText(text: string): { code: NatsFailureCode; text: string } | undefined {
   const lower = text.toLowerCase();
   if (lower.includes("authorization violation")) return { code: "AUTHORIZATION", text: "Authorization Violation" };
@@ -72,7 +72,7 @@ function serverText(text: string): { code: NatsFailureCode; text: string } | und
   return undefined;
 }
 
-/** What is wrong with a certificate, ours or the server's, in the words of Go's `crypto/x509` and `crypto/tls`. */
+/** Describes a certificate error with the texts of Go's `crypto/x509` and `crypto/tls`. */
 function certificateText(cause: unknown): string | undefined {
   if (!(cause instanceof NetworkFailed)) return undefined;
   switch (cause.code) {

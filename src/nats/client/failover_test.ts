@@ -1,4 +1,4 @@
-/** Going from one NATS server to another, in each way that servers become known, admit clients, and go and come. */
+/** Failover between NATS servers, for each way in which servers are discovered and clients authenticate. */
 import assert from "node:assert/strict";
 import { fromPublic } from "@nats-io/nkeys";
 import { Arrivals } from "../../../tests/support/arrivals.ts";
@@ -10,9 +10,9 @@ import { systemClock, systemRandom } from "../../system/mod.ts";
 import { connectBus } from "./client_bus.ts";
 import type { ClientBusOptions } from "./client_bus_options.ts";
 
-/** A way to be admitted. */
+/** One way to authenticate. */
 interface Admission {
-  /** What stands before the host in the URL of each listed server. */
+  /** The user information in the URL of each listed server. */
   readonly inUrl?: string;
   readonly options?: Partial<ClientBusOptions>;
   readonly admits?: (login: Login, nonce: string) => boolean;
@@ -53,7 +53,7 @@ function subjectOf(jwt: string): string {
 /** How the second server becomes known. */
 type Acquaintance = "listed" | "learned by name" | "learned by address";
 
-/** Two servers, the second of which the first one tells of, or the operator lists. */
+/** Two servers. The second is either advertised by the first or listed by the operator. */
 class Pair {
   readonly hosts = new NatsHosts();
   readonly #admission: Admission;
@@ -71,7 +71,7 @@ class Pair {
   async start(name: "a" | "b", address: string): Promise<void> {
     this.hosts.resolve(`${name}.test`, address);
     const { admits, tls } = this.#admission;
-    // Only who is reached by address has one in the certificate.
+    // Only a server that is dialed by address has one in its certificate.
     const names = name === "b" && this.#acquaintance === "learned by address" ? [address] : [`${name}.test`];
     this.#servers.set(
       name,
@@ -83,7 +83,7 @@ class Pair {
     );
   }
 
-  /** Lets `a` tell clients of `b`, which is at the address. */
+  /** Makes `a` advertise `b` at this address. */
   tell(address: string): void {
     if (this.#acquaintance === "listed") return;
     const host = this.#acquaintance === "learned by name" ? "b.test" : address;
@@ -177,7 +177,7 @@ for (const acquaintance of ["listed", "learned by name", "learned by address"] a
   }
 }
 
-Deno.test("a name stands for several hosts: where one refuses, the next try goes to another", async () => {
+Deno.test("if a name resolves to several hosts and one refuses, the next attempt goes to another", async () => {
   const hosts = new NatsHosts();
   hosts.resolve("nats.test", first, second);
   let full = false;

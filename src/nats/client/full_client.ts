@@ -1,4 +1,4 @@
-/** The library's own client on our connections, with headers and iterators: for other libraries that stand on it. */
+/** The library's full client on this project's connections, for other libraries that build on it. */
 import type { ClientBusPorts } from "./client_bus.ts";
 import { DataPlane } from "./data_plane.ts";
 import { connectFailure } from "./errors.ts";
@@ -9,7 +9,9 @@ import { NatsTransport } from "./transport.ts";
 
 const MAX_PENDING = 64 * 1024 * 1024;
 
-/** Rejects with NatsFailed when no server takes the connection. One that is lost later is made again, however long that takes. */
+/**
+ * Rejects with NatsFailed if no server accepts. A connection that is lost later is restored however long that takes.
+ */
 export async function connectClient(options: ClientBusOptions, ports: ClientBusPorts): Promise<NatsConnection> {
   const link = linkOf(options);
   const parts = {
@@ -22,7 +24,7 @@ export async function connectClient(options: ClientBusOptions, ports: ClientBusP
     onFailure() {},
     onEnd() {},
   };
-  // Its constructor is kept for its own `connect`, which would take the transport from a variable of the whole process.
+  // The constructor is private to the library's `connect`, which would take the transport from a process-wide variable.
   const Client = NatsConnectionImpl as unknown as new (options: object) => NatsConnectionImpl;
   const client = new Client(link.connection);
   client.protocol = libraryConnection(link.connection, link.servers, () => new NatsTransport(parts), client);

@@ -1,6 +1,6 @@
-/** What a log was told of a trouble that lasts, so that each thing is said once, however often it is tried again. */
+/** Deduplicates the log lines of a lasting failure, so that each is logged once however often it repeats. */
 
-/** Most lines about one trouble: those who cause it may find ever new words. */
+/** The limit on distinct lines for one failure, because a peer can vary its error text. */
 const MAX_LINES = 100;
 
 export class LastingTrouble {
@@ -13,7 +13,7 @@ export class LastingTrouble {
     return true;
   }
 
-  /** What comes from now on is another trouble. */
+  /** Ends the current failure, so that its lines can be logged again. */
   end(): void {
     this.#said.clear();
   }

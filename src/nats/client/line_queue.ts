@@ -1,4 +1,4 @@
-/** Lines on their way to a reader that takes them one by one. */
+/** A queue of lines for a reader that takes them one by one. */
 export class LineQueue implements AsyncIterableIterator<Uint8Array> {
   readonly #lines: Uint8Array[] = [];
   #waiting: ((result: IteratorResult<Uint8Array>) => void) | undefined;
@@ -11,7 +11,7 @@ export class LineQueue implements AsyncIterableIterator<Uint8Array> {
     else if (!this.#ended) this.#lines.push(line);
   }
 
-  /** What waits is still given out. */
+  /** The queued lines are still delivered. */
   end(): void {
     this.#ended = true;
     this.#waiting?.({ value: undefined, done: true });

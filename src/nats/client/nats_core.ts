@@ -1,9 +1,8 @@
 /**
- * `@nats-io/nats-core` as the keeper of one connection's life: authentication, pings, reconnecting.
- *
- * The library takes the maker of its transports from a variable of its module, one for the whole process. Here each
- * connection gets its own instead, so that connections with different ports, or those of other code in the same process, do
- * not disturb each other: the step that would ask the variable, `prepare`, is replaced on the instance.
+ * Uses `@nats-io/nats-core` for the life cycle of one connection: authentication, pings and reconnects.
+ * The library takes its transport factory from a process-wide variable. Here each connection has its own, so that
+ * connections on different networks, or those of other code in the process, do not interfere. To that end `prepare`,
+ * which would read the variable, is replaced on the instance.
  */
 import {
   ConnectionError,
@@ -17,7 +16,7 @@ import {
 import type { ServerList } from "./server_list.ts";
 import type { NatsTransport } from "./transport.ts";
 
-/** A connection not yet dialed (`dialLoop()` does) to one of `servers`; every dial uses a transport from `newTransport`. */
+/** Returns a connection that `dialLoop()` will dial. Every attempt uses a transport from `newTransport`. */
 export function libraryConnection(
   options: ConnectionOptions,
   servers: ServerList,
@@ -34,7 +33,7 @@ export function libraryConnection(
   return handler;
 }
 
-/** What the library does before each dial; the outcome settles with the first PONG, or with the end of the transport. */
+/** Replaces the library's preparation of a dial. The result settles with the first PONG, or when the transport ends. */
 function prepare(handler: ProtocolHandler, transport: NatsTransport): Deferred<void> {
   const former = handler.transport as NatsTransport | undefined;
   former?.discard();
@@ -55,16 +54,14 @@ function prepare(handler: ProtocolHandler, transport: NatsTransport): Deferred<v
   handler.transport = transport;
   transport.closed().then((error) => {
     handler.connected = false;
-    // An attempt that failed is for the loop that made it to go on from.
+    // The dial loop continues by itself after a failed attempt.
     if (made) return redial(handler, transport.closeError);
     pong.reject(error ?? new ConnectionError("EOF"));
   });
   return pong;
 }
 
-/**
- * Makes the connection anew, once the loop that made the last one has ended: the library would take that one for the new.
- */
+/** Reconnects after the previous dial loop has ended. Otherwise the library would mistake that loop for the new one. */
 async function redial(handler: ProtocolHandler, reason: Error | undefined): Promise<void> {
   while (handler.connectPromise !== null) await handler.connectPromise.catch(() => {});
   handler.connected = false;

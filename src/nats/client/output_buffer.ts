@@ -1,6 +1,6 @@
 /**
- * What is to be sent on one connection: frames are written straight into slabs, full slabs wait in a row, one write is in
- * flight. A publisher's burst costs one write a turn, or one a slab.
+ * The output of one connection. Frames are written directly into slabs, full slabs are queued, and one write is in
+ * flight. A burst costs one write per turn, or one per slab.
  */
 import { AtTurnEnd, type Clock } from "../../ports/clock.ts";
 import type { Connection } from "../../ports/network.ts";
@@ -11,7 +11,7 @@ const SLAB_SIZE = 256 * 1024;
 /** With nothing in flight, this many bytes go out before the turn ends, so that the peer works meanwhile. */
 const EAGER_SIZE = 64 * 1024;
 
-/** Slabs kept for reuse, up to this size: one holds an entry of a log, whose size is bounded, with its frame. */
+/** The limits on slabs that are kept for reuse. The size holds one Raft log entry with its frame. */
 const MAX_SPARE_SLABS = 4;
 const MAX_SPARE_SIZE = 1024 * 1024;
 
@@ -21,7 +21,7 @@ interface Filled {
 }
 
 export class OutputBuffer {
-  /** Where the next frame is to be written, after {@link reserve} said yes. */
+  /** The slab for the next frame, after a successful {@link reserve}. */
   slab: Uint8Array = new Uint8Array(SLAB_SIZE);
   /** The offset in {@link slab} of the next frame. */
   at = 0;
@@ -31,9 +31,9 @@ export class OutputBuffer {
   readonly #limit: number;
   readonly #onFailure: (error: unknown) => void;
   readonly #row: Filled[] = [];
-  /** For as long as no garbage is collected: a connection at rest needs none. */
+  /** The references are weak, because an idle connection needs no spare slabs. */
   readonly #spare: WeakRef<Uint8Array>[] = [];
-  /** Bytes in the row and in flight. */
+  /** The bytes in the queue and in flight. */
   #queued = 0;
   #writing = false;
   #closed = false;
@@ -41,7 +41,7 @@ export class OutputBuffer {
   /** Bytes handed to the connection so far. */
   written = 0;
 
-  /** `limit`: most bytes that may wait; `onFailure` is told, once, why a write failed. */
+  /** `limit` is the maximum of pending bytes. `onFailure` is called once if a write fails. */
   constructor(connection: Connection, clock: Clock, limit: number, onFailure: (error: unknown) => void) {
     this.#connection = connection;
     this.#flush = new AtTurnEnd(clock, () => this.push());
@@ -54,7 +54,7 @@ export class OutputBuffer {
     return this.#queued + this.at;
   }
 
-  /** Makes room for a frame of `count` bytes in one piece. `false` when more would wait than the limit allows. */
+  /** Reserves contiguous space for a frame. Returns `false` if that would exceed the limit. */
   reserve(count: number): boolean {
     if (this.#queued + this.at + count > this.#limit || this.#closed) return false;
     if (this.at + count > this.slab.length) this.#nextSlab(count);
@@ -77,12 +77,12 @@ export class OutputBuffer {
     this.advance(this.at + bytes.length);
   }
 
-  /** Sends what is there now, unless a write is under way: that goes on with it. */
+  /** Starts writing now. If a write is in flight, the new bytes follow it automatically. */
   push(): void {
     if (!this.#writing) this.#start();
   }
 
-  /** Resolves when nothing waits any more, or when the buffer is closed. */
+  /** Resolves when nothing is pending, or when the buffer is closed. */
   drained(): Promise<void> {
     if (this.#closed || this.pending === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenEmpty.push(resolve));
@@ -145,7 +145,7 @@ export class OutputBuffer {
       this.#onFailure(error);
       return;
     }
-    // In the same step as the last look at what waits: a frame added later starts the next write itself.
+    // This is synchronous with the last check for pending bytes, so a later frame starts the next write itself.
     this.#writing = false;
     this.#tellEmpty();
   }

@@ -75,7 +75,7 @@ Deno.test("OutputBuffer sends what is pushed before the turn ends, and nothing t
   assert.deepEqual([connection.text, output.pending], ["one two", 0]);
 });
 
-Deno.test("OutputBuffer gathers in another slab what comes during a write", async () => {
+Deno.test("OutputBuffer collects frames in another slab during a write", async () => {
   const { clock, connection, put } = setUp();
   put("a");
   await clock.settle();
@@ -105,7 +105,7 @@ Deno.test("OutputBuffer starts early with a large burst and keeps the order over
   assert.equal(connection.text === wanted, true);
 });
 
-Deno.test("OutputBuffer refuses beyond its limit and takes again once something is sent", async () => {
+Deno.test("OutputBuffer refuses frames beyond its limit, and accepts them again after a write", async () => {
   const { clock, connection, output, put } = setUp(1000);
   assert.equal(put("x".repeat(600)), true);
   assert.equal(put("y".repeat(401)), false);
@@ -121,7 +121,7 @@ Deno.test("OutputBuffer refuses beyond its limit and takes again once something 
   assert.equal(connection.text, `${"x".repeat(600)}${"z".repeat(400)}control!`);
 });
 
-Deno.test("OutputBuffer tells when it is drained", async () => {
+Deno.test("OutputBuffer.drained resolves when nothing is pending", async () => {
   const { clock, connection, output, put } = setUp();
   await output.drained();
   put("a");
@@ -135,7 +135,7 @@ Deno.test("OutputBuffer tells when it is drained", async () => {
   await waiting;
 });
 
-Deno.test("OutputBuffer reports one failure, drops the rest, and takes no more", async () => {
+Deno.test("OutputBuffer reports one failure, drops the pending bytes and accepts no more", async () => {
   const { clock, connection, failures, output, put } = setUp();
   put("a");
   await clock.settle();
@@ -151,7 +151,7 @@ Deno.test("OutputBuffer reports one failure, drops the rest, and takes no more",
   assert.deepEqual([connection.busy, output.pending], [false, 0]);
 });
 
-Deno.test("OutputBuffer says nothing of a write that fails after close", async () => {
+Deno.test("OutputBuffer does not report a write that fails after close", async () => {
   const { clock, connection, failures, output, put } = setUp();
   put("a");
   await clock.settle();

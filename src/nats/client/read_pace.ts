@@ -1,13 +1,13 @@
 /**
- * Pauses between reads while nobody waits for what comes in: many small messages then cost one wake-up. The more comes in,
- * the shorter they are: a NATS server whose subscriber reads too slowly stops reading from publishers.
+ * Pauses between reads while no client waits for the input, so that many small messages cost one wake-up. The pauses
+ * shrink as the input grows, because a NATS server stops reading from publishers whose subscriber lags.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 const LONGEST_PAUSE: Millis = 20;
 const SHORTEST_PAUSE: Millis = 1;
-/** What should come in during a pause, bytes: well below what the system takes in while nobody reads. */
+/** The bytes that should arrive during one pause: well below the socket's receive buffer. */
 const SHARE = 32 * 1024;
 
 export class ReadPace {
@@ -21,7 +21,7 @@ export class ReadPace {
     this.#clock = clock;
   }
 
-  /** `false` also ends the pause that is under way. */
+  /** `false` also ends the current pause. */
   relax(relaxed: boolean): void {
     this.isRelaxed = relaxed;
     if (relaxed) return;
@@ -32,7 +32,7 @@ export class ReadPace {
   /** `received`: bytes since the last pause began. */
   pause(received: number): Promise<void> {
     const fitting = Math.max(SHORTEST_PAUSE, this.#pause * SHARE / received);
-    // A lull between two bursts is no reason for a long pause at once.
+    // The pause grows gradually, so that a gap between two bursts does not cause a long one.
     this.#pause = Math.min(LONGEST_PAUSE, 2 * this.#pause, fitting);
     return new Promise((resolve) => {
       this.#end = resolve;

@@ -1,19 +1,19 @@
-/** A follower's reads, with a publisher behind the NATS server that never waits. */
+/** A follower's reads, with a publisher on the NATS server that never waits. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { ReadPace } from "./read_pace.ts";
 
-/** What the system takes in for a process that does not read, bytes. */
+/** The size of the receive buffer, in bytes. */
 const WINDOW = 100_000;
 const DURATION = 2_000;
 
 interface Course {
   readonly reads: number;
-  /** Most bytes that the NATS server had to keep because the window was full. */
+  /** The most bytes that the NATS server had to queue because the receive buffer was full. */
   readonly heldBack: number;
 }
 
-/** Reads for two seconds what `sent` says that has been sent until a time, bytes. */
+/** Reads for two seconds. `sent` returns the bytes that have been sent by a given time. */
 async function follow(sent: (now: number) => number): Promise<Course> {
   const clock = new VirtualClock();
   const pace = new ReadPace(clock);
@@ -41,7 +41,7 @@ async function follow(sent: (now: number) => number): Promise<Course> {
 Deno.test("a follower reads as fast as publishers send, up to 90 MB/s", async () => {
   for (const megabytes of [2, 6, 20, 90]) {
     const { heldBack } = await follow((now) => megabytes * 1_000 * now);
-    // What the first long pause let come together.
+    // This much accumulates during the first long pause.
     assert.ok(heldBack < 60 * megabytes * 1_000, `${heldBack} bytes held back at ${megabytes} MB/s`);
   }
 });
@@ -51,12 +51,12 @@ Deno.test("a follower keeps up with bursts of 2 MB after every lull", async () =
   assert.ok(heldBack < 2_000_000, `${heldBack} bytes held back`);
 });
 
-Deno.test("little traffic costs a follower 50 reads a second", async () => {
+Deno.test("with little traffic a follower reads 50 times per second", async () => {
   const { reads } = await follow((now) => 500 * now);
   assert.ok(reads <= DURATION / 20 + 1, `${reads} reads`);
 });
 
-Deno.test("relax(false) ends the pause under way", async () => {
+Deno.test("relax(false) ends the current pause", async () => {
   const clock = new VirtualClock();
   const pace = new ReadPace(clock);
   pace.relax(true);

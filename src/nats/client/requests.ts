@@ -1,4 +1,7 @@
-/** Requests under way on one bus: one subscription to private reply subjects, each ending in its request's number. */
+/**
+ * The requests in flight on one bus. One wildcard subscription receives all replies; the last token is the request's
+ * number.
+ */
 import type { Answer, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -25,7 +28,7 @@ export class Requests {
     this.#inbox = `_INBOX.${new Nuid(random).next()}.`;
   }
 
-  /** As {@link MessageBus.request}. A subject or payload that cannot be published reaches no listener: no responders. */
+  /** As {@link MessageBus.request}. A subject or payload that cannot be published yields "no responders". */
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#answer(message));
@@ -40,7 +43,7 @@ export class Requests {
     });
   }
 
-  /** The connection is lost, or the bus closed: no request waits on. */
+  /** Ends all pending requests, because the connection is lost or the bus has closed. */
   abandon(): void {
     for (const number of [...this.#waiting.keys()]) this.#settle(number, { kind: "disconnected" });
   }

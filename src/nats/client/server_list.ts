@@ -1,7 +1,8 @@
 /**
- * The servers that a connection may go to: those that the operator listed, for ever, and those that NATS tells of, while
- * it does. It stands in the place of the library's own list, which forgets a listed server that does not answer at first,
- * knows no user of a server that it was told of, and expects all their certificates to bear the first one's name.
+ * The servers that a connection may use: the configured ones permanently, and discovered ones while they are
+ * advertised.
+ * This replaces the library's list, which drops a configured server that is down at first, has no credentials for
+ * discovered servers, and expects the first server's name in all certificates.
  */
 import { isIP, type ServerInfo, Servers, type ServersChanged } from "./library.ts";
 import { hostAndPort, type Login, parseServerUrl, type ServerUrl } from "./server_url.ts";
@@ -13,14 +14,17 @@ export class KnownServer {
   readonly listen: string;
   readonly hostname: string;
   readonly port: number;
-  /** Whom to be there; absent means "as the options say". */
+  /** The credentials for this server; those in the options by default. */
   readonly login: Login | undefined;
-  /** Whether a server told of it. */
+  /** Whether it was discovered. */
   readonly gossiped: boolean;
-  /** The name in the certificate of a server that is known by its address alone: that of the server that told of it. */
+  /**
+   * The name to expect in the certificate of a server that is known only by address: that of the server that advertised
+   * it.
+   */
   readonly tlsName: string;
   didConnect = false;
-  /** How many tries have failed since it last answered. */
+  /** The failed attempts since it last replied. */
   reconnects = 0;
   lastConnect = 0;
 
@@ -61,7 +65,7 @@ export class ServerList extends Servers {
     this.#current = this.#servers[0]!;
   }
 
-  /** The one after the current. The first round is the only one unless somebody answers in it: nobody comes after the last. */
+  /** Returns the next server. Until one has replied there is only one round, after which the result is `undefined`. */
   override selectServer(): KnownServer | undefined {
     this.#answered ||= this.#current.didConnect;
     const next = this.#servers[this.#begun ? this.#servers.indexOf(this.#current) + 1 : 0];
@@ -81,18 +85,20 @@ export class ServerList extends Servers {
     return this.#current;
   }
 
-  /** Asked for where the first try fails: the server may be there later. */
+  /** The library calls this if the first attempt fails. The server is kept, because it may be up later. */
   override removeCurrentServer(): void {}
 
-  /** Asked for once TLS is there: each server has its own name. */
+  /** The library calls this after TLS. Each server keeps its own name. */
   override updateTLSName(): void {}
 
-  /** No server is chosen any more. */
+  /** Stops choosing servers. */
   override clear(): void {
     this.#servers = [];
   }
 
-  /** Takes in what the current server tells of others. One that tells nothing does not take back what others told. */
+  /**
+   * Applies the servers that the current one advertises. An empty list does not remove those that others advertised.
+   */
   override update({ connect_urls: urls = [] }: ServerInfo): ServersChanged {
     const told = new Map<string, KnownServer>();
     for (const url of urls) {
@@ -113,7 +119,7 @@ function announced(url: string, teller: KnownServer): KnownServer | undefined {
   try {
     return new KnownServer(parseServerUrl(url), teller);
   } catch {
-    // Others may be good.
+    // The other entries may be valid.
     return undefined;
   }
 }

@@ -12,12 +12,12 @@ function next(servers: ServerList, count: number): (string | undefined)[] {
   return Array.from({ length: count }, () => servers.selectServer()?.listen);
 }
 
-/** The current server tells of these. */
+/** Makes the current server advertise these URLs. */
 function tell(servers: ServerList, ...connect_urls: string[]) {
   return servers.update({ connect_urls } as unknown as ServerInfo);
 }
 
-Deno.test("each server is tried once until one answers, then they come round for ever", () => {
+Deno.test("each server is tried once until one replies, and then they rotate for ever", () => {
   const servers = list("a:1", "b:1");
   assert.deepEqual(next(servers, 3), ["a:1", "b:1", undefined]);
   servers.getCurrentServer().didConnect = true;
@@ -26,7 +26,7 @@ Deno.test("each server is tried once until one answers, then they come round for
   assert.deepEqual(next(servers, 1), [undefined]);
 });
 
-Deno.test("servers that NATS tells of come after those listed, and go when it does not any more", () => {
+Deno.test("discovered servers follow the configured ones, and are dropped when no longer advertised", () => {
   const servers = list("a:1", "B:1");
   servers.selectServer()!.didConnect = true;
   assert.deepEqual(tell(servers, "a:1", "b:1", "C:1", "[::2]:1"), { added: ["c:1", "[::2]:1"], deleted: [] });
@@ -39,7 +39,7 @@ Deno.test("servers that NATS tells of come after those listed, and go when it do
   assert.deepEqual(next(servers, 2), ["d:1", "a:1"]);
 });
 
-Deno.test("a server that tells of nobody, or nonsense, changes nothing", () => {
+Deno.test("an empty or invalid list of servers changes nothing", () => {
   const servers = list("a:1");
   servers.selectServer();
   tell(servers, "b:1");
@@ -50,14 +50,14 @@ Deno.test("a server that tells of nobody, or nonsense, changes nothing", () => {
   assert.deepEqual(next(servers, 1), ["b:1"]);
 });
 
-Deno.test("a server that was heard of has the login of who told, and its own name unless it has none", () => {
+Deno.test("a discovered server inherits the login of its advertiser, and the TLS name if it has none", () => {
   const servers = list("nats://u:p@a:1");
   servers.selectServer();
   tell(servers, "b:1", "10.0.0.1:1");
   const [named, addressed] = [servers.selectServer()!, servers.selectServer()!];
   assert.deepEqual([named.login, named.name], [{ user: "u", password: "p" }, "b"]);
   assert.deepEqual([addressed.login, addressed.name], [{ user: "u", password: "p" }, "a"]);
-  // What it tells of is known by the same name, because it has none of its own.
+  // Servers that it advertises inherit the same name, because it has none of its own.
   addressed.didConnect = true;
   tell(servers, "10.0.0.2:1");
   assert.deepEqual(next(servers, 1), ["10.0.0.2:1"]);

@@ -1,7 +1,7 @@
 /** URLs of NATS servers: as the operator writes them, and as servers announce each other. */
 import { NatsFailed } from "./errors.ts";
 
-/** Whom to be at one server. */
+/** The credentials for one server. */
 export type Login = { readonly user: string; readonly password: string } | { readonly token: string };
 
 export interface ServerUrl {
@@ -16,8 +16,9 @@ export interface ServerUrl {
 const DEFAULT_PORT = 4222;
 
 /**
- * The URLs that the text of `-nats_server` names. One URL must be `scheme://host:port` and any scheme becomes `nats`; with
- * an `@` or a comma the parts are taken as they are. Throws NatsFailed `BAD_URL` with the reference's texts.
+ * Returns the URLs in the value of `-nats_server`. A single URL must be `scheme://host:port`, and its scheme becomes
+ * `nats`; with an `@` or a comma the parts are kept as they are. Throws NatsFailed `BAD_URL` with the Go server's
+ * texts.
  */
 export function serverUrls(text: string): string[] {
   if (text.includes("@") || text.includes(",")) {
@@ -36,7 +37,7 @@ export function serverUrls(text: string): string[] {
   return [`nats://${address}`];
 }
 
-/** `url` fit for a log: user, password and token hidden. */
+/** Returns the URL with user, password and token hidden, for the log. */
 export function redactedUrl(url: string): string {
   return url.replace(/^([a-z]+:\/\/)?.*@/is, "$1[REDACTED]@");
 }
@@ -55,7 +56,7 @@ export function parseServerUrl(text: string): ServerUrl {
       ...(login === undefined ? {} : { login }),
     };
   } catch {
-    // Without the cause, which would show the secrets.
+    // The cause is omitted, because it would show the secrets.
     throw new NatsFailed("BAD_URL", `nats: ${JSON.stringify(redactedUrl(text))} is no URL of a NATS server`);
   }
 }
@@ -77,13 +78,13 @@ function loginIn(url: string): Login | undefined {
   };
 }
 
-/** A host as the resolver and certificates know it. */
+/** Returns a host in the form that resolvers and certificates use. */
 function plainHost(host: string): string {
   if (host.startsWith("[")) return host.slice(1, -1);
   try {
     return new URL(`http://${host}`).hostname;
   } catch {
-    // Names that the web does not know, such as `nats.1`, are the resolver's to judge.
+    // A name that URLs do not allow, such as `nats.1`, is left to the resolver.
     return host.toLowerCase();
   }
 }

@@ -9,7 +9,7 @@ Deno.test("serverUrls() takes one URL of any scheme, or a list as it is", () => 
   assert.deepEqual(serverUrls(" nats://a:1 , tls://b:2,"), ["nats://a:1", "tls://b:2"]);
 });
 
-Deno.test("serverUrls() refuses in the reference's words", () => {
+Deno.test("serverUrls() refuses with the Go server's texts", () => {
   for (
     const [text, message] of [
       ["localhost:4222", "malformed url: localhost:4222"],
@@ -20,7 +20,7 @@ Deno.test("serverUrls() refuses in the reference's words", () => {
   ) assert.throws(() => serverUrls(text), { code: "BAD_URL", message });
 });
 
-Deno.test("redactedUrl() hides who connects", () => {
+Deno.test("redactedUrl() hides the credentials", () => {
   assert.equal(redactedUrl("nats://u:p@host:4222"), "nats://[REDACTED]@host:4222");
   assert.equal(redactedUrl("token@host"), "[REDACTED]@host");
   assert.equal(redactedUrl("TLS://u:p@ss@host:4222"), "TLS://[REDACTED]@host:4222");
@@ -28,7 +28,7 @@ Deno.test("redactedUrl() hides who connects", () => {
   assert.equal(redactedUrl("nats://host:4222"), "nats://host:4222");
 });
 
-Deno.test("parseServerUrl() names hosts as resolvers and certificates do, and knows the usual port", () => {
+Deno.test("parseServerUrl() normalizes the host and fills in the default port", () => {
   const cases = {
     "nats://a:1": "a:1",
     "b": "b:4222",
@@ -54,7 +54,7 @@ Deno.test("parseServerUrl() reads a user and password, or a token", () => {
   for (const [text, login] of Object.entries(cases)) assert.deepEqual(parseServerUrl(text).login, login);
 });
 
-Deno.test("parseServerUrl() refuses what is no URL, without its secrets", () => {
+Deno.test("parseServerUrl() refuses an invalid URL without showing its secrets", () => {
   for (const url of ["nats://u:secret@:4222", "nats://u:secret%zz@a", "nats://u:secret@a:b", "nats://u:secret@a b"]) {
     const message = `nats: "${url.replace("u:secret", "[REDACTED]").replace("%zz", "")}" is no URL of a NATS server`;
     assert.throws(() => parseServerUrl(url), { code: "BAD_URL", message });

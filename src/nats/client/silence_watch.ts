@@ -1,10 +1,10 @@
-/** Notices that a peer is silent: it hangs, or its host went without a word. */
+/** Detects a silent peer: one that hangs, or whose host has vanished. */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 
-/** Between two looks, milliseconds. */
+/** The interval of the checks. */
 const INTERVAL = 5_000;
 
-/** So many looks without a sign of life are too many: clients of the streaming server do not wait longer either. */
+/** The number of checks without progress after which the peer is given up. Streaming clients wait no longer either. */
 const LIMIT = 3;
 
 export interface Watched {
@@ -12,11 +12,11 @@ export interface Watched {
   readonly progress: () => number;
   /** Asks for a sign of life. */
   readonly ask: () => void;
-  /** Called once, when there was none for too long. */
+  /** Called once, when the peer has been silent for too long. */
   readonly onSilence: () => void;
 }
 
-/** Watches from now on; returns what ends it. */
+/** Starts the watch, and returns the function that cancels it. */
 export function watchForSilence(clock: Clock, { progress, ask, onSilence }: Watched): Cancel {
   let last = progress();
   let silent = 0;

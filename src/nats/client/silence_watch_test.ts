@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { watchForSilence } from "./silence_watch.ts";
 
-/** What happened in a minute with a peer that answers until it is `mute`, in seconds since the start. */
+/** Returns the events of one minute, in seconds since the start, with a peer that stops replying at `mute`. */
 async function minute({ mute, busy = false }: { mute: number; busy?: boolean }): Promise<string[]> {
   const clock = new VirtualClock();
   const events: string[] = [];
@@ -22,12 +22,12 @@ async function minute({ mute, busy = false }: { mute: number; busy?: boolean }):
   return events;
 }
 
-Deno.test("a quiet peer is asked every ten seconds, a busy one never", async () => {
+Deno.test("an idle peer is pinged every ten seconds, and a busy one never", async () => {
   assert.deepEqual(await minute({ mute: 90 }), [5, 15, 25, 35, 45, 55].map((second) => `asked at ${second}`));
   assert.deepEqual(await minute({ mute: 90, busy: true }), []);
 });
 
-Deno.test("a peer that hangs is noticed within 20 seconds, once", async () => {
+Deno.test("a peer that hangs is detected once, within 20 seconds", async () => {
   assert.deepEqual(await minute({ mute: 0 }), ["asked at 5", "asked at 10", "silent at 15"]);
   assert.deepEqual(await minute({ mute: 11, busy: true }), ["asked at 15", "asked at 20", "silent at 25"]);
 });

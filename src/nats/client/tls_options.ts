@@ -1,8 +1,8 @@
-/** The operator's choices for TLS, checked before anything is dialed. */
+/** The client's TLS options, validated before anything is dialed. */
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
 import { NatsFailed, textOf } from "./errors.ts";
 
-/** Choices for TLS towards NATS; file contents in PEM, not names. */
+/** The TLS options towards NATS. Certificates and keys are PEM texts, not file names. */
 export interface ClientTls {
   /** Authorities to trust instead of the system's. */
   readonly authorities?: string | undefined;
@@ -10,13 +10,13 @@ export interface ClientTls {
   readonly key?: string | undefined;
   /** The name to expect in the server's certificate instead of the one dialed. */
   readonly serverName?: string | undefined;
-  /** Digests of keys whose owner is taken whatever else its certificate says. */
+  /** Digests of keys that are trusted whatever else the certificate says. */
   readonly trustedKeys?: readonly string[] | undefined;
   /** Neither chain nor name of the server's certificate is checked. */
   readonly insecure?: boolean | undefined;
 }
 
-/** Returns `tls` when its PEM texts hold what they should; throws NatsFailed `BAD_CREDENTIALS` otherwise. */
+/** Returns `tls` if its PEM texts are valid. Throws NatsFailed `BAD_CREDENTIALS` otherwise. */
 export function checkedTls(tls: ClientTls): ClientTls {
   if (tls.authorities !== undefined) {
     check("nats: failed to parse root certificate", () => certificateIn(tls.authorities!));

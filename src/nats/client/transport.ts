@@ -1,6 +1,6 @@
 /**
- * One connection as `@nats-io/nats-core` wants it (its `Transport`), standing on the network port. It reads and writes;
- * messages of the data plane never reach the library, everything else does.
+ * The `Transport` of `@nats-io/nats-core`, on the network port. Messages of the data plane bypass the library, which
+ * gets everything else.
  */
 import type { ConnectionOptions, Server, Transport } from "./library.ts";
 import { AtTurnEnd } from "../../ports/clock.ts";
@@ -17,24 +17,23 @@ import type { ReadPace } from "./read_pace.ts";
 /** First size of the read buffer; it grows for larger messages. */
 const READ_SIZE = 64 * 1024;
 
-/** Bytes read without a pause before other work gets its turn. */
+/** The bytes after which reading yields to other work. */
 const YIELD_BYTES = 256 * 1024;
 
-/** A frame above this size, or twice `max_payload`, is no frame. */
+/** A frame above this size, and above twice `max_payload`, is malformed. */
 const MAX_FRAME = 64 * 1024 * 1024;
 
-/** What a transport works with. */
 export interface TransportParts extends ApproachParts {
   readonly plane: DataPlane;
-  /** Absent where a client always waits for what comes in. */
+  /** Absent if a client always waits for the input. */
   readonly pace?: ReadPace;
-  /** Most bytes that may wait to be sent. */
+  /** The limit on pending bytes. */
   readonly maxPending: number;
-  /** Told once a run of received messages was handed out. */
+  /** Called after each batch of received messages. */
   readonly onBatchEnd: () => void;
-  /** Told why a try to connect failed. */
+  /** Called when a connection attempt fails. */
   readonly onFailure: (reason: Error) => void;
-  /** Told once, when the connection, having been made, is gone. */
+  /** Called once, when an established connection ends. */
   readonly onEnd: (transport: NatsTransport) => void;
 }
 
@@ -50,16 +49,16 @@ export class NatsTransport implements Transport {
   readonly #lines = new LineQueue();
   readonly #parser = new MessageParser();
   readonly #closed = Promise.withResolvers<void | Error>();
-  /** What the server said last, if that was an error. */
+  /** The server's last line, if it was an error. */
   #refusal: Error | undefined;
   #approach: Approach | undefined;
   #connection: Connection | undefined;
   #buffer = new Uint8Array(READ_SIZE);
   #start = 0;
   #end = 0;
-  /** Bytes in all. */
+  /** The total of received bytes. */
   #received = 0;
-  /** Of a batch that the next read may go on with. */
+  /** Ends a batch that the next read may still extend. */
   readonly #batchEnd: AtTurnEnd;
 
   constructor(parts: TransportParts) {
@@ -75,7 +74,7 @@ export class NatsTransport implements Transport {
       connection.close();
       throw new NatsFailed("DISCONNECTED", "nats: connection closed");
     }
-    // The library wants to hear the greeting, too.
+    // The library needs the INFO too.
     if (received.length > this.#buffer.length) this.#buffer = received;
     else this.#buffer.set(received);
     this.#end = received.length;
@@ -85,8 +84,8 @@ export class NatsTransport implements Transport {
   }
 
   /**
-   * Changes with every sign of life: when something is received, and when something goes out of a queue. The little that
-   * the system takes for a peer that is gone is no sign.
+   * Changes whenever bytes arrive or queued output is written. The few bytes that the operating system accepts for a
+   * dead peer do not count.
    */
   get progress(): number {
     const { pending, written } = this.output!;
@@ -109,13 +108,13 @@ export class NatsTransport implements Transport {
     return this.#lines;
   }
 
-  /** The library gives a reason where a try to connect failed, and only there. */
+  /** The library passes a reason only if a connection attempt has failed. */
   async close(reason?: Error): Promise<void> {
     this.#finish(reason);
     if (reason !== undefined) this.#parts.onFailure(reason);
   }
 
-  /** The library does not want this connection any more: the server said why, or it does not answer. */
+  /** The library gives the connection up, because the server has sent an error or does not reply. */
   disconnect(): void {
     this.#finish(this.#refusal ?? new NatsFailed("TIMEOUT", "nats: stale connection"));
   }
@@ -161,7 +160,9 @@ export class NatsTransport implements Transport {
     }
   }
 
-  /** Serves every whole frame in the buffer. `isCutOff`: that was full, and the next read belongs to the same batch. */
+  /**
+   * Delivers every complete frame in the buffer. `isCutOff` means that it was full, so the next read joins the batch.
+   */
   #handOut(isCutOff = false): void {
     const { plane, onBatchEnd } = this.#parts;
     const parser = this.#parser;
@@ -197,7 +198,7 @@ export class NatsTransport implements Transport {
     this.#lines.push(line);
   }
 
-  /** The free end of the read buffer, made large enough for the frame that is under way. */
+  /** Returns the free end of the read buffer, enlarged for the incomplete frame if necessary. */
   #room(): Uint8Array {
     const waiting = this.#end - this.#start;
     if (waiting === 0) this.#start = this.#end = 0;

@@ -1,4 +1,4 @@
-/** The connection against peers that misbehave: each is a few lines on a real socket. */
+/** The connection against misbehaving peers, each scripted on a real socket. */
 import assert from "node:assert/strict";
 import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
 import { withEmbedded } from "../../../tests/support/embedded_nats.ts";
@@ -14,7 +14,7 @@ const network = systemNetwork();
 const ports = { network, clock: systemClock(), random: systemRandom(), log: silentLog };
 const info = 'INFO {"server_id":"x","version":"2.9.24","proto":1,"headers":true,"max_payload":1024} \r\n';
 
-/** One accepted connection, spoken to in text. */
+/** One accepted connection, with a text interface. */
 class Peer {
   readonly #connection: Connection;
   #heard = "";
@@ -27,7 +27,7 @@ class Peer {
     return this.#connection.write(Uint8Array.from(text, (char) => char.charCodeAt(0)));
   }
 
-  /** Waits until `text` was heard; returns everything up to it and forgets that. */
+  /** Waits for `text`, and consumes and returns everything up to it. */
   async hear(text: string): Promise<string> {
     const buffer = new Uint8Array(65536);
     while (!this.#heard.includes(text)) {
@@ -52,7 +52,7 @@ class Peer {
   }
 }
 
-/** A server that treats its connections one after the other as `scripts` say; `body` gets the URL. */
+/** Runs a server that handles its connections in turn by `scripts`. `body` gets the URL. */
 async function withPeers(
   scripts: ((peer: Peer) => Promise<void>)[],
   body: (url: string) => Promise<void>,
@@ -68,7 +68,7 @@ async function withPeers(
       await script(peer);
     }
   })();
-  // What goes wrong there is told below, or has shown in the body.
+  // An error there is reported below, or has failed the body already.
   serving.catch(() => {});
   try {
     await body(`nats://127.0.0.1:${listener.address.port}`);
@@ -83,7 +83,7 @@ function open(url: string, through: Network = network, log: Log = silentLog): Pr
   return connectBus({ servers: [url], name: "test", reconnectWait: 10 }, { ...ports, network: through, log });
 }
 
-/** The network, giving one byte a read. */
+/** A network that returns one byte per read. */
 const trickling: Network = {
   ...network,
   async dial(address, options) {
@@ -122,7 +122,7 @@ Deno.test("connectBus() refuses at once when the peer hangs up during the handsh
   }], (url) => assert.rejects(open(url), { name: "NatsFailed" }));
 });
 
-Deno.test("the handshake says who we are and that we understand headers and no-responders", async () => {
+Deno.test("CONNECT names the client and asks for headers and no-responders", async () => {
   await withPeers([async (peer) => {
     await peer.say(info);
     const line = (await peer.hear("PING\r\n")).split("\r\n")[0]!;
@@ -146,7 +146,7 @@ Deno.test("the handshake says who we are and that we understand headers and no-r
   });
 });
 
-Deno.test("frames cut at every byte arrive whole, and others' subscriptions are not ours", async () => {
+Deno.test("frames split at every byte arrive whole, and the library's subscriptions bypass the data plane", async () => {
   const seen: string[] = [];
   const all = Promise.withResolvers<void>();
   await withPeers([async (peer) => {
@@ -188,7 +188,7 @@ Deno.test("a message larger than the read buffer arrives whole", async () => {
   });
 });
 
-Deno.test("a message that claims to be beyond all measure ends the connection", async () => {
+Deno.test("a message with an excessive size ends the connection", async () => {
   await withPeers([async (peer) => {
     await peer.welcome();
     await peer.hear("SUB a s1\r\n");
@@ -202,7 +202,7 @@ Deno.test("a message that claims to be beyond all measure ends the connection", 
   });
 });
 
-Deno.test("a PING is answered and an INFO changes what may be published", async () => {
+Deno.test("a PING gets a PONG, and an INFO changes the maximum payload", async () => {
   await withPeers([async (peer) => {
     await peer.welcome();
     await peer.say(`${info.replace("1024", "10")}PING\r\n`);
@@ -219,7 +219,7 @@ Deno.test("a PING is answered and an INFO changes what may be published", async 
   });
 });
 
-Deno.test("nonsense on an established connection ends it, and a new one is made with the subscriptions", async () => {
+Deno.test("garbage on an established connection causes a reconnect with the same subscriptions", async () => {
   await withPeers([async (peer) => {
     await peer.welcome();
     await peer.hear("SUB a s1\r\n");
@@ -245,7 +245,7 @@ Deno.test("nonsense on an established connection ends it, and a new one is made 
   });
 });
 
-Deno.test("a server that refuses us later is asked again and again", async () => {
+Deno.test("a server that refuses a reconnect is retried for ever", async () => {
   const refuse = async (peer: Peer) => {
     await peer.say(info);
     await peer.hear("PING\r\n");
@@ -315,7 +315,7 @@ Deno.test("a connection that breaks as soon as it is made is made again", async 
   });
 });
 
-Deno.test("an error of the server is logged once: as it is, or as the reason why the connection ended", async () => {
+Deno.test("a server's error is logged once, by itself or as the reason for the disconnect", async () => {
   await withPeers([async (peer) => {
     await peer.welcome();
     await peer.hear("SUB a s1\r\n");
@@ -338,7 +338,7 @@ Deno.test("an error of the server is logged once: as it is, or as the reason why
   });
 });
 
-Deno.test("a listed server that is not there at the start is named, and the next one is taken", async () => {
+Deno.test("a configured server that is down at the start is logged, and the next one is used", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const dead = `nats://127.0.0.1:${listener.address.port}`;
   listener.close();
@@ -356,7 +356,7 @@ Deno.test("a listed server that is not there at the start is named, and the next
   });
 });
 
-Deno.test("a server that hangs is left, and the next one is taken", async () => {
+Deno.test("a server that hangs is abandoned for the next one", async () => {
   const clock = new ProcessClock(systemClock());
   await withPeers([(peer) => peer.welcome(), async (peer) => {
     await peer.welcome();
@@ -375,7 +375,7 @@ Deno.test("a server that hangs is left, and the next one is taken", async () => 
   });
 });
 
-Deno.test("a server that wants TLS before anything else gets it, at once when it is known", async () => {
+Deno.test("a server that wants TLS first gets it, and without delay once that is known", async () => {
   const tls = { ...serverIdentity, handshakeFirst: true };
   const log = new RecordingLog();
   const clock = new ProcessClock(systemClock());
@@ -394,7 +394,7 @@ Deno.test("a server that wants TLS before anything else gets it, at once when it
   });
 });
 
-Deno.test("a server that is merely slow to greet is waited for", async () => {
+Deno.test("a server that is merely slow to send INFO is waited for", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const clock = new ProcessClock(systemClock());
   clock.pace(100);
@@ -403,7 +403,7 @@ Deno.test("a server that is merely slow to greet is waited for", async () => {
     { ...ports, clock },
   );
   const slow = new Peer((await listener.accept())!);
-  // It has taken the silence for a wish for TLS.
+  // The client has taken the silence to mean TLS first.
   const other = new Peer((await listener.accept())!);
   clock.pace(1);
   await slow.welcome();
@@ -413,7 +413,7 @@ Deno.test("a server that is merely slow to greet is waited for", async () => {
   listener.close();
 });
 
-Deno.test("of a server that speaks at last, what it says is why the connection fails", async () => {
+Deno.test("if a slow server replies at last, its reply is the reason for the failure", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const clock = new ProcessClock(systemClock());
   clock.pace(100);

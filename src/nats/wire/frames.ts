@@ -1,4 +1,4 @@
-/** NATS commands as bytes: what a server writes to clients and routes. */
+/** The frames that a server writes to clients and routes. */
 
 import { Buffer } from "node:buffer";
 
@@ -7,20 +7,19 @@ const latin1Slice = (Buffer.prototype as unknown as {
   latin1Slice(this: Uint8Array, start: number, end: number): string;
 }).latin1Slice;
 
-/** `buffer[start, end)` with one character a byte; the fastest way to a text that serves as a key. */
+/** Returns `buffer[start, end)` with one character per byte. It is the fastest way to a string that serves as a key. */
 export function textOf(buffer: Uint8Array, start: number, end: number): string {
   return latin1Slice.call(buffer, start, end);
 }
 
-/** CR LF. */
 export const CRLF = encoder.encode("\r\n");
 export const PING = encoder.encode("PING\r\n");
 export const PONG = encoder.encode("PONG\r\n");
 export const OK = encoder.encode("+OK\r\n");
-/** The header block that says "no responders". */
+/** The header block of the "no responders" status. */
 export const NO_RESPONDERS = encoder.encode("NATS/1.0 503\r\n\r\n");
 
-/** The bytes of a text whose characters each stand for one byte. */
+/** Encodes a string that has one character per byte. */
 export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
@@ -28,8 +27,8 @@ export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * `-ERR '<text>'` as one line. `text` holds one byte a character. Only texts of the reference: clients compare them, and
- * nats.go does not connect again after one that it does not know.
+ * Returns `-ERR '<text>'`, where `text` has one character per byte. Use only the Go server's texts: clients compare
+ * them, and nats.go does not reconnect after an unknown one.
  */
 export function errorFrame(text: string): Uint8Array<ArrayBuffer> {
   return latin1Bytes(`-ERR '${text}'\r\n`);
@@ -48,18 +47,20 @@ export function messagePrefix(subject: string, sid: string): Uint8Array<ArrayBuf
   return latin1Bytes(`HMSG ${subject} ${sid} `);
 }
 
-/** A text in UTF-8, one character a byte. */
+/** Returns the UTF-8 encoding as a string with one character per byte. */
 export function utf8(text: string): string {
   const bytes = encoder.encode(text);
   return textOf(bytes, 0, bytes.length);
 }
 
-/** For the log: whole characters of a text whose characters each stand for one byte. */
+/** Decodes a string with one character per byte as UTF-8, for the log. */
 export function readable(text: string): string {
   return new TextDecoder().decode(latin1Bytes(text));
 }
 
-/** A text in double quotes with Go's escapes, as permission errors show subjects. One byte a character, in and out. */
+/**
+ * Quotes a string with Go's escapes, as permission errors show subjects. Input and output have one character per byte.
+ */
 export function quoted(text: string): string {
   let out = '"';
   for (const character of readable(text)) out += escaped(character);
@@ -99,7 +100,7 @@ export function writeNumber(value: number, target: Uint8Array, at: number): numb
   return at + digits;
 }
 
-/** FNV-1a over bytes, as an unsigned 32-bit number. `before`: the hash of what stands before them, to go on from. */
+/** Returns the unsigned 32-bit FNV-1a hash. `before` continues the hash of preceding bytes. */
 export function hashOf(bytes: Uint8Array, start: number, end: number, before = 0x811c9dc5): number {
   let hash = before;
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);

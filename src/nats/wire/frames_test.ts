@@ -3,7 +3,7 @@ import { errorFrame, hashOf, infoFrame, latin1Bytes, messagePrefix, quoted, text
 import fc from "fast-check";
 
 const text = (bytes: Uint8Array) => textOf(bytes, 0, bytes.length);
-/** One character a byte, as subjects are held. */
+/** Returns a string with one character per byte, the form of subjects. */
 const oneByteEach = (unicode: string) => text(new TextEncoder().encode(unicode));
 
 Deno.test("quoted() escapes as Go's %q does, and leaves readable characters alone", () => {
@@ -24,7 +24,7 @@ Deno.test("commands have the bytes that clients expect", () => {
   assert.equal(text(messagePrefix("foo.bar", "7")), "HMSG foo.bar 7 ");
 });
 
-Deno.test("numbers are written in decimal, at any place", () => {
+Deno.test("numbers are written in decimal at any offset", () => {
   fc.assert(fc.property(fc.nat(2 ** 31 - 1), fc.nat(5), (value, at) => {
     const bytes = new Uint8Array(20);
     const end = writeNumber(value, bytes, at);

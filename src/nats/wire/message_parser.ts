@@ -1,29 +1,27 @@
 /**
- * Finds the frames in what a NATS server sends to a client: bytes in, offsets out.
- *
- *     MSG  subject sid [reply] size CRLF payload CRLF
- *     HMSG subject sid [reply] header-size total-size CRLF headers payload CRLF
- *     anything else: one line, up to LF
- *
- * The parser keeps nothing between calls. An incomplete frame is asked for again, from its first byte, when more has come;
- * so a stream may be cut at any byte.
+ * Parses what a NATS server sends to a client into offsets. The frames are:
+ * - `MSG subject sid [reply] size CRLF payload CRLF`
+ * - `HMSG subject sid [reply] header-size total-size CRLF headers payload CRLF`
+ * - any other line, up to LF
+ * The parser keeps no state between calls. An incomplete frame is parsed again from its first byte when more has
+ * arrived, so a stream may be split anywhere.
  */
 import type { Inbound } from "../../ports/message_bus.ts";
 
 /** What {@link MessageParser.next} found. */
 export const Frame = {
-  /** Not complete yet: ask again with more bytes. */
+  /** The frame is incomplete. */
   partial: 0,
-  /** A whole line that is no message: INFO, PING, PONG, +OK, -ERR. */
+  /** A complete line other than a message: INFO, PING, PONG, +OK or -ERR. */
   line: 1,
   /** A whole MSG or HMSG, payload and its line end included. */
   message: 2,
-  /** No NATS server sends this: give the connection up. */
+  /** No NATS server sends this, so the connection must be closed. */
   malformed: 3,
 } as const;
 export type Frame = typeof Frame[keyof typeof Frame];
 
-/** Longest line taken, bytes; an INFO of a large cluster is far below. */
+/** The longest line in bytes. The INFO of a large cluster is far shorter. */
 export const MAX_LINE = 1 << 20;
 
 const TAB = 9;
@@ -32,7 +30,7 @@ const CR = 13;
 const SPACE = 32;
 const NO_RESPONDERS = new TextEncoder().encode("NATS/1.0 503");
 
-/** Where a message's bytes lie; overwritten by each {@link MessageParser.next}. */
+/** The offsets of a message. Each {@link MessageParser.next} overwrites them. */
 class Found implements Inbound {
   buffer = new Uint8Array(0);
   subjectStart = 0;
@@ -53,10 +51,10 @@ export class MessageParser {
   sid = -1;
   /** The offset after the last frame found. */
   end = 0;
-  /** After `partial`: bytes that the whole frame takes, as far as is known; 0 when unknown. */
+  /** After `partial`, the size of the whole frame; 0 if it is not known yet. */
   needed = 0;
 
-  /** Looks at `buffer[start, limit)`, which begins at a frame. */
+  /** Parses `buffer[start, limit)`, which begins at a frame. */
   next(buffer: Uint8Array, start: number, limit: number): Frame {
     this.needed = 0;
     if (start >= limit) return Frame.partial;
@@ -103,7 +101,10 @@ export class MessageParser {
     return Frame.message;
   }
 
-  /** Notes subject, sid and reply, puts the header size into `payloadStart`; returns the total size, or -1 when malformed. */
+  /**
+   * Records subject, sid and reply, and puts the header size into `payloadStart`. Returns the total size, or -1 if
+   * malformed.
+   */
   #arguments(buffer: Uint8Array, from: number, to: number, headers: boolean): number {
     const message = this.message;
     let at = skipBlanks(buffer, from, to);
@@ -186,7 +187,7 @@ function digits(buffer: Uint8Array, start: number, end: number): number {
   return value;
 }
 
-/** Whether the header block is the status 503: "nobody listens there", bare or with further fields. */
+/** Whether the header block is the status 503, with or without further fields. */
 function isNoResponders(buffer: Uint8Array, start: number, size: number): boolean {
   if (size < NO_RESPONDERS.length) return false;
   for (let i = 0; i < NO_RESPONDERS.length; i++) if (buffer[start + i] !== NO_RESPONDERS[i]) return false;

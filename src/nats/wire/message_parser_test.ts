@@ -17,13 +17,13 @@ function bytes(value: string): Uint8Array {
   return Uint8Array.from(value, (char) => char.charCodeAt(0));
 }
 
-/** Runs the parser as a connection would: the buffer grows by `cuts`, an incomplete frame is asked for again. */
+/** Runs the parser as a connection would: the buffer grows by `cuts`, and an incomplete frame is parsed again. */
 function parse(stream: Uint8Array, cuts: number[]): Seen[] {
   const parser = new MessageParser();
   const seen: Seen[] = [];
   let start = 0;
   for (const limit of [...cuts, stream.length]) {
-    // A copy that ends at `limit`: reading beyond it would be seen.
+    // The copy ends at `limit`, so that a read beyond it shows.
     const buffer = stream.slice(0, limit);
     while (start < limit) {
       const frame = parser.next(buffer, start, limit);
@@ -77,7 +77,7 @@ Deno.test("MessageParser finds a message with reply, an empty one, and one that 
   assert.equal(one("MSG foo s1 0000002\r\nab\r\n").payload, "ab");
 });
 
-Deno.test("MessageParser takes any case, blanks in runs, tabs, and LF alone after the arguments", () => {
+Deno.test("MessageParser accepts any case, repeated spaces, tabs, and a lone LF after the arguments", () => {
   const wanted = { sid: 3, subject: "a", reply: "r", payload: "xy", noResponders: false };
   assert.deepEqual(one("msg \t a\ts3  r \t2 \r\nxy\r\n"), wanted);
   assert.deepEqual(one("Msg a s3 r 2\nxy\r\n"), wanted);
@@ -94,21 +94,21 @@ Deno.test("MessageParser cuts the header block off", () => {
   assert.equal(one("HMSG foo s1 back 18 18\r\nNATS/1.0\r\nK: v\r\n\r\n\r\n").reply, "back");
 });
 
-Deno.test("MessageParser knows the no-responders status, bare and with further fields", () => {
+Deno.test("MessageParser recognizes the no-responders status, with or without further fields", () => {
   assert.equal(one("HMSG r s1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n").noResponders, true);
   assert.equal(one("HMSG r s1 37 37\r\nNATS/1.0 503\r\nNats-Subject: nosub\r\n\r\n\r\n").noResponders, true);
   assert.equal(one("HMSG r s1 16 16\r\nNATS/1.0 408\r\n\r\n\r\n").noResponders, false);
   assert.equal(one("MSG r s1 16\r\nNATS/1.0 503\r\n\r\n\r\n").noResponders, false);
 });
 
-Deno.test("MessageParser leaves to others the messages whose sid is no letter and number", () => {
+Deno.test("MessageParser reports no sid unless it is a letter and a number", () => {
   for (const sid of ["7", "x", "ab1", "s1x", "s1234567890123456", "-1"]) {
     assert.equal(one(`MSG a ${sid} 0\r\n\r\n`).sid, -1, sid);
   }
   assert.equal(one("MSG a Z999999999999999 0\r\n\r\n").sid, 999_999_999_999_999);
 });
 
-Deno.test("MessageParser gives other lines whole", () => {
+Deno.test("MessageParser returns other lines whole", () => {
   for (const line of ['INFO {"a":1} \r\n', "PING\r\n", "PONG\n", "+OK\n", "-ERR 'Stale Connection'\r\n"]) {
     assert.deepEqual(one(line), { line });
   }
@@ -136,7 +136,7 @@ Deno.test("MessageParser refuses what no server sends", () => {
   ) assert.equal(first(stream), Frame.malformed, JSON.stringify(stream));
 });
 
-Deno.test("MessageParser tells how much a partial message needs and bounds a line that never ends", () => {
+Deno.test("MessageParser reports the size of a partial message, and limits the length of a line", () => {
   const parser = new MessageParser();
   const start = bytes("MSG a s1 100000\r\nabc");
   assert.equal(parser.next(start, 0, start.length), Frame.partial);

@@ -1,6 +1,6 @@
 /**
- * The NATS protocol as bytes: what arrives becomes events with offsets, what is said becomes frames. Pure.
- * Knows the verbs, their arguments, and what a subject may be.
+ * The NATS protocol as bytes: parsers that yield offsets, frame encoders, and S2 compression. Pure.
+ * Knows the verbs, their arguments, and the syntax of subjects.
  * Must not know connections, subscriptions, permissions, or what a message means.
  */
 export * from "./frames.ts";

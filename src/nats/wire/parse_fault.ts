@@ -1,15 +1,15 @@
-/** What the log says of bytes that are no line of the protocol, in the reference's words as far as these tell something. */
+/** The log texts for parse errors, with the Go server's wording where that is informative. */
 import { quoted, readable, textOf } from "./frames.ts";
 import { Failure, type FrameParser } from "./parser.ts";
 import { clientVerbs, leafVerbs, routeVerbs, Verb } from "./verbs.ts";
 
-/** Bytes that are shown of what cannot be read, and of the arguments of a line. */
+/** The bytes that are quoted of unparsable input, and of a line's arguments. */
 const MAX_SNIPPET = 32;
 const MAX_ARGUMENTS = 256;
 
 const WITH_HEADER: readonly Verb[] = [Verb.HeaderPublish, Verb.RouteHeaderMessage, Verb.LeafHeaderMessage];
 
-/** Who reads a line, as the reference names it. */
+/** The Go server's name for the function that reads each verb. */
 const readers = new Map<Verb, string>([
   [Verb.Publish, "processPub"],
   [Verb.HeaderPublish, "processHeaderPub"],
@@ -25,7 +25,7 @@ const readers = new Map<Verb, string>([
   [Verb.LeafUnsubscribe, "processLeafUnsub"],
 ]);
 
-/** Why the parser stopped: by `failure`. */
+/** Describes why the parser has stopped. */
 export function parseFault(parser: FrameParser, failure: Failure): string {
   const { limits, failedAt, end } = parser;
   if (failure === Failure.Malformed) {
@@ -42,7 +42,7 @@ export function parseFault(parser: FrameParser, failure: Failure): string {
   return `parser ERROR: proto='${snippet}...'`;
 }
 
-/** `what` is wrong with the arguments of the line that the parser has read last. */
+/** Describes a fault in the arguments of the last line. */
 export function argumentsFault({ buffer, verb, argumentsStart, argumentsEnd }: FrameParser, what: string): string {
   const end = Math.min(argumentsEnd, argumentsStart + MAX_ARGUMENTS);
   const text = readable(quoted(textOf(buffer, argumentsStart, end)));

@@ -1,17 +1,17 @@
 /**
- * Cuts the bytes of a NATS connection into frames, however the network has split them.
- *
- * The parser owns no bytes: it looks at the caller's buffer and leaves offsets in its own fields, valid during the call
- * of {@link FrameSink.frame} only. An unfinished frame stays in the caller's buffer and is offered again with more.
+ * Splits the bytes of a NATS connection into frames, however the network has divided them.
+ * The parser owns no bytes. It reads the caller's buffer and stores offsets in its own fields, which are valid only
+ * during {@link FrameSink.frame}. An incomplete frame stays in the caller's buffer, and is passed again with more
+ * bytes.
  */
 import { Shape, Verb, type VerbRule } from "./verbs.ts";
 
-/** Why parsing stopped for good. */
+/** Why parsing has stopped permanently. */
 export const Failure = {
   None: 0,
   /** `-ERR 'Unknown Protocol Operation'`. */
   UnknownOperation: 1,
-  /** Wrong argument count, a size that is no number: closed without a text. */
+  /** A wrong argument count, or a size that is not a number. The connection is closed without `-ERR`. */
   Malformed: 2,
   /** `-ERR 'Maximum Payload Violation'`. */
   MaxPayload: 3,
@@ -23,7 +23,10 @@ export const Failure = {
 export type Failure = (typeof Failure)[keyof typeof Failure];
 
 export interface FrameSink {
-  /** Takes the frame that the parser's fields describe. `false`: stop after it; the caller will push the rest later. */
+  /**
+   * Handles the frame that the parser's fields describe. Returns `false` to stop; the caller then pushes the rest
+   * later.
+   */
   frame(parser: FrameParser): boolean;
 }
 
@@ -39,7 +42,7 @@ const CR = 13;
 const SPACE = 32;
 const TAB = 9;
 
-/** Nothing more can be said before more bytes are there. */
+/** More bytes are needed. */
 const INCOMPLETE = -1;
 
 export class FrameParser {
@@ -52,7 +55,7 @@ export class FrameParser {
   /** The argument text without line end; for Connect, Info and Error. */
   argumentsStart = 0;
   argumentsEnd = 0;
-  /** Whether arguments are separated by one blank each and the line ends in CR LF: it may be copied as it stands. */
+  /** Whether single spaces separate the arguments and the line ends in CR LF, so that it may be copied unchanged. */
   canonical = false;
   /** Header block included. */
   payloadStart = 0;
@@ -60,16 +63,16 @@ export class FrameParser {
   /** Bytes of the header block at the start of the payload; 0 without one. */
   headerSize = 0;
   failure: Failure = Failure.None;
-  /** After a failure: where in the buffer it is, and the end of what was there. */
+  /** After a failure, its offset in the buffer and the end of the input. */
   failedAt = 0;
   end = 0;
   /**
-   * Changes with every control line, but not between publishes in a row whose lines are the same bytes: what was found
-   * out about the subject still holds then.
+   * Changes with every control line, except between consecutive publishes with identical lines. What is known about the
+   * subject then still applies.
    */
   line = 0;
   limits: Readonly<FrameLimits>;
-  /** Whether HPUB is taken; it is malformed otherwise. */
+  /** Whether HPUB is accepted. Otherwise it is malformed. */
   headers = true;
 
   readonly #sink: FrameSink;
@@ -79,7 +82,7 @@ export class FrameParser {
   #wanted = 0;
   /** Bytes of the unfinished control line that are known to hold no line feed. */
   #searched = 0;
-  /** Dropping everything up to the next line feed. */
+  /** Set while the rest of a line is discarded. */
   #skipping = false;
   /** Where the last frame begins, when it was a publish in this very buffer; -1 otherwise. */
   #last = -1;
@@ -95,14 +98,14 @@ export class FrameParser {
     this.#sink = sink;
   }
 
-  /** How many bytes the unfinished frame is known to need, from its start; what the caller's buffer must hold. */
+  /** The known size of the incomplete frame, which the caller's buffer must hold. */
   get wanted(): number {
     return this.#wanted;
   }
 
   /**
-   * Hands out the frames that are complete in `buffer[start, end)`. Returns the offset up to which bytes are used: the
-   * start of an unfinished frame, or of the next one when the sink said stop. After a {@link failure} nothing more is parsed.
+   * Passes the complete frames in `buffer[start, end)` to the sink. Returns the offset of the first unconsumed byte.
+   * After a {@link failure} nothing more is parsed.
    */
   push(buffer: Uint8Array, start: number, end: number): number {
     this.buffer = buffer;
@@ -133,7 +136,7 @@ export class FrameParser {
     if (this.#last >= 0 && this.#isLastLine(at, end)) return this.#repeat(at, end);
     this.#last = -1;
     this.line++;
-    // The verb that matters most, without a search.
+    // The most frequent verb is tested first, without a search.
     if (
       end - at > 4 && (buffer[at]! | 32) === 112 && (buffer[at + 1]! | 32) === 117 && (buffer[at + 2]! | 32) === 98 &&
       (buffer[at + 3] === SPACE || buffer[at + 3] === TAB)
@@ -145,7 +148,7 @@ export class FrameParser {
     return this.#afterVerb(rule, at, at + rule.name.length, end);
   }
 
-  /** Whether the control line of the last frame stands here again. Compared from its end, where lines differ sooner. */
+  /** Whether this control line equals the last one. The comparison begins at the end, where lines tend to differ. */
   #isLastLine(at: number, end: number): boolean {
     const last = this.#last;
     const length = this.#lineLength;
@@ -155,7 +158,7 @@ export class FrameParser {
     return true;
   }
 
-  /** The last frame again, with another payload: many publish to one subject in a row. */
+  /** Repeats the last frame with another payload. Many clients publish to one subject many times in a row. */
   #repeat(at: number, end: number): number {
     const ahead = at - this.#last;
     const tokens = this.tokens;
@@ -165,7 +168,9 @@ export class FrameParser {
     return this.#takePayload(at, this.payloadStart + ahead, this.payloadEnd - this.payloadStart, end);
   }
 
-  /** The rule whose name stands at `at`; `undefined` when too few bytes are there yet, or none can match (a failure). */
+  /**
+   * Returns the rule for the verb at `at`; `undefined` if more bytes are needed, or after a failure if none can match.
+   */
   #ruleAt(at: number, end: number): VerbRule | undefined {
     const buffer = this.buffer;
     let possible = false;
@@ -202,7 +207,9 @@ export class FrameParser {
     return this.#readPayload(rule.shape === Shape.HeaderPayload, start, lineEnd, end);
   }
 
-  /** PING, PONG and +OK count once the verb is there; the rest of the line is dropped when it comes. */
+  /**
+   * PING, PONG and +OK take effect as soon as the verb is complete. The rest of the line is discarded as it arrives.
+   */
   #ignoredRest(at: number, end: number): number {
     const buffer = this.buffer;
     for (let i = at; i < end; i++) if (buffer[i] === LF) return i + 1;
@@ -233,12 +240,12 @@ export class FrameParser {
     return feed + 1;
   }
 
-  /** Where the line feed is; INCOMPLETE without one, and a failure when the line is already too long. */
+  /** Returns the offset of the line feed, or INCOMPLETE. Fails if the line is already too long. */
   #lineFeed(start: number, argument: number, end: number): number {
     const buffer = this.buffer;
     for (let i = Math.max(argument, start + this.#searched); i < end; i++) if (buffer[i] === LF) return i;
     this.#searched = end - start;
-    // A carriage return may stand last.
+    // The last byte may be a carriage return.
     if (end - argument > this.limits.maxControlLine + 1) return this.#fail(Failure.MaxControlLine);
     return INCOMPLETE;
   }
@@ -314,13 +321,13 @@ export class FrameParser {
     return next;
   }
 
-  /** The byte after the payload may already be wrong although the one after it is still missing. */
+  /** The byte after the payload may already be wrong while the next one is still missing. */
   #checkPayloadEnd(start: number, end: number): number {
     if (this.#wanted === end - start + 1 && this.buffer[end - 1] !== CR) this.failure = Failure.UnknownOperation;
     return INCOMPLETE;
   }
 
-  /** The number that an argument spells, 1 to 9 digits; -1 when it does not. */
+  /** Parses an argument of 1 to 9 digits. Returns -1 for anything else. */
   #sizeToken(index: number): number {
     const from = this.tokens[2 * index]!;
     const to = this.tokens[2 * index + 1]!;

@@ -17,7 +17,7 @@ function textOf(bytes: Uint8Array): string {
 
 const names = new Map(Object.entries(Verb).map(([name, verb]) => [verb, name]));
 
-/** One line a frame: verb, arguments, payload. */
+/** Returns one line per frame: verb, arguments and payload. */
 function describe(parser: FrameParser): string {
   const { buffer, tokens, verb } = parser;
   const cut = (from: number, to: number) => textOf(buffer.subarray(from, to));
@@ -105,7 +105,7 @@ Deno.test("FrameParser reads what other servers send on a route", () => {
   assert.deepEqual(many.frames, [`RouteMessage $G|a|${["|", ...queues].join("|")}|1 h0 <x>`]);
 });
 
-Deno.test("FrameParser says which lines it cannot take", () => {
+Deno.test("FrameParser reports the lines that it cannot parse", () => {
   const unknown = [
     "\r\n",
     " PING\r\n",
@@ -150,7 +150,7 @@ Deno.test("FrameParser enforces its limits before the bytes are there", () => {
   assert.deepEqual(parseText(`PING${"x".repeat(10_000)}\r\nPONG\r\n`).frames, ["Ping", "Pong"]);
 });
 
-Deno.test("FrameParser tells which control lines may be copied as they stand", () => {
+Deno.test("FrameParser marks the control lines that may be copied unchanged", () => {
   const canonical: boolean[] = [];
   const parser = new FrameParser(clientVerbs, limits, { frame: (found) => canonical.push(found.canonical) > 0 });
   const bytes = bytesOf(
@@ -160,7 +160,7 @@ Deno.test("FrameParser tells which control lines may be copied as they stand", (
   assert.deepEqual(canonical, [true, true, false, false, false, false]);
 });
 
-Deno.test("FrameParser stops when its sink says so, and goes on from there", () => {
+Deno.test("FrameParser stops when its sink returns false, and continues from there", () => {
   const frames: string[] = [];
   const parser = new FrameParser(clientVerbs, limits, {
     frame: (found) => {
@@ -206,7 +206,7 @@ Deno.test("FrameParser finds the same frames wherever the bytes are split", () =
   );
 });
 
-Deno.test("FrameParser takes any bytes without fault, and comes to the same end wherever they are split", () => {
+Deno.test("FrameParser handles any bytes, with the same result wherever they are split", () => {
   const noise = fc.array(
     fc.oneof(
       command,
@@ -237,7 +237,7 @@ Deno.test("FrameParser: a script of all commands in a thousand ways of splitting
   assert.deepEqual(framesIn(script, [...bytewise, script.length]), expected);
 });
 
-Deno.test("FrameParser reads publishes whose lines repeat as if each stood alone, and tells that they repeat", () => {
+Deno.test("FrameParser parses repeated publish lines like separate ones, and marks them as repeated", () => {
   const repeated = fc.tuple(
     fc.constantFrom(
       "PUB a 2\r\n",

@@ -1,4 +1,4 @@
-/** The verbs of the NATS protocol and which of them each kind of port takes. */
+/** The verbs of the NATS protocol, and which of them each kind of port accepts. */
 
 /** What a frame is. Numbers, so that the hot path switches on small integers. */
 export const Verb = {
@@ -27,7 +27,7 @@ export const Verb = {
 /** One of {@link Verb}. */
 export type Verb = (typeof Verb)[keyof typeof Verb];
 
-/** How the rest of a frame is cut once its verb is known. */
+/** How the rest of a frame is parsed once its verb is known. */
 export const Shape = {
   /** Whatever follows, up to the line feed, is dropped; no length limit. */
   Ignored: 0,
@@ -41,13 +41,13 @@ export const Shape = {
   HeaderPayload: 4,
 } as const;
 
-/** How one verb is written and cut. */
+/** The spelling and the shape of one verb. */
 export interface VerbRule {
   /** Lower-case ASCII bytes. */
   readonly name: Uint8Array;
   readonly verb: Verb;
   readonly shape: number;
-  /** Fewest and most arguments; another count is malformed. */
+  /** The minimum and maximum number of arguments. Another count is malformed. */
   readonly least: number;
   readonly most: number;
   /** Whether the first argument may follow at once, as in `CONNECT{…}`. */
@@ -91,7 +91,7 @@ export const routeVerbs: readonly VerbRule[] = [
   rule("rs+", Verb.RouteSubscribe, Shape.Arguments, 2, 4),
   rule("rs-", Verb.RouteUnsubscribe, Shape.Arguments, 2, 3),
   rule("rack", Verb.RouteReceived, Shape.Text, 1, 1),
-  // With the cluster of leaf nodes that it is from as the first argument, and the size of headers even where there are none.
+  // The first argument is the origin leaf cluster, and the header size is present even if it is 0.
   rule("lmsg", Verb.LeafHeaderMessage, Shape.HeaderPayload, 5),
   rule("ls+", Verb.LeafSubscribe, Shape.Arguments, 3, 5),
   rule("ls-", Verb.LeafUnsubscribe, Shape.Arguments, 2, 4),

@@ -1,16 +1,16 @@
 /**
- * The name that all servers of a mesh share. Those of other makes, and older ones of this kind, invent one at each start when
- * none is configured, and whoever meets a greater one takes it and closes all its other routes. A server of this kind never
- * brings them to that: without a configured name it calls itself what its peer is called, and no name of a peer disturbs it.
+ * The name that all servers of a cluster share. Without a configured name, nats-server and older builds of this server
+ * generate one at each start, and a server that meets a greater name adopts it and closes all its other routes. This
+ * server never triggers that: without a configured name it presents its peer's name, and ignores changes of the peer's.
  */
 const MAX_LENGTH = 256;
 
-/** Greater than any that is invented, and of the same form: who has it keeps it. */
+/** Has the form of a generated name and is greater than any, so a server that has it keeps it. */
 export const LASTING_NAME = "zzzzzzzzUnnamedCluster";
 
 export class ClusterName {
   readonly isConfigured: boolean;
-  /** As operators and clients are told. */
+  /** The name that operators and clients see. */
   text: string;
 
   constructor(configured: string | undefined) {
@@ -18,14 +18,16 @@ export class ClusterName {
     this.text = this.isConfigured ? configured! : LASTING_NAME;
   }
 
-  /** What is said to a server that calls itself `peer`; `undefined`: it has not said how. */
+  /**
+   * Returns the name to present to a server that calls itself `peer`, which is `undefined` if it has not said so yet.
+   */
   towards(peer: string | undefined): string {
     return this.isConfigured ? this.text : peer ?? this.text;
   }
 
   /**
-   * Whether there may be a route to a server of this name, which this one then takes. `fixed`: the name that is configured at
-   * one of the present peers.
+   * Whether a route to a server with this name is allowed, in which case this server adopts the name. `fixed` is the
+   * name that is configured on one of the current peers.
    */
   agrees(name: string, isInvented: boolean, fixed: string | undefined): boolean {
     if (name === this.text) return true;

@@ -1,4 +1,4 @@
-/** Meshes without a configured name, as the documents show them. A server that comes back must not part two others. */
+/** Clusters without a configured name, as in the manual. A server that returns must not disconnect two others. */
 import assert from "node:assert/strict";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { routePort, startMember } from "../../../../tests/support/mesh.ts";
@@ -11,7 +11,7 @@ import { type NatsServer, startNatsServer } from "../mod.ts";
 import { LASTING_NAME } from "./cluster_name.ts";
 
 const HOSTS = [1, 2, 3];
-/** What a server of another make has invented, and said. */
+/** A name that nats-server has generated. */
 const INVENTED = { cluster: "kTHQeHaEH2nEt0Dj5k3v0K", cluster_dynamic: true, go: "go1.19.8" };
 
 class Mesh {
@@ -20,7 +20,7 @@ class Mesh {
   readonly #random = new SeededRandom(1);
   readonly servers = new Map<number, NatsServer>();
 
-  /** Starts one with routes to all others. */
+  /** Starts a server with routes to all others. */
   async start(host: number, name = ""): Promise<NatsServer> {
     const others = HOSTS.filter((other) => other !== host);
     const server = await startNatsServer({
@@ -46,7 +46,7 @@ class Mesh {
     await this.clock.advance(2_000);
   }
 
-  /** The routes between these servers, by their numbers at both ends. */
+  /** Returns the routes between these servers, by their ids at both ends. */
   routes(hosts: readonly number[]): string {
     const ids = hosts.map((host) => this.servers.get(host)!.serverId);
     return hosts.flatMap((host) =>
@@ -59,7 +59,7 @@ class Mesh {
   }
 }
 
-Deno.test("servers that come back, with a configured name too, leave the routes between the others", async () => {
+Deno.test("a server that returns, even with a configured name, does not disturb the routes between the others", async () => {
   const mesh = new Mesh();
   for (const host of HOSTS) await mesh.start(host);
   await mesh.meshed();
@@ -77,7 +77,7 @@ Deno.test("servers that come back, with a configured name too, leave the routes 
   await mesh.end();
 });
 
-Deno.test("servers of other makes hear the name that they have, whoever dials", async () => {
+Deno.test("nats-server is presented its own cluster name, whichever side dials", async () => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const server = await startMember("ours", [listener.addr.port], { name: "" });
   const dialed = new RawNatsClient(await listener.accept());
@@ -91,11 +91,11 @@ Deno.test("servers of other makes hear the name that they have, whoever dials", 
   const other = { ...INVENTED, cluster: "0THQeHaEH2nEt0Dj5k3v0K" };
   assert.equal(await dialing.ask(peerConnect(other) + peerInfo({ ...other, server_name: "second" })), "");
   assert.equal(server.routes.list().length, 2);
-  // The first one is told where the second one is, and not how it is called.
+  // The gossip gives the second server's address, but not its cluster name.
   const gossip = await dialed.until((text) => text.includes("second"));
   assert.doesNotMatch(gossip.split("\r\n").at(-2)!, /cluster/);
 
-  // Whoever is left alone keeps its routes when others come back.
+  // The last remaining server keeps its routes when others return.
   await dialing.close();
   await dialed.until((text) => text.includes(`"cluster":"${LASTING_NAME}"`));
   await dialed.close();

@@ -1,10 +1,10 @@
-/** Which options of the mesh a running server can change. */
+/** Which cluster options can change at run time. */
 import type { ClusterOptions } from "../embedded_nats_options.ts";
 
-/** What holds while the server runs, told to other servers and clients long ago. */
+/** These cannot change, because other servers and clients have been told them. */
 const FIXED_OPTIONS = ["name", "host", "port", "permissions", "advertise", "noAdvertise"] as const;
 
-/** Options whose change needs a restart, by name; those of `next` that differ. */
+/** Returns the names of the changed options that need a restart. */
 export function fixedInCluster(current: ClusterOptions | undefined, next: ClusterOptions | undefined): string[] {
   if (current === undefined && next === undefined) return [];
   if (current === undefined || next === undefined) return ["cluster"];
@@ -13,7 +13,7 @@ export function fixedInCluster(current: ClusterOptions | undefined, next: Cluste
   return names.map((name) => `cluster ${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`);
 }
 
-/** The options that hold from now on: what cannot change stays. */
+/** Returns the new options, with the old values of those that cannot change. */
 export function effectiveCluster(current: ClusterOptions, next: ClusterOptions): ClusterOptions {
   const effective = {
     ...next,

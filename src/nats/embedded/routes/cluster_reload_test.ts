@@ -9,7 +9,7 @@ import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 
 const base: ClusterOptions = { name: "c1", host: "127.0.0.1", port: 0 };
 
-Deno.test("of the cluster's options, routes and credentials change; others stay and are named", () => {
+Deno.test("a reload changes routes and credentials, and names the cluster options that need a restart", () => {
   const before: ClusterOptions = { ...base, noAdvertise: true, tls: { key: "k" } };
   const after: ClusterOptions = {
     ...base,
@@ -38,7 +38,7 @@ function reload(server: NatsServer, cluster: Partial<ClusterOptions>): string[] 
   return server.reload({ ...server.options, cluster: { ...server.options.cluster!, ...cluster } });
 }
 
-Deno.test("a reload dials new routes, and leaves those that are gone", async () => {
+Deno.test("a reload dials new routes and closes removed ones", async () => {
   const a = await startMember("a", []);
   const b = await startMember("b", []);
   const c = await startMember("c", [routePort(b)]);
@@ -48,7 +48,7 @@ Deno.test("a reload dials new routes, and leaves those that are gone", async () 
   await meshed(a, b, c);
   await everybodyHearsEverybody(a, b, c);
   const kept = c.routes.list().find(({ remoteName }) => remoteName === "b")!.id;
-  // The same again changes nothing; what is gone is closed, and not dialed again.
+  // Repeating the reload changes nothing. A removed route is closed and not dialed again.
   reload(c, { routes: [to(b)], connectRetries: 1 });
   assert.equal(c.routes.list().find(({ remoteName }) => remoteName === "b")!.id, kept);
   reload(a, { routes: [] });
@@ -60,7 +60,7 @@ Deno.test("a reload dials new routes, and leaves those that are gone", async () 
   await closeAll(a, c, again);
 });
 
-Deno.test("a reload changes what dialing servers must say", async () => {
+Deno.test("a reload changes the credentials that dialing servers need", async () => {
   const a = await startMember("a", []);
   const { peer } = await joinMesh(routePort(a), { server_id: "NOLD", server_name: "old" });
   reload(a, { authorization: { user: "u", password: "p" } });

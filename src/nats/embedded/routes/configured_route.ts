@@ -1,6 +1,6 @@
 /**
- * One route of the configuration. Its name may stand for one server, or for all of a cluster, this one included: then there
- * is to be a route to each, as if every one had been named. What the name stands for is asked anew each time.
+ * One configured route. Its name may resolve to one server or to all of a cluster, including this one; then each gets a
+ * route. The name is resolved again for every attempt.
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Address } from "../../../ports/network.ts";
@@ -8,27 +8,27 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { RouteHost } from "./route_host.ts";
 import { isAddress, type RouteUrl } from "./route_urls.ts";
 
-/** Between the beginnings of two tries. */
+/** The interval between the starts of two attempts. */
 const RETRY_INTERVAL: Millis = 1_000;
-/** After a loss: the other server may be there still. */
+/** The delay after a lost connection. It is short, because the other server may still be up. */
 const FIRST_DELAY: Millis = 250;
-/** A random wait beside the fixed one: it parts two servers that dial each other in step. */
+/** Jitter separates two servers that dial each other in step. */
 const RETRY_JITTER: Millis = 100;
-/** A name may come to stand for more servers: it is asked again, less and less often, down to once in this time. */
+/** A name may later resolve to more servers, so it is resolved again with backoff, up to this interval. */
 const LONGEST_PAUSE: Millis = 30_000;
 const RESOLVE_TIMEOUT: Millis = 10_000;
-/** Addresses of one name that are dialed; more are no cluster. */
+/** The limit on the addresses of one name that are dialed. */
 const MAX_ADDRESSES = 256;
 
-/** What a configured route asks of the mesh. */
+/** What a configured route needs from the mesh. */
 export interface Dialing {
-  /** Dials an address for a URL; answers whether the connection came to serve. Rejects with NetworkFailed. */
+  /** Dials one address of a URL, and returns whether a session began. Rejects with NetworkFailed. */
   dial(address: Address, url: RouteUrl): Promise<boolean>;
   /** Whether a connection that was dialed to this address is open. */
   isDialed(address: Address): boolean;
   /** Whether a server is this one, or has a route to it. */
   isPresent(serverId: string): boolean;
-  /** Whether a server of this host has just dialed this one: it may be the one that is missing. */
+  /** Whether a server on this host has just dialed this one. It may be the missing server. */
   hasJustCome(host: string): boolean;
 }
 
@@ -36,9 +36,9 @@ export class ConfiguredRoute {
   readonly url: RouteUrl;
   readonly #host: RouteHost;
   readonly #dialing: Dialing;
-  /** Ids of the servers that answered at these hosts. */
+  /** The ids of the servers that replied, by host. */
   #servers = new Map<string, string>();
-  /** Rounds in a row that reached no server; failures are logged after so many more. */
+  /** The consecutive rounds that reached no server. */
   #failures = 0;
   #reportEvery: number;
   #pause = RETRY_INTERVAL;
@@ -46,7 +46,7 @@ export class ConfiguredRoute {
   #isLooking = false;
   #isStopped = false;
 
-  /** `reportEvery`: failed attempts between two log lines, until there was a route once. */
+  /** `reportEvery` is the number of failed attempts per log line, until the first route is established. */
   constructor(url: RouteUrl, host: RouteHost, dialing: Dialing, reportEvery: number) {
     this.url = url;
     this.#host = host;
@@ -54,12 +54,12 @@ export class ConfiguredRoute {
     this.#reportEvery = reportEvery;
   }
 
-  /** Dials now, and until there is a route. */
+  /** Dials until there is a route. */
   start(): void {
     void this.#look();
   }
 
-  /** One of its connections was lost. */
+  /** Called when one of its connections is lost. */
   lost(reportEvery: number): void {
     this.#failures = 0;
     this.#reportEvery = reportEvery;
@@ -67,7 +67,7 @@ export class ConfiguredRoute {
     this.#lookIn(FIRST_DELAY + this.#host.random.below(RETRY_JITTER));
   }
 
-  /** This server answered where a connection for this route was dialed. */
+  /** Records the server that replied at a host that was dialed for this route. */
   answered(host: string, serverId: string): void {
     this.#servers.set(host, serverId);
   }
@@ -90,20 +90,20 @@ export class ConfiguredRoute {
     const begun = this.#host.clock.now();
     const isReached = await this.#reach();
     this.#isLooking = false;
-    // Somebody was lost meanwhile, and has asked for the next look.
+    // A connection was lost meanwhile, which has scheduled the next round.
     if (this.#next !== undefined) return;
     if (!isReached) {
       const rest = Math.max(0, begun + RETRY_INTERVAL - this.#host.clock.now());
       return this.#lookIn(rest + this.#host.random.below(RETRY_JITTER));
     }
     this.#failures = 0;
-    // An address stands for one server for ever.
+    // An address always means one server.
     if (isAddress(this.url.host)) return;
     this.#lookIn(this.#pause);
     this.#pause = Math.min(2 * this.#pause, LONGEST_PAUSE);
   }
 
-  /** Dials all servers that are missing. Answers whether there is a route to any, or no server to have one to. */
+  /** Dials all missing servers. Returns whether there is a route to any, or no other server exists. */
   async #reach(): Promise<boolean> {
     const { host: name, port } = this.url;
     try {

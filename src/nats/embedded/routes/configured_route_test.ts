@@ -5,7 +5,7 @@ import { ConfiguredRoute } from "./configured_route.ts";
 import type { RouteHost } from "./route_host.ts";
 import { parseRouteUrl } from "./route_urls.ts";
 
-Deno.test("a server that has just dialed this one is not dialed, but asked a second later who it is", async () => {
+Deno.test("a server that has just dialed this one is not dialed at once, but identified a second later", async () => {
   const clock = new VirtualClock();
   const network = { resolve: (name: string) => Promise.resolve([name]) };
   const host = { clock, network, random: { below: () => 0 }, log: new RecordingLog(), serverId: "US" };

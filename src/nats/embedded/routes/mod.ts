@@ -1,7 +1,7 @@
 /**
- * The other NATS servers: the mesh, what they want, what they are told.
- * Knows the route protocol, gossip and dialing; the server is asked through `route_host.ts`.
- * Must not know: clients, their rights, or monitoring pages.
+ * Routes to the other NATS servers of a cluster: the mesh, and the exchange of interest and messages.
+ * Knows the route protocol, gossip and dialing, and reaches the server through `route_host.ts`.
+ * Must not know clients, their permissions, or monitoring pages.
  */
 export { effectiveCluster, fixedInCluster } from "./cluster_reload.ts";
 export type { RouteHost } from "./route_host.ts";

@@ -1,4 +1,4 @@
-/** A connection to another server: who that is, what it wants, and how messages reach it. */
+/** A route to another server: its identity, its interest, and the delivery of messages to it. */
 import type { Connection } from "../../../ports/network.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
@@ -19,25 +19,25 @@ import type { RouteView } from "./route_table.ts";
 import type { RouteUrl } from "./route_urls.ts";
 
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
-/** Bytes that a route may owe before it is given up: it is dialed again and everything is told anew. */
+/** The pending bytes at which a route is closed. It is then dialed again, and all interest is sent again. */
 const MAX_PENDING = 512 * 1024 * 1024;
 
-/** What a connection may make this server keep in memory, until it has become a route. */
+/** The limits of a connection until it is registered as a route. */
 const STRANGER_LIMITS = { maxPayload: 1 << 20, maxControlLine: 1 << 20 };
-/** What another server may: its payloads as its own limit is, since messages were published under that one. */
+/** The limits of a registered route. Payloads are unlimited, because the peer has applied its own limit. */
 const PEER_LIMITS = { maxPayload: Infinity, maxControlLine: 16 << 20 };
 
-/** What a route asks of the mesh it belongs to. */
+/** What a route needs from its mesh. */
 export interface RouteMesh {
   readonly permissions: RoutePermissions;
-  /** Whether dialing servers must say who they are, and how long they may take. */
+  /** The authentication timeout for dialing servers; `undefined` if they need no credentials. */
   readonly authTimeout: Millis | undefined;
-  /** What this server says of itself first, once it knows the peer or has waited for that in vain. */
+  /** Returns this server's first lines, once it knows the peer or has waited for it in vain. */
   hello(session: Route): Uint8Array;
   admits(session: Route, connect: PeerConnect): Awaitable<boolean>;
-  /** Compares cluster names after CONNECT; `false` when the route was closed for it. */
+  /** Compares cluster names after CONNECT. Returns `false` if the route was closed for a mismatch. */
   named(session: Route, connect: PeerConnect): boolean;
-  /** The route to the server of this id is to go on over the session's connection: that server has got `received` bytes. */
+  /** Resumes the route to this server on the session's connection. The peer has received `received` bytes. */
   resume(session: Route, serverId: string, received: number): Promise<void> | void;
   informed(session: Route, info: PeerInfo): void;
   closed(session: Route, reason: string): void;
@@ -50,15 +50,15 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   readonly stream: RouteStream;
   /** Where it was dialed; `undefined` when the other server did. */
   readonly dialed: RouteUrl | undefined;
-  /** Configured routes that this connection stands for: dialed again when it is lost. */
+  /** The configured routes that this connection serves. They are dialed again when it is lost. */
   readonly configured = new Set<RouteUrl>();
-  /** What the peer said of itself; `undefined` until it did. */
+  /** The peer's INFO; `undefined` until it arrives. */
   peer: PeerInfo | undefined = undefined;
   /** Whether it is the route to its peer. */
   registered = false;
-  /** When it became that, on the monotonic clock. */
+  /** When it was registered, on the monotonic clock. */
   registeredAt: Millis = 0;
-  /** When it was asked for a sign of life that has not come yet, and when it last gave one; on the monotonic clock. */
+  /** When the unanswered probe was sent, and when the last one was answered, on the monotonic clock. */
   askedAt: Millis | undefined = undefined;
   answeredAt: Millis;
   protected readonly wanted: PeerInterests;
@@ -111,7 +111,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return [...this.wanted];
   }
 
-  /** Serves the peer until it is gone. `speaksFirst`: greets it before it has said anything. */
+  /** Serves the peer until the connection closes. With `speaksFirst`, this server does not wait for the peer's INFO. */
   async run(speaksFirst: boolean): Promise<void> {
     this.server.log.notice(`${this} - Route connection created`);
     if (speaksFirst) this.greet();
@@ -119,7 +119,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     await this.serve();
   }
 
-  /** Says who this server is. Once is enough. */
+  /** Sends this server's first lines. Idempotent. */
   greet(): void {
     if (this.#greeted) return;
     this.#greeted = true;
@@ -131,26 +131,26 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     super.ping();
   }
 
-  /** It is the route to its peer from now on. */
+  /** Makes this connection the route to its peer. */
   register(): void {
     this.registered = true;
     this.registeredAt = this.server.clock.now();
     this.parser.limits = PEER_LIMITS;
   }
 
-  /** Asks the peer for a sign of life. */
+  /** Probes the peer. */
   ask(): void {
     this.askedAt = this.server.clock.now();
     this.ping();
   }
 
-  /** The peer has told that something has arrived there. */
+  /** Called when the peer confirms received bytes. */
   protected answered(): void {
     this.askedAt = undefined;
     this.answeredAt = this.server.clock.now();
   }
 
-  /** Goes on over another connection; see {@link RouteStream.goOn}. Where that is impossible the route ends. */
+  /** Resumes on another connection; see {@link RouteStream.goOn}. If that is impossible, the route is closed. */
   goOn(connection: Connection, from: number, ahead?: Uint8Array): void {
     if (this.stream.canGoOn(from)) {
       this.stream.goOn(connection, from, ahead);
@@ -162,31 +162,31 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     }
   }
 
-  /** The peer has asked, on a session of its own, for this route to go on there. */
+  /** Resumes this route on the connection of a new session, as the peer has requested there. */
   async takeOver(session: Route, from: number): Promise<void> {
-    // What that session has said goes out first.
+    // That session's output must be written first.
     await session.outbox.drained(1);
     if (session.closed) return;
     const connection = session.stream.detach();
     session.close("Route Resumed");
-    // The peer hears nothing because this end is behind with reading.
+    // The peer gets no confirmations only because this side lags with reading.
     if (!this.stream.isWaiting) return void connection.close();
     try {
       await connection.write(receivedLine(this.stream.canGoOn(from) ? this.stream.hold() : UNKNOWN_ROUTE));
     } catch {
-      // It will ask again.
+      // The peer will try again.
       void connection.close();
       return this.stream.release();
     }
     this.goOn(connection, from);
   }
 
-  /** The peer is whom it says it is. */
+  /** Called when the peer is authenticated. */
   protected admitted(): void {
     this.#mustSayWho = false;
   }
 
-  /** Tells the peer everything that is wanted here. */
+  /** Sends all local interest to the peer. */
   tellInterest(): void {
     const { clock, accounts } = this.server;
     const pause = async () => {
@@ -199,7 +199,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     void tellEverything(accounts.values(), listener, (bytes) => this.write(bytes), pause);
   }
 
-  /** Tells the peer of one change. */
+  /** Sends one change of interest to the peer. */
   tellChange(account: Account, interest: OwnInterest): void {
     if (!this.mesh.permissions.mayTell(interest.subject)) return;
     const line = interestLine(account, interest, this.peer!.namesLeafClusters);

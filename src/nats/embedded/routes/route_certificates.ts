@@ -1,19 +1,19 @@
-/** Servers that a certificate proves, instead of a password. */
+/** Authenticates servers by certificate instead of a password. */
 import type { PeerCertificate } from "../../../ports/network.ts";
 import type { RouteTlsOptions } from "../embedded_nats_options.ts";
 import type { RouteUrl } from "./route_urls.ts";
 import { sameName } from "../security/mod.ts";
 
-/** Whether it is the certificate that decides who may dial in. */
+/** Whether certificates decide which servers may connect. */
 export function certificatesDecide(tls: RouteTlsOptions | undefined): boolean {
   return tls?.verifyAndMap === true || tls?.knownUrlsOnly === true;
 }
 
-/** What certificates are compared with. */
+/** The values that a certificate is compared with. */
 export interface Known {
   /** The configured routes. */
   readonly urls: readonly RouteUrl[];
-  /** The user that routes must name; `undefined` when there is none. */
+  /** The route user; `undefined` if there is none. */
   readonly user: string | undefined;
 }
 
@@ -30,7 +30,7 @@ export function certificateAdmits(
   return [...emails, ...dnsNames, ...uris].includes(user) || sameName(user, subject);
 }
 
-/** Whether a name in a certificate stands for a host; its first label may be `*`. */
+/** Whether a name in a certificate matches a host. Its first label may be `*`. */
 function isNameOf(name: string, host: string): boolean {
   const labels = name.toLowerCase().split(".");
   const wanted = host.toLowerCase().split(".");

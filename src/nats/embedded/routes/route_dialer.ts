@@ -1,7 +1,7 @@
 /**
- * Dials other servers: configured ones for ever, those heard of a limited number of times.
- * One that was reached before and lost is tried for longer than the reference does: two servers that nobody told of each
- * other twice would else stay apart, and messages take one hop only.
+ * Dials other servers: configured ones for ever, and discovered ones a limited number of times. A discovered server
+ * that was lost is retried for longer than by the Go server. It may never be gossiped again, and messages take only one
+ * hop.
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import { dialInsistently } from "../../../ports/insistent_dial.ts";
@@ -14,27 +14,27 @@ import type { RouteHost } from "./route_host.ts";
 
 const DIAL_TIMEOUT: Millis = 1_000;
 const RETRY_DELAY: Millis = 1_000;
-/** A random wait: it parts two servers that dial each other in step. */
+/** Jitter separates two servers that dial each other in step. */
 const RETRY_JITTER: Millis = 100;
-/** Attempts at a second's distance before the wait is doubled each time. One that is new may be busy or out of reach, too. */
+/** The attempts at one-second intervals, before the backoff begins. A new server may be busy or unreachable too. */
 const STEADY_ATTEMPTS = { new: 5, lost: 60 };
-/** Attempts after the steady ones. */
+/** The attempts with backoff. */
 const RARE_ATTEMPTS = 12;
 const MAX_RETRY_DELAY: Millis = 30_000;
-/** Failed attempts of one route between two log lines, the first aside: before it was ever reached, and later. */
+/** Failed attempts per log line after the first: for a route that was never up, and for a lost one. */
 const REPORT_INTERVALS = { first: 3_600, again: 3_600 };
-/** Servers heard of that are dialed at the same time; more wait for the next time they are heard of. */
+/** The limit on concurrent dials to discovered servers. Further ones wait for the next gossip. */
 const MAX_GOSSIP_DIALS = 1_000;
 
-/** How often a server that was heard of is dialed. */
+/** The retry schedule for a discovered server. */
 interface Plan {
   readonly steadyAttempts: number;
   readonly reportEvery: number;
 }
 
-/** What the dialer asks of the mesh. */
+/** What the dialer needs from the mesh. */
 export interface DialingMesh extends Omit<Dialing, "dial"> {
-  /** Answers whether the connection came to serve; from then on the mesh says itself when to dial {@link RouteDialer.again}. */
+  /** Returns whether a session began. From then on the mesh calls {@link RouteDialer.again} when it is lost. */
   connected(connection: Connection, url: RouteUrl): Promise<boolean>;
 }
 
@@ -45,9 +45,9 @@ export class RouteDialer {
   #connectRetries = 0;
   #reports: { readonly first: number; readonly again: number } = REPORT_INTERVALS;
   readonly #configured = new Map<RouteUrl, ConfiguredRoute>();
-  /** Timers of dials to come. */
+  /** The timers of scheduled dials. */
   readonly #timers = new Set<Cancel>();
-  /** Servers heard of, by id, while they are being dialed. */
+  /** The ids of the discovered servers that are being dialed. */
   readonly #dialing = new Set<string>();
   #closed = false;
 
@@ -68,7 +68,7 @@ export class RouteDialer {
     for (const route of this.#configured.values()) route.start();
   }
 
-  /** Takes over other routes: dials the new ones, and answers those that are configured no more. */
+  /** Applies new routes: dials the added ones, and returns the removed ones. */
   reload(options: ClusterOptions): readonly RouteUrl[] {
     const before = this.urls;
     this.#configure(options);
@@ -76,7 +76,7 @@ export class RouteDialer {
     return before.filter((url) => !this.#configured.has(url));
   }
 
-  /** A route that is configured as before stays what it is. */
+  /** An unchanged route keeps its state. */
   #configure(options: ClusterOptions): void {
     this.#connectRetries = options.connectRetries ?? 0;
     this.#reports = options.reportFailures ?? REPORT_INTERVALS;
@@ -104,12 +104,12 @@ export class RouteDialer {
     this.#configured.get(url)?.lost(this.#reports.again);
   }
 
-  /** A server has said who it is on a connection that was dialed to `host`. */
+  /** Records the server that replied on a connection that was dialed to `host`. */
   answered(url: RouteUrl, host: string, serverId: string): void {
     this.#configured.get(url)?.answered(host, serverId);
   }
 
-  /** Another server was heard of, or a route to it `lost`. Configured ones are dialed anyway. */
+  /** Dials a server that was discovered, or whose route was `lost`. Configured ones are dialed anyway. */
   heardOf(url: RouteUrl, serverId: string, lost: boolean): void {
     if (this.#dialing.has(serverId) || this.#dialing.size >= MAX_GOSSIP_DIALS) return;
     if (this.urls.some((known) => nameOf(known) === nameOf(url))) return;
@@ -149,7 +149,7 @@ export class RouteDialer {
         }
       }
       if (attempt === attempts) return;
-      // A dial that got no answer has taken its time.
+      // The time that a failed dial took counts towards the delay.
       const rest = Math.max(0, begun + wait - this.#host.clock.now());
       await new Promise<void>((resolve) => this.#later(rest, resolve));
       if (attempt >= steadyAttempts) wait = Math.min(2 * wait, MAX_RETRY_DELAY);

@@ -1,4 +1,4 @@
-/** What the mesh of servers asks of its own server. */
+/** What the routes need from their server. */
 import type { Account, Delivery } from "../delivery/mod.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import type { Network } from "../../../ports/network.ts";
@@ -17,18 +17,17 @@ export interface RouteHost extends SessionHost {
   /** Whether clients may use headers. */
   readonly headers: boolean;
   readonly accounts: ReadonlyMap<string, Account>;
-  /** The account that a peer speaks of; `undefined`: there is none, and there will be none. */
+  /** Returns the account that a peer names, or `undefined` if it cannot exist. */
   accountOfPeer(name: string): Account | undefined;
-  /** Where clients reach this server, `host:port`. */
+  /** The `host:port` addresses at which clients reach this server. */
   readonly clientUrls: readonly string[];
-  /** The same for clients that speak WebSocket. */
+  /** Its WebSocket addresses. */
   readonly webSocketUrls: readonly string[];
-  /** Where leaf nodes do, as far as others may know. */
+  /** Its advertised leaf port addresses. */
   readonly leafUrls: readonly string[];
-  /** The next number for a connection, whatever its kind. */
   nextConnectionId(): number;
-  /** The cluster's name, or the client URLs of other servers, are not what they were. */
+  /** Called when the cluster's name or the other servers' URLs have changed. */
   setCluster(view: ClusterView): void;
-  /** There is a route to one more server. */
+  /** Called when a route to another server is established. */
   routeAdded(): void;
 }

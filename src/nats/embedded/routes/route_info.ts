@@ -1,47 +1,47 @@
 /**
- * INFO and CONNECT between servers. Newer ones ask for several connections, compression and connections of single accounts;
- * they do without where INFO has no `route_pool_size` and no `compression`, so it must never name these.
+ * INFO and CONNECT on routes. Newer servers use connection pools, per-account routes and compression unless INFO lacks
+ * `route_pool_size` and `compression`, so this server's INFO must never have them.
  */
 import { type JsonFields, readFields, text, texts } from "../peers/mod.ts";
 
-/** What a server says of itself, or of another one, on a route. */
+/** A server's INFO on a route, about itself or as gossip about another. */
 export interface PeerInfo {
   readonly serverId: string;
   readonly serverName: string;
   readonly host: string;
   readonly port: number;
-  /** Whether it takes headers. */
+  /** Whether it accepts headers. */
   readonly headers: boolean;
   readonly authRequired: boolean;
-  /** `undefined` when it says none. */
+  /** `undefined` if INFO has none. */
   readonly cluster: string | undefined;
   readonly clusterDynamic: boolean;
   /** Where its clients connect, `host:port`. */
   readonly connectUrls: readonly string[];
-  /** … and those that speak WebSocket. */
+  /** Where its WebSocket clients connect. */
   readonly webSocketUrls: readonly string[];
   /** Where its routes connect, as a URL; empty unless it was advertised. */
   readonly ip: string;
   readonly lameDuck: boolean;
-  /** A connection of newer servers for one account alone, which is of no use here. */
+  /** Whether this is a newer server's per-account route, which is not supported here. */
   readonly dedicated: boolean;
-  /** Whether it is a server of this kind, which settles duplicate routes by the same rule as this one. */
+  /** Whether it is a server of this project, which resolves duplicate routes by the same rule. */
   readonly sameKind: boolean;
   /** Where leaf nodes connect to it, `host:port`. */
   readonly leafUrls: readonly string[];
-  /** Whether it can be told from which cluster of leaf nodes a message is. */
+  /** Whether it accepts the origin leaf cluster with messages and interest. */
   readonly knowsLeafClusters: boolean;
-  /** Whether it says so, too, when one of them wants something no more. */
+  /** Whether it also names that cluster when it removes interest. */
   readonly namesLeafClusters: boolean;
-  /** Whether a route to it can go on over another connection. */
+  /** Whether a route to it can resume on another connection. */
   readonly resumable: boolean;
-  /** Whether it was said to a client: the address that was dialed is no route port. */
+  /** Whether the INFO comes from a client port, which means that the wrong port was dialed. */
   readonly forClients: boolean;
-  /** What of it may be passed on. */
+  /** The fields that may be gossiped. */
   readonly known: Readonly<Record<string, unknown>>;
 }
 
-/** What the dialing server says first. */
+/** The CONNECT of a dialing server. */
 export interface PeerConnect {
   readonly user: string;
   readonly password: string;
@@ -49,27 +49,27 @@ export interface PeerConnect {
   readonly cluster: string;
   readonly clusterDynamic: boolean;
   readonly verbose: boolean;
-  /** Only clients say it: they are at the wrong port. */
+  /** Only clients send this, so it reveals a connection to the wrong port. */
   readonly lang: string;
   readonly gateway: string;
-  /** Set when the route to the server of this `name` is to go on here: how many of its bytes that server has got. */
+  /** Set to resume an existing route: the number of its bytes that the dialing server has received. */
   readonly received: number | undefined;
 }
 
-/** This server as its routes are told. */
+/** This server's description for its routes. */
 export interface OwnInfo {
   readonly serverId: string;
   readonly serverName: string;
   readonly version: string;
   readonly host: string;
   readonly port: number;
-  /** `host:port` to be reached at by other servers. */
+  /** The `host:port` that other servers should dial. */
   readonly advertise: string | undefined;
   readonly headers: boolean;
   readonly maxPayload: number;
   readonly authRequired: boolean;
   readonly tls: boolean;
-  /** `undefined`: none that others should take. */
+  /** `undefined` if there is no name that others should adopt. */
   readonly cluster: string | undefined;
   readonly connectUrls: readonly string[];
   readonly webSocketUrls: readonly string[];
@@ -77,10 +77,10 @@ export interface OwnInfo {
   readonly lameDuck: boolean;
 }
 
-/** What this server says under `go`, where others name their compiler. */
+/** This server's value for `go`, where others name their compiler. */
 const RUNTIME = "deno";
 
-/** Keys of INFO that are passed on to other servers; those of newer protocols are not. */
+/** The INFO fields that are gossiped. Those of newer protocols are not. */
 const FORWARDED = [
   "server_id",
   "server_name",
@@ -99,9 +99,9 @@ const FORWARDED = [
   "lnoc",
 ];
 
-/** The verb that tells a peer how many bytes of a route have come. */
+/** The verb that confirms the received bytes of a route. */
 export const RECEIVED = "RACK";
-/** … or that there is no such route, when it wants it to go on. */
+/** Its argument if the route that the peer wants to resume is unknown. */
 export const UNKNOWN_ROUTE = -1;
 
 const encoder = new TextEncoder();
@@ -134,8 +134,8 @@ export function ownInfoLine(own: OwnInfo): Uint8Array {
 }
 
 /**
- * The line that tells other servers of a peer, reached at `address` unless it advertises itself. `cluster`: as for the own
- * INFO. What the peer calls itself is left out, as others would take it for theirs.
+ * Returns the gossip line about a peer, which is at `address` unless it advertises another. The peer's cluster name is
+ * replaced by `cluster`, because others would adopt it.
  */
 export function gossipLine(peer: PeerInfo, address: string, cluster: string | undefined): Uint8Array {
   const named = cluster === undefined ? {} : { cluster };
@@ -169,7 +169,7 @@ export function receivedLine(count: number): Uint8Array {
   return encoder.encode(`${RECEIVED} ${count}\r\n`);
 }
 
-/** Reads INFO's JSON; `undefined` when it is none. */
+/** Parses INFO. Returns `undefined` if it is not a JSON object. */
 export function readPeerInfo(json: Uint8Array): PeerInfo | undefined {
   const raw = readFields(json);
   if (raw === undefined) return undefined;
@@ -197,7 +197,7 @@ export function readPeerInfo(json: Uint8Array): PeerInfo | undefined {
   };
 }
 
-/** Reads CONNECT's JSON; `undefined` when it is none. */
+/** Parses CONNECT. Returns `undefined` if it is not a JSON object. */
 export function readPeerConnect(json: Uint8Array): PeerConnect | undefined {
   const raw = readFields(json);
   if (raw === undefined) return undefined;
@@ -214,7 +214,7 @@ export function readPeerConnect(json: Uint8Array): PeerConnect | undefined {
   };
 }
 
-/** What is passed on: keys of the protocol as it is spoken here, with values of the kinds that they have. */
+/** Returns the fields that may be gossiped: known keys with values of the right type. */
 function knownOf(raw: JsonFields): Record<string, unknown> {
   const isKnown = (value: unknown) => {
     const isList = Array.isArray(value) && value.every((part) => typeof part === "string");

@@ -1,21 +1,21 @@
-/** What the other server of a route is told to be wanted here. */
+/** The interest that this server announces on a route. */
 import { type Account, leafClustersAt, type OwnInterest } from "../delivery/mod.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { RoutePermissions } from "./route_permissions.ts";
 
-/** Lines told at once before other work gets its turn: a whole interest may have hundreds of thousands. */
+/** The lines that are sent in one turn. The whole interest may have hundreds of thousands. */
 const LINES_PER_TURN = 2_000;
 
-/** The other server, as far as it matters here. */
+/** The peer of the route. */
 export interface InterestListener {
   readonly permissions: RoutePermissions;
-  /** Whether it is told apart what clusters of leaf nodes want: then it does not send them what is from there. */
+  /** Whether it gets the interest of each leaf cluster separately, and so does not send a cluster its own messages. */
   readonly namesLeafClusters: boolean;
 }
 
 /**
- * The line for a change in this server's own interest; empty where it is none to who hears of the total alone. `isFirst`: the
- * peer has not heard of it yet.
+ * Returns the line for a change of local interest; empty if a peer that gets only totals sees no change. `isFirst`
+ * means that the peer does not know this interest yet.
  */
 export function interestLine(
   account: Account,
@@ -34,8 +34,8 @@ export function interestLine(
 }
 
 /**
- * Tells all of this server's own interest, a part at a time. Between two parts `pause` is awaited; it answers `false` when
- * the route is gone. Changes meanwhile are told at once by others: each line is made from what holds then.
+ * Sends all local interest in batches. `pause` is awaited between them, and returns `false` if the route has closed.
+ * Changes are sent concurrently, which is safe because each line is made from the current state.
  */
 export async function tellEverything(
   accounts: Iterable<Account>,

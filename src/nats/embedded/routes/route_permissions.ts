@@ -1,4 +1,4 @@
-/** Which interest a server tells its routes, and which it honours. */
+/** Route permissions: which interest a server announces, and which it accepts. */
 import { matches } from "../../../protocol/subjects.ts";
 import { covers, wireEntries } from "../subjects/mod.ts";
 import type { ClusterOptions, SubjectRules } from "../embedded_nats_options.ts";
@@ -12,14 +12,14 @@ export class RoutePermissions {
     this.#export = wireRules(permissions?.export);
   }
 
-  /** Whether others may hear that this is wanted here: the pattern is looked up as if it were a published subject. */
+  /** Whether local interest may be announced. The pattern is matched as if it were a published subject. */
   mayTell(subject: string): boolean {
     const { allow = [], deny = [] } = this.#import;
     return (allow.length === 0 || allow.some((rule) => matches(rule, subject))) &&
       !deny.some((rule) => matches(rule, subject));
   }
 
-  /** Whether messages may go to others who want this: the pattern must lie within an allowed one. */
+  /** Whether remote interest is accepted. An allowed pattern must cover it. */
   mayHonour(subject: string): boolean {
     const { allow = [], deny = [] } = this.#export;
     return (allow.length === 0 || allow.some((rule) => covers(rule, subject))) &&

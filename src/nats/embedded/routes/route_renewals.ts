@@ -1,6 +1,6 @@
 /**
- * Has routes whose other end is silent go on over another connection. When a network comes back, TCP goes on only after as long
- * a pause as it had made before, while a new connection takes a moment.
+ * Resumes silent routes on a new connection. After a network outage TCP waits out its retransmission backoff, whereas a
+ * new connection works at once.
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import { dialInsistently } from "../../../ports/insistent_dial.ts";
@@ -14,20 +14,19 @@ import { readPeerInfo, RECEIVED, UNKNOWN_ROUTE } from "./route_info.ts";
 import type { RouteUrl } from "./route_urls.ts";
 
 const ROUND: Millis = 250;
-/** Who has not told for so long that something has arrived is asked for a sign of life. */
+/** A peer that has confirmed nothing for this long is probed. */
 const QUIET: Millis = 500;
-/** How long that may take. */
+/** The timeout of the probe. */
 const PATIENCE: Millis = 500;
 const DIAL_TIMEOUT: Millis = 1_000;
-/** How long the other end may take to say who it is, and what it has got. */
+/** How long the peer may take to identify itself and report its received bytes. */
 const GREETING_TIMEOUT: Millis = 2_000;
 
-/** What is asked of the mesh. */
 export interface RenewingMesh {
   list(): readonly Route[];
-  /** A connection that was dialed, encrypted where routes are; `undefined` when that failed. */
+  /** Starts TLS on a dialed connection if routes are encrypted. Returns `undefined` if that fails. */
   secured(connection: Connection, url: RouteUrl): Promise<Connection | undefined>;
-  /** Asks for a route to go on where `received` bytes of it have come. */
+  /** Returns the request to resume a route, of which `received` bytes have arrived. */
   request(route: Route, received: number): Uint8Array;
 }
 
@@ -35,7 +34,7 @@ export class RouteRenewals {
   readonly #host: RouteHost;
   readonly #mesh: RenewingMesh;
   readonly #upgradable: boolean;
-  /** Routes for which another connection is tried. */
+  /** The routes for which a new connection is being tried. */
   readonly #underWay = new WeakSet<Route>();
   #next: Cancel = () => {};
   #isClosed = false;
@@ -55,11 +54,11 @@ export class RouteRenewals {
 
   #wait(): void {
     const { clock } = this.#host;
-    // After a pause of this process, what came meanwhile is to be seen first.
+    // If this process was paused, the input that arrived meanwhile must be seen first.
     this.#next = clock.wakeAt(clock.now() + ROUND, () => clock.soon(() => this.#look()));
   }
 
-  /** Whoever has dialed a route sees to it. */
+  /** The side that dialed a route renews it. */
   #look(): void {
     if (this.#isClosed) return;
     const now = this.#host.clock.now();
@@ -83,7 +82,7 @@ export class RouteRenewals {
       const connection = await this.#mesh.secured(raw, url);
       if (connection !== undefined) await this.#move(route, connection);
     } catch (error) {
-      // There is no way yet.
+      // The peer is still unreachable.
       if (!(error instanceof NetworkFailed)) throw error;
     }
     this.#underWay.delete(route);
@@ -102,7 +101,7 @@ export class RouteRenewals {
       route.goOn(connection, received, lines.rest);
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
-      // It is there, but has reasons to keep to the old connection.
+      // The peer is reachable, but keeps the old connection.
       void connection.close();
       route.stream.release();
       if (!route.closed) route.ask();

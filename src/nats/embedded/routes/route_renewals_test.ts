@@ -1,4 +1,4 @@
-/** Two servers whose network comes and goes: what they tell each other arrives once, in order, and soon. */
+/** Two servers on a network that fails and recovers: their messages arrive once, in order and promptly. */
 import assert from "node:assert/strict";
 import { bytes, gather } from "../../../../tests/support/mesh.ts";
 import { inMacrotask } from "../../../../tests/support/microtasks.ts";
@@ -37,7 +37,7 @@ class Member {
     return this.server.routes.list().map(({ remoteName }) => remoteName).sort().join("");
   }
 
-  /** The next number, with `size` more bytes. */
+  /** Publishes the next number, padded by `size` bytes. */
   tell(other: Member, size: number): void {
     this.bus.publish(bytes(`to.${other.name}`), bytes(`${this.said++} ${"x".repeat(size)}`));
   }
@@ -48,7 +48,7 @@ class Mesh {
   readonly net = new SocketNet(this.clock);
   readonly random: SeededRandom;
   readonly members: Member[] = [];
-  /** Ways on which nothing passes, as `from>to`. */
+  /** The directions that are cut, as `from>to`. */
   readonly cut = new Set<string>();
 
   constructor(seed: number) {
@@ -58,7 +58,7 @@ class Mesh {
     this.net.reaches = (from, to) => !this.cut.has(`${from}>${to}`);
   }
 
-  /** One more server, which is told of `others`. */
+  /** Starts a server with routes to `others`. */
   start(name: string, ...others: Member[]): Member {
     const member = new Member(name, this.net);
     this.members.push(member);
@@ -80,7 +80,7 @@ function numbersOf(heard: readonly string[]): number[] {
   return heard.map((text) => Number.parseInt(text, 10));
 }
 
-Deno.test("nothing is lost, doubled or disordered between two servers when their network comes and goes", async () => {
+Deno.test("no message is lost, duplicated or reordered between two servers when their network fails and recovers", async () => {
   for (let seed = 1; seed <= rounds(5, 300); seed++) {
     const mesh = new Mesh(seed);
     const { random, cut } = mesh;
@@ -113,7 +113,7 @@ Deno.test("nothing is lost, doubled or disordered between two servers when their
   }
 });
 
-Deno.test("servers that hear of each other while they are out of reach find each other soon after", async () => {
+Deno.test("servers that discover each other during an outage connect soon after it", async () => {
   const mesh = new Mesh(1);
   await inMacrotask(() => {
     const [a, b] = [mesh.start("a"), mesh.start("b")];

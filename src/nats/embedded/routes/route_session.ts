@@ -1,4 +1,4 @@
-/** What another server's lines do. */
+/** Handles the lines that arrive on a route. */
 import { type Account, MEMBER } from "../delivery/mod.ts";
 import { PeerMessage } from "../peers/mod.ts";
 import { argumentsFault } from "../../wire/parse_fault.ts";
@@ -11,7 +11,9 @@ import { Route } from "./route.ts";
 import { validSubject } from "../subjects/mod.ts";
 import { Verb } from "../../wire/verbs.ts";
 
-/** Changes of interest in a row after which others get a turn: a new route may tell of hundreds of thousands. */
+/**
+ * The number of interest changes after which other connections get a turn. A new route may send hundreds of thousands.
+ */
 const CHANGES_PER_TURN = 1_000;
 
 export class RouteSession extends Route {
@@ -19,7 +21,7 @@ export class RouteSession extends Route {
   /** The account that the last line named, as bytes and as text. */
   #named: Uint8Array = new Uint8Array(0);
   #accountName = "";
-  /** Where the message at hand comes from. */
+  /** The origin of the current message. */
   readonly #origin = { ...MEMBER };
   #changes = 0;
   #verbose = false;
@@ -90,7 +92,8 @@ export class RouteSession extends Route {
 
   /** The peer sent `-ERR`. */
   #failed(text: string): void {
-    // Newer servers try a second connection for their system account and find by themselves that it is of no use.
+    // Newer servers try a second connection for their system account, and find out by themselves that it is
+    // unsupported.
     if (this.peer?.dedicated !== true && !text.includes("dedicated route")) {
       this.server.log.error(`${this} - Route Error ${text}`);
     }
@@ -125,7 +128,7 @@ export class RouteSession extends Route {
     if (done !== undefined) this.waitFor(done);
   }
 
-  /** `leafCluster`: where it is from, as the first argument says; empty: this is no such line. */
+  /** `leafCluster` is the origin in the line's first argument; empty if the line has none. */
   #subscribe(parser: FrameParser, leafCluster = ""): void {
     this.acted();
     const first = leafCluster === "" ? 0 : 1;
@@ -139,7 +142,7 @@ export class RouteSession extends Route {
     if (account !== undefined) {
       if (!validSubject(subject)) return this.complain("Invalid Subscription");
       const kind = leafCluster === "" ? "" : this.#kindOf(leafCluster);
-      // Who does not name it each time mixes up its own wishes with those of its leaves.
+      // A peer that does not always name the cluster does not separate its own interest from that of its leaf nodes.
       const apart = this.peer?.namesLeafClusters === true ? { kind, leafCluster } : { kind };
       this.wanted.add(account, subject, queue, Math.max(weight, 0), apart);
     }
@@ -156,7 +159,7 @@ export class RouteSession extends Route {
     this.#ok();
   }
 
-  /** What sets wishes of leaf nodes apart from others: their cluster, where the peer names it each time. */
+  /** Returns the key prefix that separates leaf interest: it includes the cluster if the peer always names it. */
   #kindOf(leafCluster: string): string {
     return this.peer?.namesLeafClusters === true ? `L ${leafCluster} ` : "L ";
   }
@@ -180,12 +183,12 @@ export class RouteSession extends Route {
     this.server.delivery.fromServer(this.#origin, account.name, interested, message, message.queues);
   }
 
-  /** The account that the line names; `undefined` when it is unknown, or the peer not yet part of the mesh. */
+  /** Returns the account that the line names; `undefined` if it is unknown or the route is not registered. */
   #account(parser: FrameParser, index = 0): Account | undefined {
     if (!this.registered) return undefined;
     const { buffer, tokens } = parser;
     const [start, end] = [tokens[2 * index]!, tokens[2 * index + 1]!];
-    // Nearly always the one of the line before: comparing is much cheaper than making a text.
+    // It is nearly always the previous line's account, and comparing bytes is much cheaper than making a string.
     if (!sameBytes(this.#named, 0, this.#named.length, buffer, start, end)) {
       this.#named = buffer.slice(start, end);
       this.#accountName = token(parser, index);

@@ -1,6 +1,6 @@
 /**
- * The bytes between two servers. They can go on over another connection, and then none is lost and none comes twice: each end
- * counts what has come, and keeps what it has sent until the other has it.
+ * The byte stream of a route. It can resume on another connection without loss or duplication: each side counts the
+ * bytes that it has received, and keeps those that it has sent until the peer confirms them.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Address, Connection, TlsInfo } from "../../../ports/network.ts";
@@ -8,9 +8,9 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { Slabs } from "../output/mod.ts";
 import { SentBytes } from "./sent_bytes.ts";
 
-/** The peer is told how much has come each time that it is so much more, */
+/** Received bytes are confirmed whenever this many are unconfirmed. */
 const MUCH = 1024 * 1024;
-/** or so much after a while: on a slow way this is the only sign of life for long. */
+/** This many are confirmed after a delay. On a slow line, that is the only sign of life for a long time. */
 const SOME = 16 * 1024;
 const A_WHILE: Millis = 100;
 
@@ -23,7 +23,7 @@ interface StreamHost {
 }
 
 export class RouteStream implements Connection {
-  /** How many bytes have come. */
+  /** The number of bytes received. */
   received = 0;
   #connection: Connection;
   readonly #clock: Clock;
@@ -31,26 +31,26 @@ export class RouteStream implements Connection {
   #reported = 0;
   #reportedAt: Millis = 0;
   readonly #sent: SentBytes;
-  /** So much may be on its way; more than {@link MUCH}, which the peer confirms by itself. */
+  /** The limit on unconfirmed bytes. It exceeds {@link MUCH}, at which the peer confirms by itself. */
   readonly #window: number;
-  /** Set while too much is: resolves when some of it has been confirmed, or the connection is another one. */
+  /** Set while the window is full. Resolves after a confirmation or a change of connection. */
   #confirmed: PromiseWithResolvers<void> | undefined;
-  /** Up to where the system has taken what was written. */
+  /** The position up to which the operating system has accepted the bytes. */
   #handed = 0;
-  /** The write that waits for that. */
+  /** The pending `write` call. */
   #writer: PromiseWithResolvers<void> | undefined;
-  /** The connection that is being written to. */
+  /** The connection with a write in flight. */
   #busy: Connection | undefined;
-  /** Set while nothing is taken from the connection; resolves when that is over. */
+  /** Set while reading is suspended. Resolves when it continues. */
   #held: PromiseWithResolvers<void> | undefined;
   #isReading = false;
-  /** What has come already on a new connection. */
+  /** The bytes that were already read from a new connection. */
   #ahead = nothing;
-  /** Whether the peer can go on over another connection; `undefined` until it has said what it is. */
+  /** Whether the peer can resume; `undefined` until its INFO has arrived. */
   #isResumable: boolean | undefined = undefined;
   #isClosed = false;
 
-  /** `report` tells the peer how many bytes have come. */
+  /** `report` confirms a number of received bytes to the peer. */
   constructor(connection: Connection, { slabs, clock, limits }: StreamHost, report: (received: number) => void) {
     this.#window = Math.max(2 * MUCH, limits.maxUnconfirmed);
     this.#connection = connection;
@@ -75,13 +75,13 @@ export class RouteStream implements Connection {
     return this.#isResumable === true;
   }
 
-  /** Says what the peer can do. Nothing is kept for one that knows of one connection only. */
+  /** Sent bytes are kept only for a peer that can resume. */
   set isResumable(value: boolean) {
     this.#isResumable = value;
     if (!value) this.#sent.forget(this.#handed);
   }
 
-  /** Whether everything that has come was taken. */
+  /** Whether all bytes that have arrived were read. */
   get isWaiting(): boolean {
     return this.#isReading;
   }
@@ -94,7 +94,7 @@ export class RouteStream implements Connection {
       const result = await connection.read(into).catch((error: unknown) => ({ error }));
       this.#isReading = false;
       while (this.#held !== undefined) await this.#held.promise;
-      // What was not counted comes again on the other one.
+      // Bytes that were not counted arrive again on the new connection.
       if (connection !== this.#connection) continue;
       if (typeof result === "number") return this.#arrived(result);
       throw result.error;
@@ -116,24 +116,24 @@ export class RouteStream implements Connection {
     return this.#connection.close();
   }
 
-  /** Gives the connection away, which must not be read or written to at this moment. This stream has ended then. */
+  /** Ends this stream and returns its connection, which must have no read or write in flight. */
   detach(): Connection {
     this.#isClosed = true;
     return this.#connection;
   }
 
-  /** The peer has got so many bytes. */
+  /** Records that the peer has received this many bytes. */
   confirm(count: number): void {
     this.#sent.forget(Math.min(count, this.#handed));
     this.#confirmed?.resolve();
   }
 
-  /** Whether it can go on for a peer that has got so many bytes. */
+  /** Whether the stream can resume for a peer that has received this many bytes. */
   canGoOn(from: number): boolean {
     return !this.#isClosed && this.isResumable && from >= this.#sent.start && from <= this.#sent.end;
   }
 
-  /** Takes nothing more from the connection until {@link release} or {@link goOn}. Answers how many bytes have come. */
+  /** Suspends reading until {@link release} or {@link goOn}. Returns the number of bytes received. */
   hold(): number {
     this.#held ??= Promise.withResolvers();
     return this.received;
@@ -143,11 +143,11 @@ export class RouteStream implements Connection {
     this.#confirmed?.resolve();
     this.#held?.resolve();
     this.#held = undefined;
-    // A write that has failed meanwhile is to tell.
+    // A write that failed meanwhile must be reported.
     if (this.#sent.end > this.#handed) void this.#send();
   }
 
-  /** Goes on over another connection, on which `ahead` has come already, for a peer that has got `from` bytes. */
+  /** Resumes on another connection, from which `ahead` was already read, for a peer that has received `from` bytes. */
   goOn(connection: Connection, from: number, ahead = nothing): void {
     const before = this.#connection;
     this.#connection = connection;

@@ -6,7 +6,7 @@ import { RouteStream } from "./route_stream.ts";
 
 const MB = 1024 * 1024;
 
-/** Takes everything at once. */
+/** A connection that accepts every write at once. */
 function connection(taken: { bytes: number }): Connection {
   return {
     local: { host: "a", port: 1 },
@@ -20,7 +20,7 @@ function connection(taken: { bytes: number }): Connection {
   };
 }
 
-Deno.test("no more is sent to a peer than it has confirmed, but for two megabytes; another connection begins anew", async () => {
+Deno.test("at most two megabytes are unconfirmed, and a new connection resends them", async () => {
   const host = { slabs: new Slabs(), clock: new VirtualClock(), limits: { maxUnconfirmed: 2 * MB } };
   const [first, second] = [{ bytes: 0 }, { bytes: 0 }];
   const stream = new RouteStream(connection(first), host, () => {});

@@ -1,4 +1,4 @@
-/** What the rest of the server knows of its routes to other servers: enough for delivery, totals and monitoring. */
+/** The routes as the rest of the server sees them. */
 import type { ClusterOptions } from "../embedded_nats_options.ts";
 import type { Interest } from "../subjects/mod.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
@@ -14,30 +14,30 @@ export interface RouteView {
   readonly port: number;
   readonly started: Nanos;
   readonly lastActivity: Nanos;
-  /** 0 before the first answer to a ping. */
+  /** 0 before the first reply to a ping. */
   readonly roundTrip: Millis;
   readonly pendingBytes: number;
   readonly inMessages: number;
   readonly outMessages: number;
   readonly inBytes: number;
   readonly outBytes: number;
-  /** What the other server wants. */
+  /** The peer's interest. */
   readonly interests: readonly Interest[];
 }
 
 export interface RouteTable {
   list(): readonly RouteView[];
-  /** Messages and bytes of routes that are gone. */
+  /** The traffic of closed routes. */
   readonly past: { inMessages: number; outMessages: number; inBytes: number; outBytes: number };
   /** The bound address of the route port; `undefined` when there is none. */
   readonly address: { readonly host: string; readonly port: number } | undefined;
   /** `host:port` of the configured routes. */
   readonly urls: readonly string[];
-  /** Has the log name the cluster and the route port. */
+  /** Logs the cluster's name and the route port. */
   announce(): void;
-  /** Takes over what of its options can change while it runs. */
+  /** Applies the options that can change at run time. */
   reload(options: ClusterOptions): void;
-  /** This server becomes a lame duck: the other servers are told. */
+  /** Announces lame duck mode to the other servers. */
   lameDuck(): void;
   close(): Promise<void>;
 }

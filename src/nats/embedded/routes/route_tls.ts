@@ -1,4 +1,4 @@
-/** TLS between servers: first of all on the connection, with certificates on both sides. */
+/** TLS on routes. It precedes INFO, and both sides present a certificate. */
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { nameOf, type RouteUrl } from "./route_urls.ts";
@@ -8,12 +8,12 @@ import { errorFrame } from "../../wire/frames.ts";
 import { tlsFault } from "../security/mod.ts";
 
 const DEFAULT_TIMEOUT: Millis = 2_000;
-/** For servers whose certificate is not taken. */
+/** Sent to a server whose certificate is refused. */
 const REFUSAL = errorFrame("Authorization Violation");
 
 /**
- * The connection as TLS; `url`: where it was dialed. A server that was heard of by its address may show a certificate of
- * `clusterName`, the name by which others were configured. `undefined` when the handshake failed, which the log says.
+ * Starts TLS. `url` is set if this server dialed. A server that was discovered by address may present a certificate for
+ * `clusterName`, the name in the configured routes. Logs a failure and returns `undefined`.
  */
 export async function securedRoute(
   raw: Connection,

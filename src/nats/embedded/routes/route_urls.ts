@@ -7,11 +7,11 @@ export interface RouteUrl {
   readonly port: number;
   readonly user: string | undefined;
   readonly password: string | undefined;
-  /** Named by the operator, not heard of from another server. */
+  /** Whether it is configured rather than discovered. */
   readonly configured: boolean;
 }
 
-/** A route as it stands in a configuration: `nats-route://[user:password@]host:port`. Throws RangeError when it is none. */
+/** Parses a configured route: `nats-route://[user:password@]host:port`. Throws RangeError if it is invalid. */
 export function parseRouteUrl(text: string): RouteUrl {
   const url = urlOf(text);
   if (url === undefined) {
@@ -26,7 +26,7 @@ export function parseRouteUrl(text: string): RouteUrl {
   };
 }
 
-/** The address that gossip names; `undefined` when it names none. */
+/** Parses the address in gossip. Returns `undefined` if it is invalid. */
 export function parseGossipAddress(text: string): { host: string; port: number } | undefined {
   const url = urlOf(text);
   return url === undefined ? undefined : addressIn(url);
@@ -44,7 +44,7 @@ export function advertised(advertise: string | undefined, port: number): string 
   return address === undefined ? hostPort(advertise, port) : nameOf(address);
 }
 
-/** `host:port`, as log lines and comparisons want it. */
+/** Returns `host:port`. */
 export function nameOf(url: { readonly host: string; readonly port: number }): string {
   return hostPort(url.host, url.port);
 }

@@ -1,6 +1,6 @@
 /**
- * The mesh with other NATS servers: accepts and dials routes, keeps one to each server, agrees on the cluster's name,
- * spreads who is there. Messages take one hop, so every server has a route to every other.
+ * The full mesh with other NATS servers: accepts and dials routes, keeps one per server, agrees on the cluster's name,
+ * and gossips members. Messages take one hop, so every server needs a route to every other.
  */
 import type { LocalInterestListener } from "../delivery/mod.ts";
 import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
@@ -37,26 +37,26 @@ import type { Route, RouteMesh } from "./route.ts";
 import { RouteSession } from "./route_session.ts";
 
 const DEFAULT_AUTH_TIMEOUT: Millis = 2_000;
-/** Two connections registered within this time may have crossed. Less than the wait before a lost route is dialed again. */
+/** Two connections that register within this time may be simultaneous dials. It is below the delay of a redial. */
 const CROSSED_DIALS_WINDOW: Millis = 500;
 /**
- * So long after it has come a server is not dialed: a second connection would be taken for a crossed one, at either end, and
- * what is under way on the first one would be lost with it.
+ * A server is not dialed this soon after it has connected. Either side could take the second connection for a
+ * simultaneous dial and close the first, with the messages in flight on it.
  */
 const ARRIVAL: Millis = 2 * CROSSED_DIALS_WINDOW;
-/** Routes that have not said who they are, or only repeat another; more are not accepted. */
+/** The limit on connections that are not registered as routes. */
 const MAX_STRANGERS = 256;
 
 /**
- * Opens the route port; {@link Routes.start} begins to dial. Rejects with RoutePortFailed, e.g. when the port is taken, and
- * with RangeError for a route that is no URL.
+ * Opens the route port; {@link Routes.start} begins to dial. Rejects with RoutePortFailed, for example if the port is
+ * in use, and with RangeError for an invalid route URL.
  */
 export async function openRoutes(
   options: ClusterOptions,
   host: RouteHost,
   passwords: PasswordHasher | undefined,
 ): Promise<Routes> {
-  // What is wrong with the options shows before anything is opened.
+  // The options are validated before anything is opened.
   for (const url of options.routes ?? []) parseRouteUrl(url);
   if (isHash(options.authorization?.password) && passwords === undefined) {
     throw new RangeError("bcrypt passwords need a password hasher");
@@ -94,7 +94,7 @@ export class Routes implements RouteMesh, RouteTable {
   /** The one route to each server. */
   readonly #byServer = new Map<string, Route>();
   readonly #name: ClusterName;
-  /** What clients were told last. */
+  /** The view that clients were last told. */
   #told: ClusterView = NO_PEERS;
   #isLameDuck = false;
   #closing = false;
@@ -151,7 +151,7 @@ export class Routes implements RouteMesh, RouteTable {
     this.#dialer.start();
   }
 
-  /** Tells every other server of a change in what is wanted here. */
+  /** Announces a change of local interest to every other server. */
   readonly localInterestChanged: LocalInterestListener = (account, interest) => {
     for (const session of this.#byServer.values()) session.tellChange(account, interest);
   };
@@ -162,7 +162,7 @@ export class Routes implements RouteMesh, RouteTable {
     for (const session of this.#byServer.values()) session.write(ownInfoLine(this.#ownInfo()));
   }
 
-  /** Takes over other routes and credentials. Connections whose URL is gone are closed, others stay as they are. */
+  /** Applies new routes and credentials. Only the connections of removed URLs are closed. */
   reload(options: ClusterOptions): void {
     this.#options = options;
     this.authTimeout = authTimeoutOf(options);
@@ -173,7 +173,7 @@ export class Routes implements RouteMesh, RouteTable {
     }
   }
 
-  /** What routes were sent before still goes out, for a second at most. Idempotent. */
+  /** Pending output is flushed for a second at most. Idempotent. */
   async close(): Promise<void> {
     if (this.#closing) return;
     this.#closing = true;
@@ -244,7 +244,7 @@ export class Routes implements RouteMesh, RouteTable {
     }
   }
 
-  /** Tells clients the cluster's name and where the other servers take clients, when that has changed. */
+  /** Tells clients the cluster's name and the other servers' URLs, if these have changed. */
   #tellCluster(): void {
     if (this.#closing) return;
     const peers = [...this.#byServer.values()].flatMap(({ peer }) => peer!.lameDuck ? [] : [peer!]);
@@ -254,7 +254,7 @@ export class Routes implements RouteMesh, RouteTable {
     this.#host.setCluster(this.#told);
   }
 
-  /** A peer's first INFO: it becomes a route, unless there is a reason against it. */
+  /** Handles a peer's first INFO, and registers the route unless it must be refused. */
   #introduced(session: Route, info: PeerInfo): void {
     const { serverId, serverName } = this.#host;
     session.peer = info;
@@ -265,7 +265,7 @@ export class Routes implements RouteMesh, RouteTable {
       return session.close("Incorrect Port", true);
     }
     if (info.serverId === serverId) {
-      // A configured route leads back here. That is no loss.
+      // A configured route leads back to this server, so it is not dialed again.
       session.configured.clear();
       return session.close("Duplicate Route", true);
     }
@@ -288,8 +288,8 @@ export class Routes implements RouteMesh, RouteTable {
   }
 
   /**
-   * Which of two connections to the same server stays. Usually the one that is there; but where two servers have dialed
-   * each other at the same moment each may see another one first, and both would be lost. Servers of this kind then keep
+   * Whether a new connection replaces the existing one to the same server. Usually it does not. After simultaneous
+   * dials, however, each side may see a different one first and both would be closed, so servers of this project keep
    * the one that the smaller id has dialed.
    */
   #replaces(session: Route, present: Route): boolean {
@@ -311,7 +311,7 @@ export class Routes implements RouteMesh, RouteTable {
     this.#host.routeAdded();
   }
 
-  /** Another server tells of one that it has a route to. */
+  /** Handles gossip about another server. */
   #heardOf(info: PeerInfo): void {
     if (info.serverId === this.#host.serverId || this.#byServer.has(info.serverId)) return;
     const address = info.ip === "" ? { host: info.host, port: info.port } : parseGossipAddress(info.ip);
@@ -322,7 +322,7 @@ export class Routes implements RouteMesh, RouteTable {
     this.#dialer.heardOf(url, info.serverId, false);
   }
 
-  /** Whether there may be a route to a server that calls itself so. */
+  /** Whether a route to a server with this cluster name is allowed. */
   #agrees(name: string, isInvented: boolean): boolean {
     const before = this.#name.text;
     const named = this.list().map(({ peer }) => peer!).filter(({ cluster }) => cluster !== undefined);
@@ -336,8 +336,8 @@ export class Routes implements RouteMesh, RouteTable {
   }
 
   /**
-   * Another server was stopped. When it is back, with a new name, those of other makes may take that and close all other
-   * routes, unless they have the greatest: the only one that is left can take it now without closing any.
+   * A server has stopped. When it returns with a new name, nats-server may adopt that and close its other routes,
+   * unless it already has the greatest name. The last remaining peer can adopt that one now without closing any.
    */
   #nameLastPeer(): void {
     const [last, ...others] = this.list();
@@ -375,7 +375,7 @@ export class Routes implements RouteMesh, RouteTable {
     );
   }
 
-  /** A dialed connection. Resolves when it has become a session, which from then on sees to dialing again. */
+  /** Handles a dialed connection. Resolves when it has become a session, which then triggers any redial. */
   async #solicited(raw: Connection, url: RouteUrl): Promise<boolean> {
     const connection = await this.#secured(raw, url);
     if (connection === undefined) return false;
@@ -387,7 +387,7 @@ export class Routes implements RouteMesh, RouteTable {
     if (this.#closing) return connection.close();
     const session = new RouteSession(connection, this.#host, this, url);
     this.#sessions.add(session);
-    // Who dials without a name of its own first hears the peer's.
+    // A dialing server without a configured name waits for the peer's.
     await session.run(url === undefined || this.#name.isConfigured);
   }
 
@@ -429,7 +429,7 @@ export class Routes implements RouteMesh, RouteTable {
   }
 }
 
-/** How long a dialing server may take to say who it is; `undefined`: it need not. */
+/** Returns the authentication timeout for dialing servers; `undefined` if they need no credentials. */
 function authTimeoutOf({ authorization, tls }: ClusterOptions): Millis | undefined {
   if (authorization === undefined && !certificatesDecide(tls)) return undefined;
   return authorization?.timeout ?? DEFAULT_AUTH_TIMEOUT;

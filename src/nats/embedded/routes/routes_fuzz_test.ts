@@ -1,4 +1,4 @@
-/** Whatever comes on the route port: the server lives, other connections notice nothing, little is kept. */
+/** No input on the route port crashes the server, disturbs other connections or leaves much state behind. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
@@ -61,7 +61,7 @@ const known = fc.constantFrom(
 );
 const script = fc.tuple(fc.boolean(), fc.array(fc.oneof(line, json, known), { maxLength: 10 }), fc.nat(400));
 
-Deno.test("the route port survives arbitrary lines, cut anywhere, and disturbs nobody", async () => {
+Deno.test("the route port survives arbitrary lines, split anywhere, without disturbing others", async () => {
   await withEmbedded({ serverName: "us", cluster: { name: "c1", host: "127.0.0.1", port: 0 } }, async (server) => {
     const { port } = server.routes.address!;
     const client = await RawNatsClient.connect(server.address.port);
@@ -130,7 +130,7 @@ const said = fc.oneof(
   hostileObject(connectKeys).map((json) => `CONNECT ${json}\r\n`),
 );
 
-Deno.test("the route port survives hostile messages, interest and INFO, from strangers and from a route", async () => {
+Deno.test("the route port survives hostile messages, interest and INFO, before and after registration", async () => {
   const watch = new ReadingWatch(systemNetwork());
   const options = { serverName: "us", cluster: { name: "", host: "127.0.0.1", port: 0 } };
   await withEmbedded(options, async (server) => {
@@ -164,7 +164,7 @@ Deno.test("the route port survives hostile messages, interest and INFO, from str
   }, { network: watch.network });
 });
 
-Deno.test("what a stranger says on the route port without an end, or announces, is not kept", async () => {
+Deno.test("endless lines and announced sizes from an unregistered peer are not buffered", async () => {
   await withEmbedded({ serverName: "us", cluster: { name: "c1", host: "127.0.0.1", port: 0 } }, async (server) => {
     const { port } = server.routes.address!;
     for (const start of ['INFO {"server_id":"', "CONNECT {", "RS+ $G ", "RMSG $G foo 999999999\r\n"]) {

@@ -1,4 +1,4 @@
-/** What routes are told, who may be one, and what they may cost: gossip, INFO, authorization, permissions, limits. */
+/** Gossip, INFO, authorization, permissions and limits on routes. */
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
 import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
@@ -8,7 +8,7 @@ import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
 import { eventually, PATIENCE } from "../../../../tests/support/deadline.ts";
 import { ownMemory } from "../../../../tests/support/own_memory.ts";
 
-Deno.test("an old route is told of a new peer; the new one is not told of the old", async () => {
+Deno.test("an existing route gets gossip about a new peer, but not the reverse", async () => {
   await withCluster({}, async (server, port) => {
     const old = await joinMesh(port, { server_id: "NOLD", server_name: "old" });
     const more = {
@@ -48,7 +48,7 @@ Deno.test("an old route is told of a new peer; the new one is not told of the ol
   });
 });
 
-Deno.test("clients hear of no address, the server's own included, before there was another server that takes clients", async () => {
+Deno.test("clients get no connect URLs until there has been another server that accepts clients", async () => {
   await withCluster({}, async (server, port) => {
     const told = async () => {
       const client = await quietClient(server);
@@ -67,7 +67,7 @@ Deno.test("clients hear of no address, the server's own included, before there w
   });
 });
 
-Deno.test("clients hear of peers that come, turn lame, and go", async () => {
+Deno.test("clients are told of peers that join, enter lame duck mode and leave", async () => {
   await withCluster({}, async (server, port) => {
     const listener = await quietClient(server);
     const own = `127.0.0.1:${server.address.port}`;
@@ -91,7 +91,7 @@ Deno.test("clients hear of peers that come, turn lame, and go", async () => {
   });
 });
 
-Deno.test("a server that listens everywhere tells the addresses at which it is reached", async () => {
+Deno.test("a server on the wildcard address advertises its actual addresses", async () => {
   const localAddresses = ["192.0.2.7", "2001:db8::7"];
   await withCluster({}, async (server, port) => {
     const { peer } = await joinMesh(port);
@@ -106,7 +106,7 @@ Deno.test("a server that listens everywhere tells the addresses at which it is r
   }, { host: "0.0.0.0", localAddresses });
 });
 
-Deno.test("a lame duck tells its routes and keeps its own URLs there", async () => {
+Deno.test("lame duck mode is announced on routes, with the server's own URLs", async () => {
   await withCluster({}, async (server, port) => {
     const { peer } = await joinMesh(port);
     const leaving = server.lameDuck();
@@ -143,7 +143,7 @@ Deno.test("cluster authorization: plain and hashed passwords, wrong and missing"
   }
 });
 
-Deno.test("a server that does not say in time who it is hears so, and is hung up on", async () => {
+Deno.test("a server that does not authenticate in time gets an error and is disconnected", async () => {
   await withCluster({ authorization: { user: "ru", password: "rp", timeout: 50 } }, async (_server, port) => {
     const late = await RawNatsClient.connect(port);
     assert.equal(await late.untilClosed(), "-ERR 'Authentication Timeout'\r\n");
@@ -151,7 +151,7 @@ Deno.test("a server that does not say in time who it is hears so, and is hung up
   });
 });
 
-Deno.test("cluster permissions filter what is told and what is honoured, not the messages", async () => {
+Deno.test("cluster permissions filter interest in both directions, not messages", async () => {
   const permissions = { import: { allow: ["imp.>"], deny: ["imp.no"] }, export: { allow: ["exp.>"] } };
   await withCluster({ permissions }, async (server, port) => {
     const local = await quietClient(server);
@@ -185,7 +185,7 @@ Deno.test("accounts travel with the messages", async () => {
   }, { accounts: [{ name: "A" }, { name: "B" }], authorization: { users } });
 });
 
-Deno.test("routes are pinged soon, and given up when they never answer", async () => {
+Deno.test("routes are pinged early, and closed if they never reply", async () => {
   await withCluster({}, async (_server, port) => {
     const { peer } = await joinMesh(port);
     peer.answersPings = false;
@@ -195,7 +195,7 @@ Deno.test("routes are pinged soon, and given up when they never answer", async (
   }, { pingInterval: 50 });
 });
 
-Deno.test("a configured route that leads to a client port is no route, and is tried again", async () => {
+Deno.test("a configured route that leads to a client port is refused and retried", async () => {
   await withEmbedded({}, async (elsewhere) => {
     const routes = [`nats-route://127.0.0.1:${elsewhere.address.port}`];
     await withCluster({ routes }, async (server) => {
@@ -206,13 +206,13 @@ Deno.test("a configured route that leads to a client port is no route, and is tr
   });
 });
 
-Deno.test("strangers on the route port are limited in number and in what they make this server keep", async () => {
+Deno.test("unregistered connections on the route port are limited in number and memory", async () => {
   await withCluster({}, async (_server, port) => {
     const peers = await Promise.all(Array.from({ length: 256 }, () => RawNatsClient.connect(port)));
     const surplus = await RawNatsClient.connect(port, false);
     assert.equal(await surplus.untilClosed(), "");
     await Promise.all([...peers, surplus].map((peer) => peer.close()));
-    // A size is announced that never comes: nothing is reserved for it.
+    // A size is announced but never sent, and no memory is reserved for it.
     const before = ownMemory();
     const { peer } = await joinMesh(port);
     await peer.send("RMSG $G foo 999999999\r\n" + "x".repeat(100_000));

@@ -1,4 +1,4 @@
-/** The route port, line by line: a hand-made peer says something, and what comes back is what the reference answers. */
+/** The route port at the level of protocol lines, compared with the Go server's replies. */
 import assert from "node:assert/strict";
 import { routePort, startMember } from "../../../../tests/support/mesh.ts";
 import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
@@ -9,7 +9,7 @@ import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 const hello = () => peerConnect() + peerInfo();
 const wrongName = (name: string) => `-ERR 'Rejecting connection, cluster name "${name}" does not match "c1"'\r\n`;
 
-/** What is said, what comes back, whether the server hangs up; as the fixture of 2.9.10 has it. */
+/** The input, the reply, and whether the server disconnects, as recorded from nats-server 2.9.10. */
 const probes: [what: string, text: () => string, answer: string, closed: boolean][] = [
   ["CONNECT and INFO", hello, "", false],
   ["INFO, then CONNECT", () => peerInfo() + peerConnect(), "", false],
@@ -63,7 +63,7 @@ const probes: [what: string, text: () => string, answer: string, closed: boolean
   ["a connection for one account alone", () => peerConnect() + peerInfo({ route_account: "$SYS" }), "", false],
 ];
 
-Deno.test("the route port answers what the reference answers", async (t) => {
+Deno.test("the route port replies as the Go server does", async (t) => {
   await withCluster({}, async (_server, port) => {
     for (const [what, text, answer, closed] of probes) {
       await t.step(what, async () => assert.deepEqual(await probeRoute(port, text()), [answer, closed]));
@@ -84,7 +84,7 @@ Deno.test("a route that the server closes has a line in the log that says why", 
   await server.close();
 });
 
-Deno.test("INFO on a route tells what other servers need, and nothing that newer ones misread", async () => {
+Deno.test("INFO on a route has what other servers need, and nothing that newer ones would misread", async () => {
   await withCluster({}, async (server, port) => {
     const peer = await RawNatsClient.connect(port);
     assert.deepEqual(peer.info, {
@@ -107,7 +107,7 @@ Deno.test("INFO on a route tells what other servers need, and nothing that newer
   });
 });
 
-Deno.test("a route to itself and a second route to the same server are closed without a word", async () => {
+Deno.test("a route to itself and a duplicate route are closed without an error", async () => {
   await withCluster({}, async (server, port) => {
     assert.deepEqual(await probeRoute(port, peerConnect() + peerInfo({ server_id: server.serverId })), ["", true]);
     const first = await joinMesh(port, { server_id: "NSAME" });
@@ -118,7 +118,7 @@ Deno.test("a route to itself and a second route to the same server are closed wi
   });
 });
 
-Deno.test("a new route is told all that is wanted, groups with their weight", async () => {
+Deno.test("a new route is sent all interest, and queue groups with their weight", async () => {
   await withCluster({}, async (server, port) => {
     const one = await quietClient(server);
     const two = await quietClient(server);
@@ -136,7 +136,7 @@ Deno.test("a new route is told all that is wanted, groups with their weight", as
   });
 });
 
-Deno.test("changes are told: plain ones at the first and the last, groups each time, a leaving client once", async () => {
+Deno.test("the first and last plain subscription and every queue change are announced, and a closing client once", async () => {
   await withCluster({}, async (server, port) => {
     const { peer } = await joinMesh(port);
     const one = await quietClient(server);
@@ -206,7 +206,7 @@ Deno.test("messages from a route reach plain subscriptions and one member of eac
   });
 });
 
-/** What a client publishes, and the one line that a peer gets that wants `foo`, group q and group q2 of it. */
+/** What a client publishes, and the line that a peer gets with interest in `foo` and in its groups q and q2. */
 const outgoing: [command: string, wanted: RegExp][] = [
   ["PUB foo 2\r\nhi\r\n", /^RMSG \$G foo \| q q2 2\r\nhi\r\n$/],
   ["PUB foo r 0000002\r\nhi\r\n", /^RMSG \$G foo \+ r q q2 0000002\r\nhi\r\n$/],
@@ -217,7 +217,7 @@ const outgoing: [command: string, wanted: RegExp][] = [
   ["PUB other 2\r\nhi\r\n", /^$/],
 ];
 
-Deno.test("a message leaves once for each route, whatever wants it there", async (t) => {
+Deno.test("a message is sent once per route, however many interests match", async (t) => {
   await withCluster({}, async (server, port) => {
     const { peer } = await joinMesh(port);
     await peer.ask("RS+ $G foo\r\nRS+ $G foo q 1\r\nRS+ $G foo q2 3\r\nRS+ $G bar\r\nRS+ $G *\r\nRS- $G *\r\n");
@@ -239,7 +239,7 @@ Deno.test("a message leaves once for each route, whatever wants it there", async
   });
 });
 
-Deno.test("somebody on another server counts as a responder, a group without members does not, and a lost route no more", async () => {
+Deno.test("remote interest counts as a responder, unless it is an empty group or its route is lost", async () => {
   await withCluster({}, async (server, port) => {
     const requester = await quietClient(server);
     await requester.ask("SUB _I.* 9\r\n");
@@ -263,7 +263,7 @@ Deno.test("somebody on another server counts as a responder, a group without mem
   });
 });
 
-Deno.test("a group spread over servers gets its messages by the number of members", async () => {
+Deno.test("a queue group across servers gets messages in proportion to its members", async () => {
   await withCluster({}, async (server, port) => {
     const member = await quietClient(server);
     await member.ask("SUB work q 1\r\n");
@@ -279,7 +279,7 @@ Deno.test("a group spread over servers gets its messages by the number of member
   });
 });
 
-Deno.test("what comes by a route goes to no other, and to no group that has no member here", async () => {
+Deno.test("a message from a route is not forwarded to another route, or to a group without a local member", async () => {
   await withCluster({}, async (_server, port) => {
     const first = await joinMesh(port);
     const second = await joinMesh(port);
@@ -291,7 +291,7 @@ Deno.test("what comes by a route goes to no other, and to no group that has no m
   });
 });
 
-Deno.test("the subject that clients are to see travels behind the reply subject, both ways", async () => {
+Deno.test("the shown subject travels after the reply subject, in both directions", async () => {
   await withCluster({}, async (server, port) => {
     const { peer } = await joinMesh(port);
     await peer.ask("RS+ $G there\r\n");

@@ -1,8 +1,8 @@
-/** What was written to a peer that may not have got it: kept until it has. Places count from the beginning of the stream. */
+/** The bytes that were sent to a peer and are not confirmed yet. Positions count from the start of the stream. */
 import { copyBytes } from "../../../protocol/bytes.ts";
 import type { Slabs } from "../output/mod.ts";
 
-/** More than systems hold for one connection. */
+/** This exceeds the socket buffers of one connection. */
 const MAX_KEPT = 32 * 1024 * 1024;
 
 interface Piece {
@@ -12,7 +12,7 @@ interface Piece {
 }
 
 export class SentBytes {
-  /** Where what was written ends. */
+  /** The position after the last byte written. */
   end = 0;
   readonly #slabs: Slabs;
   readonly #pieces: Piece[] = [];
@@ -21,7 +21,7 @@ export class SentBytes {
     this.#slabs = slabs;
   }
 
-  /** The first place from which on everything is here. */
+  /** The first position that is still kept. */
   get start(): number {
     return this.#pieces[0]?.start ?? this.end;
   }
@@ -36,19 +36,19 @@ export class SentBytes {
     this.end += bytes.length;
   }
 
-  /** A part of what was written from `place` on; `undefined` when there is nothing. */
+  /** Returns some of the bytes from `place` on, or `undefined` if there are none. */
   from(place: number): Uint8Array | undefined {
     if (place >= this.end) return undefined;
     const { slab, start, length } = this.#pieces.findLast((piece) => piece.start <= place)!;
     return slab.subarray(place - start, length);
   }
 
-  /** What is before `place` is not needed any more. */
+  /** Discards the bytes before `place`. */
   forget(place: number): void {
     while (this.#pieces.length > 0 && this.#firstEnd() <= place) this.#drop();
   }
 
-  /** Forgets the oldest before `place` when too much is kept. */
+  /** Discards the oldest bytes before `place` if too many are kept. */
   limit(place: number): void {
     while (this.end - this.start > MAX_KEPT && this.#firstEnd() <= place) this.#drop();
   }

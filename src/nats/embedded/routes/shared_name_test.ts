@@ -1,4 +1,4 @@
-/** Servers that all have one route, whose name stands for all of them: a headless service, an alias of containers. */
+/** Servers that share one route whose name resolves to all of them, such as a headless service or a container alias. */
 import assert from "node:assert/strict";
 import { MemoryNetwork } from "../../../../tests/support/memory_network.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
@@ -18,7 +18,7 @@ class Service {
   readonly dials: string[] = [];
   readonly #servers = new Set<NatsServer>();
 
-  /** From now on the name stands for these hosts. */
+  /** Makes the name resolve to these hosts. */
   lists(...hosts: number[]): void {
     this.memory.names.set("nats", hosts.map((host) => `10.0.0.${host}`));
   }
@@ -34,7 +34,7 @@ class Service {
     return server;
   }
 
-  /** It is gone, with its address. */
+  /** Stops the server and removes its address. */
   async stop(server: NatsServer): Promise<void> {
     this.#servers.delete(server);
     const closing = server.close();
@@ -46,7 +46,7 @@ class Service {
     for (const server of [...this.#servers]) await this.stop(server);
   }
 
-  /** Waits until everybody has one route to everybody else. */
+  /** Waits until every server has one route to every other. */
   async meshed(within: number): Promise<void> {
     const isWhole = () =>
       [...this.#servers].every((server) => {
@@ -73,12 +73,12 @@ class Service {
   }
 }
 
-Deno.test("servers that start together find each other by the one name that all of them have", async () => {
+Deno.test("servers that start together find each other through one shared name", async () => {
   const service = new Service();
   service.lists(1, 2, 3);
   for (const host of [1, 2, 3]) await service.start(host);
   await service.meshed(5_000);
-  // Who was dialed by another one before is dialed once to learn that it is the same.
+  // A server that has dialed in is dialed once, to learn that it is the same.
   await service.clock.advance(MINUTE);
   service.dials.length = 0;
   await service.clock.advance(10 * MINUTE);
@@ -87,7 +87,7 @@ Deno.test("servers that start together find each other by the one name that all 
   await service.end();
 });
 
-Deno.test("a name that first stands for nobody, then for this server alone, is asked again", async () => {
+Deno.test("a name that resolves to nothing, and then only to this server, is resolved again", async () => {
   const service = new Service();
   service.lists();
   await service.start(1);
@@ -96,13 +96,13 @@ Deno.test("a name that first stands for nobody, then for this server alone, is a
   service.lists(1);
   await service.clock.advance(5_000);
   service.lists(1, 2);
-  // The second one hears of itself only.
+  // The second server resolves only itself.
   await service.start(2);
   await service.meshed(31_000);
   await service.end();
 });
 
-Deno.test("two groups that were told of themselves only become one mesh", async () => {
+Deno.test("two groups that at first resolved only themselves become one mesh", async () => {
   const service = new Service();
   for (const group of [[1, 2], [3, 4]]) {
     service.lists(...group);
@@ -114,7 +114,7 @@ Deno.test("two groups that were told of themselves only become one mesh", async 
   await service.end();
 });
 
-Deno.test("a server that was removed and still stands among the routes is told of once an hour", async () => {
+Deno.test("a removed server that is still a configured route is logged once an hour", async () => {
   const service = new Service();
   service.lists(1, 2);
   const [, gone] = [await service.start(1), await service.start(2)];
