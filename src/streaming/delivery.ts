@@ -5,11 +5,10 @@
 import type { Millis, Sequence } from "../protocol/units.ts";
 import { keepDelivered } from "./consumer_records.ts";
 import { type Context, DELIVERY_BATCH } from "./context.ts";
-import { keepsNeeded } from "./needs.ts";
-import { askIfRoom, forgetRedeliveries, release } from "./pending.ts";
+import { askIfRoom, forgetRedeliveries, release, reportDone } from "./pending.ts";
 import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 import { releaseBefore } from "./removed_messages.ts";
-import { consumerIndexOf } from "./selection.ts";
+import { consumerIndexOf, selectionOf } from "./selection.ts";
 import type { Channel, Consumer, QueueGroup, Subscription } from "./state.ts";
 import { ackWait, armAtMost, FIRST_RETRY, isFull, isShared, noteDeadline } from "./subscription.ts";
 
@@ -160,8 +159,18 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   let holder: Subscription | undefined = subscription;
   if (!subscription.pending.has(sequence) && group !== undefined) holder = holderOf(group, sequence);
   subscription.retryAfter = FIRST_RETRY;
-  if (holder === undefined) return askIfRoom(context, subscription);
+  if (holder === undefined) {
+    if (isExhaustedWork(subscription, sequence)) reportDone(context, subscription, sequence);
+    return askIfRoom(context, subscription);
+  }
   forgetRedeliveries(context, holder, sequence);
   release(context, holder, sequence);
-  if (keepsNeeded(holder.channel)) context.emit({ kind: "done with", channel: holder.channel, sequence });
+  reportDone(context, holder, sequence);
+}
+
+/** Whether this consumer left the message in its work queue after `max_deliver`. A late ack still completes it. */
+function isExhaustedWork({ channel: { stream }, consumer }: Subscription, sequence: Sequence): boolean {
+  if (consumer === undefined || stream!.config.retention !== "workqueue" || !stream!.spared.has(sequence)) return false;
+  const subject = stream!.index!.subjectAt(sequence);
+  return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
 }

@@ -15,7 +15,7 @@ import { keepDelivered } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { repeatWait } from "./delivery_limits.ts";
 import { isLeft } from "./holes.ts";
-import { keepsNeeded } from "./needs.ts";
+import { reportDone } from "./pending.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 import { countUp, offerQueued } from "./redelivery.ts";
 import { filtersOf, isForNone, selectionOf } from "./selection.ts";
@@ -88,7 +88,7 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
   if (dispatch.quota > 0) dispatch.quota--;
   if (consumer.config.ack_policy === "none") {
     dispatch.hasUnrecordedCursor = true;
-    if (keepsNeeded(outlet.channel)) context.emit({ kind: "done with", channel: outlet.channel, sequence });
+    reportDone(context, outlet, sequence);
     return;
   }
   if (outlet.pending.size === 0) {

@@ -2,6 +2,7 @@
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { isCounted, repeatsOf } from "./delivery_limits.ts";
+import { keepsNeeded } from "./needs.ts";
 import type { Subscription } from "./state.ts";
 import { isFull, isShared } from "./subscription.ts";
 
@@ -29,6 +30,11 @@ export function release(context: Context, subscription: Subscription, sequence: 
   askIfRoom(context, subscription);
   // Even without further messages: the pass ends the no-wait pulls that `max_ack_pending` has kept waiting.
   if (consumer !== undefined) context.askDispatch(consumer);
+}
+
+/** Tells work-queue and interest retention that a message was acknowledged. A direct consumer only reads. */
+export function reportDone(context: Context, { channel, consumer }: Subscription, sequence: Sequence): void {
+  if (keepsNeeded(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
 }
 
 /** Asks for a delivery round if the subscription has room and its channel has messages after its position. */

@@ -67,3 +67,24 @@ test("pausing and resuming each publish one advisory", async (connection) => {
   await consumers.resume("paused", "c");
   assert.deepEqual(advisories.map(({ paused }) => paused), [true, false]);
 });
+
+test("an ack removes a work queue's message even after max_deliver", async (connection) => {
+  const { streams, consumers } = await jetstreamManager(connection);
+  await streams.add({ name: "jobs", subjects: ["jobs.*"], retention: RetentionPolicy.Workqueue });
+  const next = async (name: string) => (await (await jetstream(connection).consumers.get("jobs", name)).next())!;
+  const remaining = async () => (await streams.info("jobs")).state.messages;
+  await consumers.add("jobs", { durable_name: "first", max_deliver: 1, ...explicit });
+  const ackSubjects: string[] = [];
+  for (let i = 0; i < 2; i++) {
+    await jetstream(connection).publish("jobs.x");
+    ackSubjects.push((await next("first") as unknown as { msg: { reply: string } }).msg.reply);
+    await connection.request(ackSubjects[i]!, "-NAK", { timeout: 60_000 });
+  }
+  assert.equal(await remaining(), 2);
+  await connection.request(ackSubjects[0]!, "+ACK", { timeout: 60_000 });
+  assert.equal(await remaining(), 1);
+  await consumers.delete("jobs", "first");
+  await consumers.add("jobs", { durable_name: "second", ...explicit });
+  assert.ok(await (await next("second")).ackAck({ timeout: 60_000 }));
+  assert.equal(await remaining(), 0);
+});

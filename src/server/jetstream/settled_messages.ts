@@ -1,4 +1,4 @@
-/** Has those messages removed that no consumer needs any more, where a stream keeps no others. */
+/** Work-queue and interest retention. Only the leader tracks acks, so it proposes the deletions. */
 import { AtTurnEnd } from "../../ports/clock.ts";
 import { NotAgreed } from "../../ports/journal.ts";
 import type { Operation } from "../../protocol/operations.ts";
@@ -8,13 +8,15 @@ import { type Channel, keepsNeeded, unneeded } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import type { StreamParts } from "./streams.ts";
 
-/** Messages that one operation names. */
+/** The most messages that one operation deletes. */
 const AT_ONCE = 100_000;
 
 interface Settled {
-  /** Consumers have done with these; `undefined`: all have to be looked at. */
-  done: Set<Sequence> | undefined;
-  /** Delivered as often as may be, and in nobody's hands. */
+  /** Messages that a consumer has acknowledged, or is no longer interested in. */
+  readonly done: Set<Sequence>;
+  /** Every message of the stream must be checked. */
+  checksAll: boolean;
+  /** Messages that reached `max_deliver`. They stay in the stream. */
   readonly spared: Set<Sequence>;
 }
 
@@ -22,27 +24,27 @@ export class SettledMessages {
   readonly #parts: StreamParts;
   readonly #round: AtTurnEnd;
   #settled = new Map<Channel, Settled>();
-  #underWay: Promise<void> | undefined;
+  #inFlight: Promise<void> | undefined;
 
   constructor(parts: StreamParts) {
     this.#parts = parts;
     this.#round = new AtTurnEnd(parts.clock, () => void this.flush());
   }
 
-  /** A consumer has done with the message. */
+  /** A consumer no longer needs the message. */
   done(channel: Channel, sequence: Sequence): void {
-    this.#of(channel)?.done?.add(sequence);
+    this.#of(channel)?.done.add(sequence);
   }
 
-  /** The message stays, though no consumer gets it any more. */
+  /** The message reached `max_deliver`. It stays, although its consumer has passed it. */
   spare(channel: Channel, sequence: Sequence): void {
     this.#of(channel)?.spared.add(sequence);
   }
 
-  /** Any message may have become superfluous: a consumer has gone, or this server begins to lead. */
+  /** Any message may have become removable: a consumer was deleted, or this server became leader. */
   lookAtAll(channel: Channel): void {
     const settled = this.#of(channel);
-    if (settled !== undefined) settled.done = undefined;
+    if (settled !== undefined) settled.checksAll = true;
   }
 
   close(): void {
@@ -50,29 +52,30 @@ export class SettledMessages {
     this.#round.cancel();
   }
 
-  /** Done when what was settled before is agreed upon. */
+  /** Resolves when all deletions collected so far are committed. */
   async flush(): Promise<void> {
-    while (this.#underWay !== undefined) await this.#underWay;
+    while (this.#inFlight !== undefined) await this.#inFlight;
     if (this.#settled.size === 0) return;
     const settled = this.#settled;
     this.#settled = new Map();
-    this.#underWay = this.#commit([...settled].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
-    await this.#underWay;
-    this.#underWay = undefined;
+    this.#inFlight = this.#commit([...settled].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
+    await this.#inFlight;
+    this.#inFlight = undefined;
   }
 
   async #commit(operations: readonly Operation[]): Promise<void> {
     if (operations.length === 0) return;
-    // The next leader looks at all of them.
+    // If the commit fails, the next leader checks every message.
     await commit(this.#parts, operations).catch((error: unknown) => {
       if (!(error instanceof NotAgreed)) throw error;
     });
   }
 
-  #operationsOf(channel: Channel, { done, spared }: Settled): Operation[] {
+  #operationsOf(channel: Channel, settled: Settled): Operation[] {
+    const { spared } = settled;
     const { name, incarnation, stream } = channel;
     if (this.#parts.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
-    const gone = unneeded(channel, done).filter((sequence) => !spared.has(sequence));
+    const gone = removable(channel, settled);
     const operations: Operation[] = [];
     const base = { kind: "settle messages", channel: name, incarnation } as const;
     if (spared.size > 0) {
@@ -91,8 +94,20 @@ export class SettledMessages {
   #of(channel: Channel): Settled | undefined {
     if (!keepsNeeded(channel)) return undefined;
     let settled = this.#settled.get(channel);
-    if (settled === undefined) this.#settled.set(channel, settled = { done: new Set(), spared: new Set() });
+    if (settled === undefined) {
+      this.#settled.set(channel, settled = { done: new Set(), checksAll: false, spared: new Set() });
+    }
     this.#round.schedule();
     return settled;
   }
+}
+
+/** Returns the messages to delete, ascending. */
+function removable(channel: Channel, { done, checksAll, spared }: Settled): Sequence[] {
+  const { config, index } = channel.stream!;
+  const check = (candidates?: Set<Sequence>) => unneeded(channel, candidates).filter((each) => !spared.has(each));
+  if (config.retention !== "workqueue") return check(checksAll ? undefined : done);
+  // In a work queue an ack is final, even if the message once reached `max_deliver` or the consumer's filter has changed.
+  const acknowledged = [...done].filter((sequence) => index!.has(sequence));
+  return (checksAll ? [...new Set([...acknowledged, ...check()])] : acknowledged).sort((a, b) => a - b);
 }
