@@ -216,7 +216,8 @@ class Generator {
 
   #consumerUpdate(): Fields {
     return this.#choose<Fields>([
-      [3, () => ({ filter_subject: null, filter_subjects: null, ...this.#maybe(0.8, this.#filters()) })],
+      // An update always sets a filter, because nats-server stops notifying a consumer whose filter is removed.
+      [3, () => ({ filter_subject: null, filter_subjects: null, ...this.#filters() })],
       [3, () => ({ max_ack_pending: this.#random.pick([-1, 1, 2, 5]) })],
       [2, () => ({ max_deliver: this.#random.pick([-1, 1, 2, 4]) })],
       [1, () => ({ description: "changed" })],

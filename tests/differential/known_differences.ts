@@ -100,29 +100,44 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
     name: "nats-server finds no last message for > if the last sequence was skipped",
     matches: ({ step, path, oracle }) =>
       "fields" in step && step.fields.last_by_subj === ">" && path.startsWith("received.") &&
-      (at(oracle, "stream.state.deleted") as number[] | undefined)?.at(-1) === at(oracle, "stream.state.last_seq"),
+      isLastDeleted(oracle),
   },
   {
-    name: "nats-server stops notifying a consumer whose filter was removed",
+    name: "nats-server does not wake a consumer that a purge unblocks",
     diverges: true,
     matches: (sighting) => {
       const consumer = consumerField(sighting);
-      const isUnfiltered = at(consumer?.oracle, "config.filter_subject") === undefined &&
-        at(consumer?.oracle, "config.filter_subjects") === undefined;
-      return consumer !== undefined && isUnfiltered && isUnderserved(sighting) &&
-        happened(sighting, changesFilter(consumer.name));
+      return consumer?.field === "delivered.consumer_seq" && !isGreater(sighting) && purges(sighting.step) &&
+        Number(at(consumer.oracle, "config.max_ack_pending")) < 1000;
     },
   },
   {
-    name: "a purge on nats-server neither wakes a consumer that it unblocks nor keeps queued redeliveries",
+    name: "a purge on nats-server drops the queued redeliveries of messages that stay",
     diverges: true,
     matches: (sighting) => {
-      const consumer = consumerField(sighting);
-      if (consumer?.field !== "delivered.consumer_seq" || isGreater(sighting)) return false;
-      const wasBlocked = purges(sighting.step) && Number(at(consumer.oracle, "config.max_ack_pending")) < 1000;
+      const isRedelivered =
+        ["delivered.consumer_seq", "num_redelivered"].includes(consumerField(sighting)?.field ?? "") ||
+        sighting.path.endsWith(".ack.deliveries");
       const nak = sighting.before.findIndex(naks);
-      return wasBlocked || (nak >= 0 && sighting.before.slice(nak).some(purges));
+      return isRedelivered && !isGreater(sighting) && nak >= 0 &&
+        [...sighting.before.slice(nak), sighting.step].some(purges);
     },
+  },
+  {
+    name: "a purge of one of a consumer's filters makes nats-server skip the messages of its other filters",
+    diverges: true,
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "num_pending" && !isGreater(sighting) && purges(sighting.step) &&
+        at(consumer.oracle, "config.filter_subjects.1") !== undefined;
+    },
+  },
+  {
+    name: "deliver policy last delivers nothing on nats-server if the last sequence is deleted",
+    diverges: true,
+    matches: ({ step, path, oracle }) =>
+      step.kind === "create consumer" && step.fields.deliver_policy === "last" && path.startsWith("consumers.") &&
+      isLastDeleted(oracle),
   },
   {
     name: "a filtered purge on nats-server raises the ack floor past unacknowledged deliveries",
@@ -189,6 +204,21 @@ const CHOICES: readonly KnownDifference[] = [
       consumerField(sighting)?.field === "num_redelivered" && isGreater(sighting) && mayHaveExhausted(sighting),
   },
   {
+    name:
+      "the removal of a message that reached max_deliver, or that a new filter excludes, does not count as ack activity",
+    matches: (sighting) => {
+      const consumer = consumerField(sighting);
+      return consumer?.field === "ack_floor.last_active" &&
+        (mayHaveExhausted(sighting) || happened(sighting, changesFilter(consumer.name)));
+    },
+  },
+  {
+    name: "a pause also ends the no-wait pulls that max_ack_pending holds",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.step.kind === "pause" && consumerField(sighting)?.field === "num_waiting" && isGreater(sighting),
+  },
+  {
     name: "a NAK of the last permitted delivery ends the message at once, not at the next pull",
     diverges: true,
     matches: (sighting) => {
@@ -215,6 +245,11 @@ function isGreater({ expected, actual }: Sighting): boolean {
 function publishReplies({ step, path, oracle, ours }: Sighting): (Json | undefined)[] {
   const [reply] = /^received\.reply\.\d+/.exec(path) ?? [];
   return step.kind === "publish" && reply !== undefined ? [at(oracle, reply), at(ours, reply)] : [];
+}
+
+function isLastDeleted(observation: Json): boolean {
+  const deleted = at(observation, "stream.state.deleted") as number[] | undefined;
+  return deleted?.at(-1) === at(observation, "stream.state.last_seq");
 }
 
 function isPendingCount(sighting: Sighting): boolean {

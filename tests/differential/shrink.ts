@@ -36,6 +36,7 @@ export async function shrink(
 const ESSENTIAL = ["subjects", "ack_wait", "ack_policy"];
 
 function simplerSteps(step: Step): Step[] {
+  if (step.kind === "update consumer") return [];
   if ("fields" in step) return withOneFieldLess(step.fields).map((fields) => ({ ...step, fields }));
   if (step.kind === "ack") return step.back > 0 ? [{ ...step, back: 0 }, { ...step, back: step.back - 1 }] : [];
   if (step.kind !== "publish") return [];
