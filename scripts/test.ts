@@ -1,36 +1,78 @@
 /**
- * Runs the tests: `deno run -A scripts/test.ts <quick|all|long> [options of deno test]`. The unit tests of one folder become
- * one module, because starting a runtime for each of some two hundred files takes longer than what most of them do.
+ * Runs a suite of tests: `deno run -A scripts/test.ts <quick|all|long|ci> [options of deno test]`. The unit tests of a
+ * folder are imported into one module, because starting a runtime for each file takes longer than most of the tests.
  */
 const root = decodeURIComponent(new URL("..", import.meta.url).pathname);
 
-/** Where unit tests are. */
-const units = ["src", "scripts", "tests/support"];
+const UNIT_FOLDERS = ["src", "scripts", "tests/support", "tests/differential"];
+const INTEGRATION_FOLDERS = ["tests/simulation", "tests/scenarios"];
 
-interface Series {
-  /** Folders whose tests run together. */
-  readonly together: readonly string[];
-  /** Folders and files of tests that are long enough to run apart. */
-  readonly apart: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
+/**
+ * The files that only `test:long` and CI run. To keep `deno task test` under
+ * three minutes on two cores, add a file here if it takes more than about 5 s of CPU time.
+ */
+export const LONG_FILES: readonly string[] = [
+  "tests/interop/nats_splits_test.ts",
+  "tests/interop/status_page_browser_test.ts",
+  "tests/scenarios/administration_test.ts",
+  "tests/scenarios/backup_test.ts",
+  "tests/scenarios/buckets_cluster_test.ts",
+  "tests/scenarios/cluster_start_test.ts",
+  "tests/scenarios/cluster_test.ts",
+  "tests/scenarios/damaged_cluster_test.ts",
+  "tests/scenarios/dead_letters_test.ts",
+  "tests/scenarios/deployment_test.ts",
+  "tests/scenarios/docs_test.ts",
+  "tests/scenarios/emergency_test.ts",
+  "tests/scenarios/fault_tolerance_test.ts",
+  "tests/scenarios/force_members_test.ts",
+  "tests/scenarios/go_cluster_test.ts",
+  "tests/scenarios/leaf_streaming_test.ts",
+  "tests/scenarios/local_cluster_test.ts",
+  "tests/scenarios/lost_log_test.ts",
+  "tests/scenarios/lost_majority_test.ts",
+  "tests/scenarios/mesh_test.ts",
+  "tests/scenarios/nats_connections_test.ts",
+  "tests/scenarios/operators_test.ts",
+  "tests/scenarios/partitioning_test.ts",
+  "tests/scenarios/signals_and_logs_test.ts",
+  "tests/scenarios/three_hosts_test.ts",
+  "tests/scenarios/whole_numbers_test.ts",
+  "tests/simulation/hosts/hosts_test.ts",
+  "tests/simulation/raft_world_test.ts",
+  "tests/simulation/servers/inheritance_test.ts",
+  "tests/simulation/servers/jetstream_worlds_test.ts",
+  "tests/simulation/servers/server_mutants_test.ts",
+  "tests/simulation/servers/worlds_test.ts",
+  "tests/simulation/streams/planted_bugs_test.ts",
+];
+
+export const SUITES = ["quick", "all", "long", "ci"] as const;
+export type Suite = typeof SUITES[number];
+
+/**
+ * Selects a suite's files from those in the test folders. `scales` tells whether a file runs more rounds in the long
+ * series. Invariant: `ci` has each file of `all` and of `long` exactly once.
+ */
+export function filesOf(suite: Suite, files: readonly string[], scales: (file: string) => boolean): string[] {
+  const short = files.filter((file) => !LONG_FILES.includes(file));
+  switch (suite) {
+    case "quick":
+      return short.filter(isUnitTest);
+    case "all":
+      return short;
+    case "long":
+      return [...LONG_FILES, ...short.filter(scales)];
+    case "ci":
+      return [...LONG_FILES, ...short];
+  }
 }
 
-const kinds: Readonly<Record<string, Series>> = {
-  quick: { together: units, apart: [] },
-  all: { together: units, apart: ["tests/simulation", "tests/scenarios"] },
-  long: {
-    together: units,
-    apart: [
-      "tests/simulation/servers/inheritance_test.ts",
-      "tests/scenarios/go_cluster_test.ts",
-      "tests/scenarios/store_kill_test.ts",
-      "tests/interop/nats_splits_test.ts",
-    ],
-    env: { TEST_SERIES: "long" },
-  },
-};
+function isUnitTest(file: string): boolean {
+  return UNIT_FOLDERS.some((folder) => file.startsWith(`${folder}/`));
+}
 
-/** Modules that import all test files of a folder, by their names, which tell the folder. */
+/** Returns one module per folder that imports the folder's test files, by a file name derived from the folder. */
 export function modulesOf(files: readonly string[], url: (file: string) => string): Map<string, string> {
   const modules = new Map<string, string>();
   for (const file of files.toSorted()) {
@@ -40,7 +82,7 @@ export function modulesOf(files: readonly string[], url: (file: string) => strin
   return modules;
 }
 
-/** All test files below a folder, as paths from the root. */
+/** Yields all test files below a folder, as paths from the root. */
 function* testFilesIn(folder: string): Generator<string> {
   for (const { name, isDirectory } of Deno.readDirSync(root + folder)) {
     if (isDirectory) yield* testFilesIn(`${folder}/${name}`);
@@ -49,23 +91,34 @@ function* testFilesIn(folder: string): Generator<string> {
 }
 
 async function main(): Promise<number> {
-  const [kind = "", ...options] = Deno.args;
-  const series = kinds[kind];
-  if (series === undefined) {
-    console.error(`usage: test.ts <${Object.keys(kinds).join("|")}> [options of deno test]`);
+  const [name, ...options] = Deno.args;
+  const suite = SUITES.find((each) => each === name);
+  if (suite === undefined) {
+    console.error(`usage: test.ts <${SUITES.join("|")}> [options of deno test]`);
     return 2;
   }
+  const found = [...UNIT_FOLDERS, ...INTEGRATION_FOLDERS].flatMap((each) => [...testFilesIn(each)]);
+  const files = filesOf(suite, found, (file) => /\/series\.ts";$/m.test(Deno.readTextFileSync(root + file)));
   Deno.mkdirSync(`${root}dist`, { recursive: true });
   const folder = Deno.makeTempDirSync({ dir: `${root}dist`, prefix: "tests-" });
   try {
-    const files = series.together.flatMap((each) => [...testFilesIn(each)]);
-    for (const [name, text] of modulesOf(files, (file) => new URL(`../${file}`, import.meta.url).href)) {
-      Deno.writeTextFileSync(`${folder}/${name}`, text);
-    }
+    const modules = modulesOf(files.filter(isUnitTest), (file) => new URL(`../${file}`, import.meta.url).href);
+    for (const [name, text] of modules) Deno.writeTextFileSync(`${folder}/${name}`, text);
     const { code } = await new Deno.Command(Deno.execPath(), {
-      args: ["test", "-A", "--no-check", "--parallel", ...options, folder, ...series.apart],
-      // Many tests wait for something now and then.
-      env: { DENO_JOBS: `${2 * navigator.hardwareConcurrency}`, ...series.env },
+      args: [
+        "test",
+        "-A",
+        "--no-check",
+        "--parallel",
+        ...options,
+        ...files.filter((file) => !isUnitTest(file)),
+        folder,
+      ],
+      env: {
+        // Many tests spend part of their time waiting for processes.
+        DENO_JOBS: `${2 * navigator.hardwareConcurrency}`,
+        ...(suite === "long" || suite === "ci" ? { TEST_SERIES: "long" } : {}),
+      },
       cwd: root,
     }).spawn().status;
     return code;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { modulesOf } from "./test.ts";
+import { filesOf, LONG_FILES, modulesOf, type Suite } from "./test.ts";
 
 Deno.test("the test files of one folder become one module that is named for it", () => {
   const modules = modulesOf(["src/b/y_test.ts", "src/a_test.ts", "src/b/x_test.ts"], (file) => `file:///${file}`);
@@ -7,4 +7,18 @@ Deno.test("the test files of one folder become one module that is named for it",
     ["src_test.ts", 'import "file:///src/a_test.ts";\n'],
     ["src.b_test.ts", 'import "file:///src/b/x_test.ts";\nimport "file:///src/b/y_test.ts";\n'],
   ]);
+});
+
+Deno.test("CI runs every file once, and the long suite repeats only the files that scale", () => {
+  const [unit, property, scenario] = ["src/a_test.ts", "src/property_test.ts", "tests/scenarios/b_test.ts"];
+  const select = (suite: Suite) =>
+    filesOf(suite, [unit, LONG_FILES[0]!, property, scenario], (file) => file === property);
+  assert.deepEqual(select("quick"), [unit, property]);
+  assert.deepEqual(select("all"), [unit, property, scenario]);
+  assert.deepEqual(select("long"), [...LONG_FILES, property]);
+  assert.deepEqual(select("ci"), [...LONG_FILES, unit, property, scenario]);
+});
+
+Deno.test("every file of the long suite exists", () => {
+  for (const file of LONG_FILES) assert.ok(Deno.statSync(new URL(`../${file}`, import.meta.url)).isFile, file);
 });
