@@ -1,22 +1,21 @@
 /**
- * What listens on every address of this machine: one socket for both versions of IP where the machine lets it take both,
- * otherwise one for each.
+ * Listens on all addresses of the machine: with one dual-stack socket where possible, and otherwise one per IP version.
  */
 import type { Address, Connection, Listener } from "../ports/network.ts";
 
-/** `0.0.0.0` and `::` alike stand for all addresses, of either version. */
+/** Both `0.0.0.0` and `::` mean all addresses of both versions. */
 export function isAnyHost(host: string): boolean {
   return host === "0.0.0.0" || host === "::" || host === "";
 }
 
 let hostsForAny: readonly string[] | undefined;
 
-/** The hosts to listen on for this one. */
+/** Returns the hosts to bind for a configured host. */
 export function listeningHosts(host: string): readonly string[] {
   return isAnyHost(host) ? hostsForAny ??= findHostsForAny() : [host];
 }
 
-/** On some machines a socket of IPv6 takes IPv4 as well, on some it does not, and some have no IPv6. */
+/** An IPv6 socket may or may not accept IPv4, and some machines have no IPv6. */
 function findHostsForAny(): readonly string[] {
   let six: Deno.TcpListener;
   try {
@@ -34,7 +33,7 @@ function findHostsForAny(): readonly string[] {
   }
 }
 
-/** Listens on all that `address` stands for, with one port. `listen` opens a single listener. */
+/** Listens on everything that `address` means, with one port. `listen` opens a single listener. */
 export async function listenEverywhere(
   address: Address,
   listen: (address: Address) => Promise<Listener>,
@@ -56,7 +55,7 @@ export async function listenEverywhere(
 
 interface Given {
   readonly from: Listener;
-  /** Settled. */
+  /** Already settled. */
   readonly accepted: Promise<Connection | undefined>;
 }
 
@@ -64,7 +63,7 @@ interface Given {
 class CommonListener implements Listener {
   readonly address: Address;
   readonly #listeners: readonly Listener[];
-  /** What each listener was asked for and has not given yet. */
+  /** The pending accept of each listener. */
   readonly #next = new Map<Listener, Promise<Given>>();
 
   constructor(address: Address, listeners: readonly Listener[]) {

@@ -10,7 +10,7 @@ const network = systemNetwork();
 const hasSix = Deno.networkInterfaces().some(({ address }) => address === "::1");
 const loopbacks = hasSix ? ["127.0.0.1", "::1"] : ["127.0.0.1"];
 
-/** The peers that a listener sees when somebody connects by each loopback address. */
+/** Returns the peer addresses that a listener sees for a connection to each loopback address. */
 async function peersOf(listener: Listener): Promise<string[]> {
   const peers: string[] = [];
   for (const host of loopbacks) {
@@ -36,7 +36,7 @@ for (const upgradable of [false, true]) {
   });
 }
 
-Deno.test("where one socket does not take both versions, two do on one port", { ignore: !hasSix }, async () => {
+Deno.test("without a dual-stack socket, two sockets share one port", { ignore: !hasSix }, async () => {
   const listener = await listenEverywhere({ host: "0.0.0.0", port: 0 }, (one) => network.listen(one), loopbacks);
   assert.deepEqual(await peersOf(listener), ["127.0.0.1", "127.0.0.1", "::1", "::1"]);
   const taken = listenEverywhere({ host: "::", port: listener.address.port }, (one) => network.listen(one), loopbacks);
@@ -45,7 +45,7 @@ Deno.test("where one socket does not take both versions, two do on one port", { 
   assert.equal(await listener.accept(), undefined);
 });
 
-Deno.test("monitoring is heard on both versions of IP", async () => {
+Deno.test("monitoring listens on both IP versions", async () => {
   const server = await serveHttp({ host: "0.0.0.0", port: 0 }, () => ({ status: 200, headers: {}, body: "here" }));
   assert.equal(server.address.host, "0.0.0.0");
   for (const host of loopbacks) {

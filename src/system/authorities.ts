@@ -1,10 +1,10 @@
 /**
- * The authorities that this machine trusts, a company's own among them. The runtime has a list of its own, which knows none
- * of those, and takes the machine's only where a variable tells it to before it starts.
+ * The system's certificate authorities, including a company's own. The runtime has its own list, and uses the system's
+ * only if an environment variable is set before it starts.
  */
 import { nodeFs } from "./node_modules.ts";
 
-/** Where Linux distributions keep them, in the order in which Go looks. */
+/** The locations on Linux distributions, in the order in which Go searches them. */
 const FILES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -14,7 +14,7 @@ const FILES = [
   "/etc/ssl/cert.pem",
 ];
 
-/** PEM. `undefined`: the runtime's list has to do, as on macOS and Windows, whose own are no files. */
+/** Returns PEM, or `undefined` to use the runtime's list, as on macOS and Windows, whose stores are not files. */
 export function machineAuthorities(): string | undefined {
   const named = Deno.env.get("SSL_CERT_FILE");
   const files = named ? [named] : Deno.build.os === "linux" ? FILES : [];
@@ -22,7 +22,7 @@ export function machineAuthorities(): string | undefined {
     try {
       return nodeFs().readFileSync(file, "utf8");
     } catch {
-      // Another distribution's.
+      // The file belongs to another distribution.
     }
   }
   return undefined;

@@ -3,7 +3,7 @@
 // deno-lint-ignore no-import-prefix
 import bcrypt from "npm:bcryptjs@3.0.3";
 
-/** What the thread is asked. */
+/** A request to the worker thread. */
 export interface BcryptQuestion {
   readonly id: number;
   readonly password: string;
@@ -15,8 +15,8 @@ export interface BcryptAnswer {
   readonly same: boolean;
 }
 
-/** Whether the hash was made from the password. Damaged hashes fit nothing. */
+/** Whether the password matches the hash. A corrupt hash matches nothing. */
 export async function sameAsHash({ password, hash }: BcryptQuestion): Promise<boolean> {
-  // The library knows every prefix but the rare `$2x$`, which the reference treats like the others.
+  // The library knows every prefix except the rare `$2x$`, which the Go server treats like the others.
   return await bcrypt.compare(password, hash.replace(/^\$2x\$/, "$2b$")).catch(() => false);
 }

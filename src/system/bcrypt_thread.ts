@@ -1,4 +1,4 @@
-/** Bcrypt on a thread of its own: one comparison takes a tenth of a second or more, and messages must not wait for it. */
+/** Bcrypt on a worker thread. One comparison takes 100 ms or more, and must not delay messages. */
 import type { PasswordHasher } from "../ports/password_hasher.ts";
 import type { BcryptAnswer, BcryptQuestion } from "./bcrypt.ts";
 
@@ -7,18 +7,18 @@ interface Waiting {
   readonly resolve: (same: boolean) => void;
 }
 
-/** Compares passwords beside this thread. Hold one per process and close it at the end. */
+/** Returns a hasher that uses a worker thread. Keep one per process, and close it at the end. */
 export function systemPasswordHasher(): PasswordHasher {
   return new BcryptThread();
 }
 
-/** Without a thread. */
+/** Compares on the current thread. */
 async function sameAsHash(question: BcryptQuestion): Promise<boolean> {
   const bcrypt = await import("./bcrypt.ts");
   return await bcrypt.sameAsHash(question);
 }
 
-/** Starts its thread when first asked. Where that is not possible, comparisons run here, in slices. */
+/** Starts its worker on first use. If that fails, comparisons run on this thread in slices. */
 class BcryptThread implements PasswordHasher {
   #worker: Worker | undefined;
   #failed = false;

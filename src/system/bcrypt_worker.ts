@@ -1,4 +1,4 @@
-/** The other end of `bcrypt_thread.ts`: answers questions, one after the other. Only ever loaded as a worker. */
+/** The worker of `bcrypt_thread.ts`, which handles one request at a time. */
 import { type BcryptAnswer, type BcryptQuestion, sameAsHash } from "./bcrypt.ts";
 
 const scope = globalThis as unknown as {

@@ -1,6 +1,6 @@
 /** The names in a TLS certificate, in the forms that authorization compares. */
 
-/** Several values where the attribute stands several times. */
+/** A repeated attribute has several values. */
 export type SubjectAttribute = readonly [name: string, value: string | readonly string[]];
 
 /** The attributes of a subject in node's text form, `OU=test\nCN=client`. */

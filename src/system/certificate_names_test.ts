@@ -29,6 +29,6 @@ Deno.test("subjectNames() does not split a quoted value", () => {
   assert.deepEqual(subjectNames('DNS:"evil\\u002c DNS:good", DNS:c').dnsNames, ["evil, DNS:good", "c"]);
 });
 
-Deno.test("subjectNames() of nothing is nothing", () => {
+Deno.test("subjectNames() of an empty text is empty", () => {
   assert.deepEqual(subjectNames(""), { dnsNames: [], emails: [], uris: [] });
 });

@@ -1,4 +1,4 @@
-/** What certificates say of themselves, and whether the runtime can serve with them. */
+/** Parses certificates, and checks whether the runtime can serve TLS with them. */
 import type { Buffer } from "node:buffer";
 import type { KeyObject, X509Certificate } from "node:crypto";
 import type { CertificateFacts, PeerCertificate } from "../ports/network.ts";
@@ -11,7 +11,7 @@ const LOOPBACK = "127.0.0.1";
 /** Shorter RSA keys are refused by the runtime's TLS, on both sides. */
 export const SHORTEST_RSA_KEY = 2_048;
 
-/** Whom one certificate names. */
+/** Returns the names in a certificate. */
 export function peerOf(certificate: X509Certificate): PeerCertificate {
   return {
     subject: distinguishedName(attributesOf(certificate)),
@@ -21,8 +21,8 @@ export function peerOf(certificate: X509Certificate): PeerCertificate {
 }
 
 /**
- * Older runtimes tell a subject only on lines, where a value with a line break looks like two attributes, and no alternative
- * names. They are for messages there: such a runtime lets nobody in by a certificate.
+ * Older runtimes give the subject only as lines, where a value with a line break looks like two attributes, and no
+ * alternative names. There the result is used for messages only, because such a runtime cannot verify clients.
  */
 function attributesOf(certificate: X509Certificate): Iterable<SubjectAttribute> {
   if (!isCurrentRuntime) return attributesOnLines(certificate.subject);
@@ -33,7 +33,7 @@ function publicKeyBytes(key: KeyObject): Buffer {
   return key.export({ type: "spki", format: "der" });
 }
 
-/** The certificates in a PEM text, except what cannot be read. */
+/** Returns the certificates in a PEM text, skipping unreadable ones. */
 export function certificatesIn(pem: string): readonly CertificateFacts[] {
   const facts: CertificateFacts[] = [];
   for (const [part] of pem.matchAll(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)) {
@@ -48,7 +48,7 @@ export function certificatesIn(pem: string): readonly CertificateFacts[] {
   return facts;
 }
 
-/** The version of a certificate: 3, or 1 for what old tools make, which has no extensions. */
+/** Returns the X.509 version: 3, or 1 for a certificate without extensions from an old tool. */
 export function versionOf({ raw }: X509Certificate): number {
   // A sequence in a sequence; its first element has the tag 0xa0 and holds the version, unless that is 1.
   const inner = contentStart(raw, 0);
@@ -62,16 +62,14 @@ function contentStart(der: Uint8Array, at: number): number {
   return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
 }
 
-/**
- * Why TLS cannot begin with a certificate and its key, both PEM; `undefined` when it can. In Go's words where it has some.
- */
+/** Returns why a PEM certificate and key cannot be used for TLS, with Go's text where it has one. */
 export function keyPairFault(certificate: string, key: string): string | undefined {
   let refusal: string;
   try {
     Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key }).close();
     return undefined;
   } catch (error) {
-    // Not about the pair: this machine lets nobody listen here.
+    // The pair is not at fault: this machine does not allow listening here.
     if (error instanceof Deno.errors.AddrNotAvailable || error instanceof Deno.errors.PermissionDenied) {
       return undefined;
     }
@@ -88,7 +86,7 @@ export function keyPairFault(certificate: string, key: string): string | undefin
   if (modulusLength < SHORTEST_RSA_KEY) {
     return `the RSA key has ${modulusLength} bits, and this server needs ${SHORTEST_RSA_KEY}: make a new one`;
   }
-  // The current runtime has another TLS that serves with these.
+  // The current runtime has a second TLS implementation that can use them.
   return isCurrentRuntime && versionOf(shown) === 1 ? undefined : refusal;
 }
 

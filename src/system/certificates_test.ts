@@ -15,13 +15,13 @@ import { certificatesIn, keyPairFault } from "./certificates.ts";
 
 const fault = ({ certificate, key }: Identity) => keyPairFault(certificate, key);
 
-Deno.test("a key and a certificate with which TLS can begin have no fault, whatever clients think of them", () => {
+Deno.test("a usable key and certificate have no fault, whether or not clients would trust them", () => {
   for (const identity of [serverIdentity, clientIdentity, version1Identity, expiredIdentity]) {
     assert.equal(fault(identity), undefined);
   }
 });
 
-Deno.test("what TLS cannot begin with is told apart", () => {
+Deno.test("each reason why a key pair is unusable has its own text", () => {
   const { certificate, key } = serverIdentity;
   assert.equal(fault({ certificate, key: clientIdentity.key }), "tls: private key does not match public key");
   assert.equal(fault({ ...version1Identity, key }), "tls: private key does not match public key");

@@ -4,7 +4,7 @@ import { type Millis, type Nanos, nanosFromMillis } from "../protocol/units.ts";
 import { isCurrentRuntime } from "./runtime_version.ts";
 import { wallTime } from "./wall_time.ts";
 
-/** The longest wait that `setTimeout` takes, in milliseconds; longer ones are waited for in pieces. */
+/** The longest delay of `setTimeout`, in milliseconds. A longer wait takes several timers. */
 const longestTimer = 2 ** 31 - 1;
 
 /** The clock that a running server uses. */
@@ -13,7 +13,7 @@ export function systemClock(): Clock {
   return new SystemClock(isCurrentRuntime ? afterThisTurn : messagePortQueue());
 }
 
-/** Exported for its tests: `soon` is what runs a function at the end of this turn. */
+/** Exported for tests. `soon` runs a function at the end of the current turn. */
 export class SystemClock implements Clock {
   readonly #soon: (run: () => void) => void;
 
@@ -32,7 +32,7 @@ export class SystemClock implements Clock {
   wakeAt(at: Millis, wake: () => void): Cancel {
     if (at <= performance.now()) return this.#wakeSoon(wake);
     let timer: ReturnType<typeof setTimeout> | undefined;
-    // A timer may fire a fraction early, and takes no wait above its limit: both go round again.
+    // A timer may fire slightly early, and its delay is limited. In both cases it is set again.
     const arm = () => {
       const wait = at - performance.now();
       if (wait <= 0) wake();
@@ -61,7 +61,10 @@ function afterThisTurn(run: () => void): void {
   setImmediate(run);
 }
 
-/** As {@link afterThisTurn} by way of a message port. The port is closed whenever nothing waits, so that it keeps no process alive. */
+/**
+ * As {@link afterThisTurn}, using a message port. The port is closed while nothing is queued, so that it does not keep
+ * the process alive.
+ */
 export function messagePortQueue(): (run: () => void) => void {
   let queue: (() => void)[] = [];
   let channel: MessageChannel | undefined;
@@ -71,7 +74,7 @@ export function messagePortQueue(): (run: () => void) => void {
     try {
       while (due.length > 0) due.shift()!();
     } finally {
-      // What is left after an exception, and what was added meanwhile, comes in the next turn.
+      // The functions left after an exception, and those added meanwhile, run in the next turn.
       queue = [...due, ...queue];
       if (queue.length > 0) channel!.port2.postMessage(0);
       else {

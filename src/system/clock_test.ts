@@ -46,7 +46,7 @@ Deno.test("wakeAt() does not wake after its cancel, which may be called twice", 
   assert.equal(woken, 0);
 });
 
-Deno.test("wakeAt() takes waits longer than a timer can", async () => {
+Deno.test("wakeAt() supports waits beyond the limit of one timer", async () => {
   const clock = systemClock();
   let woken = false;
   const cancel = clock.wakeAt(clock.now() + 1e12, () => woken = true);

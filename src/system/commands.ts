@@ -1,4 +1,4 @@
-/** Other programs on this machine. */
+/** Runs other programs. */
 import type { CommandResult, Commands } from "../ports/commands.ts";
 
 /** Of a program's output, this many bytes are kept. */
@@ -24,7 +24,7 @@ function failure(status: Deno.CommandStatus): string {
   return status.signal === null ? `exit status ${status.code}` : `signal: ${status.signal}`;
 }
 
-/** Reads to the end, whatever is kept of it. */
+/** Reads the stream to its end, even beyond the part that is kept. */
 async function textOf(stream: ReadableStream<Uint8Array>): Promise<string> {
   const decoder = new TextDecoder();
   let text = "";

@@ -1,10 +1,10 @@
 /**
- * Questions to the disk that can be given up waiting for. A thread that asks the disk itself is held for as long as that hangs;
- * these calls are made by threads of the C library (aio(7)), and whoever asked waits for them as long as it likes.
+ * Disk calls with a timeout. A thread that calls the disk itself blocks for as long as the disk hangs. These calls run
+ * on threads of the C library (aio(7)), so the caller chooses how long to wait.
  */
 import type { Millis } from "../protocol/units.ts";
 
-/** Where the fields of `struct aiocb` are, as far as they are set here; the same in glibc and musl on 64 bits. */
+/** The offsets of the fields of `struct aiocb` that are set here. They are the same in glibc and musl on 64 bits. */
 const Field = { descriptor: 0, notify: 44, end: 168 } as const;
 /** Values of <signal.h>, <fcntl.h> and <errno.h> on Linux. */
 const SIGEV_NONE = 1, O_DSYNC = 0o10000, EINPROGRESS = 115;
@@ -19,24 +19,24 @@ const SYMBOLS = {
 
 type Library = Deno.DynamicLibrary<typeof SYMBOLS>["symbols"];
 
-/** One wait takes no longer; the next one follows. */
+/** The limit of one wait. A longer wait takes several. */
 const LONGEST_WAIT: Millis = 60_000;
 
-/** What the disk is asked: `sync`: to keep what was written to a file; `write`: to take nothing, as it would take something. */
+/** `sync` flushes a file. `write` writes zero bytes, which blocks whenever a real write would. */
 export type DiskQuestion = "sync" | "write";
 
-/** One question at a time. Its memory belongs to the library while it is under way: it must be kept as long. */
+/** One call at a time. The library uses its memory while it is in flight, so the object must be kept until then. */
 export class DiskCall {
   readonly #library: Library;
   readonly #block = new Uint8Array(Field.end);
   readonly #fields = new DataView(this.#block.buffer);
-  /** A list of this one alone, as `aio_suspend` takes it. */
+  /** A list with this one call, for `aio_suspend`. */
   readonly #list = new Uint8Array(new BigUint64Array([addressOf(this.#block)]).buffer);
-  /** In seconds and nanoseconds. */
+  /** The timeout, in seconds and nanoseconds. */
   readonly #patience = new BigInt64Array(2);
   readonly #patienceBytes = new Uint8Array(this.#patience.buffer);
   #isUnderWay = false;
-  /** The system's number of the error that it ended with, 0 without one. */
+  /** The errno of the finished call; 0 on success. */
   error = 0;
 
   constructor(library: Library) {
@@ -52,7 +52,7 @@ export class DiskCall {
     this.#isUnderWay = true;
   }
 
-  /** Waits up to `limit`, and says whether it is done. */
+  /** Waits up to `limit`, and returns whether the call has finished. */
   isDone(limit: Millis): boolean {
     const end = performance.now() + limit;
     while (this.#isUnderWay) {
@@ -90,12 +90,12 @@ class DiskCalls {
     try {
       return new DiskCalls(Deno.dlopen("libc.so.6", SYMBOLS).symbols);
     } catch {
-      // Another C library.
+      // The C library lacks these functions.
       return undefined;
     }
   }
 
-  /** Waits for an answer up to `limit`; a call that is done then is good until the next one. */
+  /** Starts a call and waits up to `limit`. A finished call stays valid until the next one. */
   ask(descriptor: number, question: DiskQuestion, limit: Millis): DiskCall {
     const call = this.#take();
     call.ask(descriptor, question);
@@ -112,10 +112,10 @@ class DiskCalls {
   }
 }
 
-/** Made when first needed. */
+/** Created on first use. */
 let calls: DiskCalls | undefined | "untried" = "untried";
 
-/** `undefined` where the system, or what this process may do, does not allow them. */
+/** Returns `undefined` if the system or the process's permissions do not allow these calls. */
 export function diskCalls(): DiskCalls | undefined {
   return calls = calls === "untried" ? DiskCalls.open() : calls;
 }

@@ -1,6 +1,6 @@
 /**
- * The stream of encrypted bytes that `node:tls` stands on, and a brake for it: TLS itself takes in whatever its stream
- * has, also while what it has decrypted is not read.
+ * The stream of encrypted bytes under `node:tls`, with backpressure. TLS reads whatever its stream has, even while the
+ * decrypted bytes are not consumed.
  */
 import { Duplex } from "node:stream";
 import type { Connection } from "../ports/network.ts";
@@ -11,18 +11,18 @@ const readSize = 32 * 1024;
 
 export interface EncryptedStream {
   readonly stream: Duplex;
-  /** Takes nothing more from the peer; what is on its way still comes. */
+  /** Stops reading from the peer. A read in flight still completes. */
   hold(): void;
   release(): void;
 }
 
-/** `onEnd` hears when the peer sends no more. */
+/** `onEnd` is called when the peer stops sending. */
 export function encryptedStream(connection: Connection, onEnd: () => void): EncryptedStream {
   if (connection instanceof SocketConnection && connection.untouched) return onSocket(connection, onEnd);
   return onConnection(connection, onEnd);
 }
 
-/** What of a socket's handle stops and starts it below all streams. The name has an underscore but is as old as Node. */
+/** The part of a socket's handle that pauses it below all streams. The property is private, but as old as Node. */
 interface Handle {
   readStop(): void;
   readStart(): void;
@@ -30,7 +30,7 @@ interface Handle {
 
 function onSocket({ socket }: SocketConnection, onEnd: () => void): EncryptedStream {
   socket.once("close", onEnd);
-  // TLS puts its own handle in this place later.
+  // TLS later replaces the handle with its own.
   const handle = (socket as unknown as { _handle: Handle | null })._handle;
   const alive = () => !socket.destroyed;
   return {
@@ -60,7 +60,7 @@ function onConnection(connection: Connection, onEnd: () => void): EncryptedStrea
   });
   const readOnce = () => {
     wanted = false;
-    // The stream keeps what it is given, so each read needs bytes of its own.
+    // The stream keeps its chunks, so each read needs a new buffer.
     const bytes = new Uint8Array(readSize);
     connection.read(bytes).then(
       (count) => {

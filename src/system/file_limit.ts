@@ -1,20 +1,19 @@
 /**
- * How many files and connections this process may have open. Go programs raise what they may by themselves, Deno does so
- * but a compiled binary does not.
+ * The limit on open files and connections. Go programs and Deno raise it themselves, but a compiled binary does not.
  */
 import { openFileLimits } from "./process.ts";
 
 /** `RLIMIT_NOFILE` on Linux. */
 const OPEN_FILES = 7;
 
-/** Raises the soft limit to the hard one where this system lets it; answers what holds then, 0: unknown. */
+/** Raises the soft limit to the hard one if possible. Returns the resulting limit, or 0 if it is unknown. */
 export function raiseFileLimit(): number {
   const { soft, hard } = openFileLimits();
   if (soft === hard || Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return soft;
   try {
     raise();
   } catch {
-    // Another C library: what is left is the limit as it was.
+    // The C library lacks these functions, so the limit stays.
   }
   return openFileLimits().soft;
 }

@@ -1,10 +1,12 @@
 /**
- * An exclusive lock on a file, by flock(2). It goes with the process, however that ends. The reference locks by fcntl(2),
+ * An exclusive file lock by flock(2), which is released however the process ends. The Go server locks by fcntl(2),
  * which flock does not exclude.
  */
 import type { FileLock } from "../ports/files.ts";
 
-/** Takes the lock, making the file when missing; `undefined` when it is held, here or elsewhere. Throws Deno's errors. */
+/**
+ * Takes the lock, creating the file if necessary. Returns `undefined` if any process holds it. Throws Deno's errors.
+ */
 export function lockFile(path: string): FileLock | undefined {
   const file = Deno.openSync(path, { read: true, write: true, create: true });
   try {
@@ -30,8 +32,8 @@ export function lockFile(path: string): FileLock | undefined {
 }
 
 /**
- * Deno before 2.6 can only wait for a lock. The kernel's list says whether there is anything to wait for; what it does
- * not show (another container's lock, another system) is waited for, so that two processes never both go on.
+ * Deno before 2.6 has only a blocking lock. The kernel's list shows whether it would block. A lock that the list does
+ * not show, such as another container's, is waited for, so that two processes never both continue.
  */
 function tryLockWithoutHelp(file: Deno.FsFile): boolean {
   if (listedAsLocked(file.statSync(), kernelLocks())) return false;
@@ -47,7 +49,7 @@ function kernelLocks(): string {
   }
 }
 
-/** Exported for its tests: whether a text in the form of Linux's `/proc/locks` names a held flock on this file. */
+/** Exported for tests. Whether a text in the format of `/proc/locks` shows a held flock on this file. */
 export function listedAsLocked(info: { dev: number; ino: number | null }, locks: string): boolean {
   // `1: FLOCK  ADVISORY  WRITE 4242 fd:01:1835010 0 EOF`; a waiting process has `->` after the number.
   for (const line of locks.split("\n")) {

@@ -42,7 +42,7 @@ Deno.test("lock() is held against other processes and freed when the holder is k
   Deno.removeSync(folder, { recursive: true });
 });
 
-Deno.test("lock() in a missing directory says so", () => {
+Deno.test("lock() reports a missing directory", () => {
   assert.throws(() => systemFiles().lock("/nowhere/at/all/lock"), { name: "FileFailed", code: "not-found" });
 });
 

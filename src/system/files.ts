@@ -17,7 +17,7 @@ import { nodeFs } from "./node_modules.ts";
 import { openFileLimits } from "./process.ts";
 import { SystemDescriptor } from "./system_descriptor.ts";
 
-/** How `node:fs` is asked to open a file. */
+/** Returns the `node:fs` flags for a mode. */
 function openFlags(mode: OpenOptions["mode"]): number {
   const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC } = nodeFs().constants;
   switch (mode) {
@@ -47,7 +47,7 @@ const failures = new Map<string, FileFailure>([
   ["ENFILE", "too-many-open"],
 ]);
 
-/** Is told how long a sync of a file took that went well. */
+/** Receives the duration of each successful fsync. */
 type SyncListener = (took: Millis) => void;
 
 /** The files that a running server uses. */
@@ -95,7 +95,7 @@ class SystemFiles implements Files {
       fs.accessSync(path, fs.constants.W_OK | fs.constants.X_OK);
       return true;
     } catch {
-      // Deno looks at the owner's bits alone: groups and access lists may allow more.
+      // Deno checks only the owner's bits, but groups and access lists may allow more.
     }
     const probe = `${path}/.writable.new`;
     try {
@@ -140,7 +140,7 @@ class SystemFiles implements Files {
         nodeFs().rmdirSync(path);
       } catch (cause) {
         const { code } = cause as { code?: unknown };
-        // Some systems say of a directory with something in it that it exists.
+        // Some systems report EEXIST for a directory that is not empty.
         if (code === "ENOTEMPTY" || code === "EEXIST") return false;
         if (code !== "ENOENT") throw cause;
       }
@@ -184,7 +184,7 @@ class SystemFiles implements Files {
   space(path: string): DiskSpace | undefined {
     try {
       const { bavail, blocks, bfree, bsize } = nodeFs().statfsSync(path);
-      // What is kept for the system's own user is not there for others.
+      // The blocks that are reserved for root do not count.
       return { free: bavail * bsize, size: (blocks - bfree + bavail) * bsize };
     } catch {
       return undefined;
@@ -237,7 +237,7 @@ class SystemFile implements OpenFile {
     if (durably) this.#syncWritten();
   }
 
-  /** As {@link syncNow}; nobody is to take a failure for one of the write. */
+  /** As {@link syncNow}, but a failure must not be mistaken for one of the write. */
   #syncWritten(): void {
     try {
       this.syncNow();
@@ -269,7 +269,7 @@ class SystemFile implements OpenFile {
   }
 
   writeWithin(limit: Millis, bytes: Uint8Array, at: Offset, durably = false): Unanswered | undefined {
-    // The system takes bytes into its memory at once, also for a disk that hangs.
+    // A write goes to the page cache at once, even if the disk hangs.
     if (bytes.length > 0) this.writeAt(bytes, at);
     if (bytes.length > 0 && !durably) return;
     const calls = diskCalls();
@@ -303,7 +303,7 @@ class SystemFile implements OpenFile {
   }
 }
 
-/** `answered` is called once, when the call is done. */
+/** `answered` is called once, when the call has finished. */
 function unanswered(call: DiskCall, answered: () => void): Unanswered {
   let isTold = false;
   return {

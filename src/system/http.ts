@@ -10,25 +10,25 @@ export interface HttpRequest {
   readonly method: string;
   /** Scheme, host and port as the client named them. */
   readonly address?: string;
-  /** The program that asks, as it calls itself. */
+  /** The User-Agent header. */
   readonly agent?: string;
-  /** A header's value; `null` where it is not there. */
+  /** Returns a header's value, or `null` if it is missing. */
   readonly header?: (name: string) => string | null;
-  /** What was sent along; `undefined` where that is more than so many bytes. */
+  /** Returns the body, or `undefined` if it exceeds `most` bytes. */
   readonly text?: (most: number) => Promise<string | undefined>;
 }
 
 export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** Of an answer to HEAD only its length is sent. */
+  /** For a HEAD request only the length is sent. */
   readonly body: string | Uint8Array;
 }
 
 export interface HttpOptions extends Address {
   /** PEM texts; with them the server speaks HTTPS. */
   readonly tls?: { readonly certificate: string; readonly key: string };
-  /** Told about a handler that failed; the client gets a 500 page. */
+  /** Called when a handler throws. The client gets status 500. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -104,7 +104,7 @@ async function textOf({ body }: Request, most: number): Promise<string | undefin
 }
 
 function answer(method: string, { status, headers, body }: HttpResponse): Response {
-  // An empty text would get a content type of its own.
+  // An empty string would get a default content type.
   if (body === "" || status === 204 || status === 304) return new Response(null, { status, headers });
   if (method !== "HEAD") return new Response(body as string | Uint8Array<ArrayBuffer>, { status, headers });
   const length = typeof body === "string" ? new TextEncoder().encode(body).length : body.length;

@@ -16,14 +16,14 @@ async function serving(
   }
 }
 
-/** Sends a request by hand, so that nothing tidies its target. */
+/** Sends a raw request, so that nothing normalizes its target. */
 async function raw(port: number, head: string): Promise<string> {
   const connection = await Deno.connect({ hostname: "127.0.0.1", port });
   await connection.write(new TextEncoder().encode(`${head}\r\nHost: x\r\nConnection: close\r\n\r\n`));
   return await new Response(connection.readable).text();
 }
 
-Deno.test("the handler gets method, path and query and its answer arrives", () =>
+Deno.test("the handler gets method, path and query, and its response arrives", () =>
   serving({}, ({ method, path, query }) => ({
     status: 201,
     headers: { "X-Seen": `${method} ${path} ${query.get("a")}` },
@@ -46,7 +46,7 @@ Deno.test("paths arrive as they were sent", async () => {
   assert.deepEqual(paths, ["//x", "/./x", "/a/../b", "/"]);
 });
 
-Deno.test("HEAD is answered without the body, but with its length", async () => {
+Deno.test("a HEAD response has no body, but its length", async () => {
   for (const body of ["bödy", new Uint8Array(5)]) {
     await serving({}, () => ({ status: 200, headers: {}, body }), async (port) => {
       const answer = await raw(port, "HEAD / HTTP/1.1");
@@ -56,7 +56,7 @@ Deno.test("HEAD is answered without the body, but with its length", async () => 
   }
 });
 
-Deno.test("a handler that fails gives a 500 and the server goes on", async () => {
+Deno.test("a handler that throws yields status 500, and the server continues", async () => {
   const errors: unknown[] = [];
   let calls = 0;
   await serving({ onError: (error) => errors.push(error) }, () => {

@@ -1,27 +1,27 @@
 /**
- * Gives memory back to the system when a busy server has come to rest. The engine collects garbage only while new garbage is
- * made, and the C library keeps what was freed: without this a server stays as large as it was at its busiest. A server that
- * has nothing to do makes a little garbage, too: it would fill the room for young objects, page by page, in some minutes.
+ * Returns memory to the system when a busy server becomes idle. V8 collects garbage only while new garbage is created,
+ * and the C library keeps freed memory, so the process would stay at its peak size. An idle server also creates a
+ * little garbage, which would touch every page of the young generation within minutes.
  */
 import { ownMemory } from "./process.ts";
 
-/** How often the processor time is looked at. */
+/** How often the CPU time is sampled. */
 const INTERVAL = 10_000;
-/** A server that used more of it in an interval, in milliseconds, was busy. */
+/** A server that uses more CPU time than this in one interval is busy. Milliseconds. */
 const BUSY = 500;
 /**
- * Where there is more than there once was by so many bytes it is given back, after so many quiet intervals. Some buffers are
- * kept for a while, so that this goes on, less and less often once it brings nothing.
+ * Memory is returned after some idle intervals if it has grown by this many bytes. Some buffers are kept for a while,
+ * so this repeats, with backoff once it gains nothing.
  */
 const GROWTH = 4 * 1024 * 1024;
 const FIRST_PAUSE = 2, NEXT_PAUSE = 3, LONGEST_PAUSE = 30;
-/** In work that does not end, what was freed is given back every so many intervals: that takes some thousandths of a second. */
+/** Under constant load, freed memory is returned once per this many intervals. That takes a few milliseconds. */
 const TRIM_INTERVAL = 30;
 
-/** How long the engine may take to free what was collected, in milliseconds. */
+/** How long V8 may take to free what it has collected, in milliseconds. */
 const FREEING = 100;
 
-/** From now on, until the answer is called. It takes some hundredths of a second each time. */
+/** Runs until the returned function is called. Each collection takes some tens of milliseconds. */
 export function returnIdleMemory(): () => void {
   const plan = new ReturnPlan();
   let before = 0;
@@ -40,25 +40,27 @@ export function returnIdleMemory(): () => void {
   return () => clearInterval(timer);
 }
 
-/** Of this process since its start, in milliseconds. The module for it is loaded when the start is over. */
+/**
+ * Returns the process's CPU time in milliseconds. The module is loaded after the start, so that it does not slow that.
+ */
 async function processorTime(): Promise<number> {
   const { user, system } = (await import("node:process")).default.cpuUsage();
   return (user + system) / 1_000;
 }
 
-/** When to do it. */
+/** Decides when memory is returned. */
 export class ReturnPlan {
   /** Busy intervals since memory was last returned. */
   #busy = 0;
-  /** The least that was ever left, bytes. */
+  /** The smallest size after a collection, in bytes. */
   #least = -Infinity;
-  /** Quiet intervals until the next time, and from then to the one after it. */
+  /** The idle intervals until the next collection, and between that and the one after. */
   #wait = FIRST_PAUSE;
   #pause = NEXT_PAUSE;
 
   /**
-   * What is to be returned now; `young`: nothing, but the room of young objects is to be used again from its beginning.
-   * `used`: processor time of the interval that ends, in milliseconds; `held`: bytes.
+   * Returns what to do now; `young` only resets the young generation. `used` is the CPU time of the last interval in
+   * milliseconds, and `held` the memory in bytes.
    */
   due(used: number, held: number): "nothing" | "young" | "freed" | "everything" {
     if (used > BUSY || held < this.#least + GROWTH) {
@@ -81,12 +83,12 @@ export class ReturnPlan {
 }
 
 /**
- * Collects all garbage, and has the C library return what it holds; as far as this system lets it. `last-resort`: the engine
- * gives up the pages, too, that it keeps for objects to come, some twenty megabytes.
+ * Collects all garbage and makes the C library release its free memory, as far as the system allows. With
+ * `last-resort`, V8 also releases the pages that it keeps in reserve, about 20 MB.
  */
 export async function returnMemory(flavor: "regular" | "last-resort" = "regular"): Promise<void> {
   await collect({ type: "major", flavor });
-  // The engine frees buffers on a thread of its own.
+  // V8 frees buffers on another thread.
   await new Promise((resolve) => setTimeout(resolve, FREEING));
   trim();
 }
@@ -95,7 +97,7 @@ type Collector = (
   options: { readonly type: "major" | "minor"; readonly flavor?: "regular" | "last-resort" },
 ) => void;
 
-/** The engine's own; another engine may have none. */
+/** V8's collector, if it is exposed. */
 let collector: Collector | undefined;
 
 async function collect(options: Parameters<Collector>[0]): Promise<void> {
@@ -113,7 +115,7 @@ async function exposedCollector(): Promise<Collector> {
   }
 }
 
-/** Has the C library return what was freed. */
+/** Makes the C library release its free memory. */
 function trim(): void {
   if (Deno.build.os !== "linux" || Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return;
   try {
@@ -121,6 +123,6 @@ function trim(): void {
     library.symbols.malloc_trim(0n);
     library.close();
   } catch {
-    // Another C library: memory stays as it is.
+    // The C library lacks this function.
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { returnMemory, ReturnPlan } from "./idle_memory.ts";
 
-/** What the kernel cannot take back from this process, in MB. */
+/** Returns the memory that the kernel cannot reclaim from this process, in MB. */
 function privateMemory(): number {
   const text = Deno.readTextFileSync("/proc/self/smaps_rollup");
   return [...text.matchAll(/^Private_\w+:\s+(\d+)/gm)].reduce((sum, [, size]) => sum + Number(size), 0) / 1024;
@@ -15,11 +15,11 @@ Deno.test("memory goes back to the system", { ignore: Deno.build.os !== "linux" 
   assert.ok(privateMemory() < before - 150, `${before} MB before, ${privateMemory()} MB after`);
 });
 
-Deno.test("memory is returned after some rest where there is more than before, and what was freed now and then in work", () => {
+Deno.test("memory is returned when the server is idle and has grown, and periodically under load", () => {
   const plan = new ReturnPlan();
   const signs = { nothing: "-", young: "y", freed: "f", everything: "x" };
   let held = 60;
-  /** `left`: what there is after each time that memory is returned. */
+  /** `left` is the size after each collection. */
   const run = (used: number, intervals: number, ...left: number[]) =>
     Array.from({ length: intervals }, () => {
       const due = plan.due(used, held * 1024 * 1024);

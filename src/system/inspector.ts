@@ -1,11 +1,11 @@
 /**
- * The runtime takes SIGUSR1, by which operators rotate log files, as a wish for its inspector as well: a port of this
- * machine (9229) on which anybody here may run code in this process. Nothing that the runtime offers prevents that.
+ * Operators send SIGUSR1 to rotate log files, but the runtime also opens its inspector on it: a local port, 9229, on
+ * which any user can run code in this process. The runtime has no option against that.
  */
 const WATCH_MS = 2000;
 const STEP_MS = 5;
 
-/** Closes the inspector whenever it is open, for two seconds from a SIGUSR1 on. Does not keep the process alive. */
+/** Closes the inspector whenever it opens, for two seconds after a SIGUSR1. Does not keep the process alive. */
 export async function keepInspectorShut(): Promise<void> {
   const { default: inspector } = await import("node:inspector");
   const end = performance.now() + WATCH_MS;

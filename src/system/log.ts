@@ -1,4 +1,4 @@
-/** The server's log: lines as the reference writes them, to wherever the operator wants them. */
+/** The server's log: lines in the Go server's format, written to the configured sink. */
 import type { Log } from "../ports/log.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import { PatientSink, tryDiskOf } from "./patient_sink.ts";
@@ -9,20 +9,20 @@ export type Level = "INF" | "DBG" | "WRN" | "ERR" | "FTL" | "TRC";
 /** Where finished lines go: the terminal, a file, syslog. */
 export interface LogSink {
   /**
-   * Takes one line. `stamp` is what precedes the text in a file, e.g. `[4242] 2026/11/22 11:40:32.123456 `; a sink with
-   * its own notion of time and level leaves it away. Never throws.
+   * Writes one line. `stamp` is its prefix in a file, e.g. `[4242] 2026/11/22 11:40:32.123456 `; a sink with its own
+   * time and level omits it. Never throws.
    */
   write(stamp: string, level: Level, text: string): void;
-  /** Opens the destination anew, after the file was moved away; `false` when there is nothing to reopen. */
+  /** Reopens the destination after the file was moved. Returns `false` if there is nothing to reopen. */
   reopen(): boolean;
-  /** Resolves when the last lines are where they belong, or cannot get there. Never rejects. */
+  /** Resolves when the last lines are written, or cannot be. Never rejects. */
   close(): Awaitable<void>;
 }
 
 export interface LogSettings {
   readonly sink: LogSink;
   readonly pid: number;
-  /** Whether lines carry the time; `-T=false` takes it away. */
+  /** Whether lines have a timestamp; `-T=false` turns it off. */
   readonly timestamps: boolean;
   /** Times in UTC instead of the local zone. */
   readonly utc: boolean;
@@ -52,20 +52,20 @@ export class ServerLog {
     });
   }
 
-  /** Takes over changed settings, as after a reload. A replaced sink is closed. */
+  /** Applies changed settings after a reload. A replaced sink is closed. */
   change(settings: Partial<LogSettings>): void {
     const before = this.#settings.sink;
     this.#settings = { ...this.#settings, ...settings };
     if (this.#settings.sink !== before) void before.close();
   }
 
-  /** What SIGUSR1 asks for. */
+  /** Reopens the log file, as SIGUSR1 requests. */
   reopen(): void {
     if (this.#settings.sink.reopen()) this.streaming.notice("File log re-opened");
     else this.streaming.notice("File log re-open ignored, not a file logger");
   }
 
-  /** Resolves when the last lines are out. */
+  /** Resolves when the last lines are written. */
   async close(): Promise<void> {
     await this.#settings.sink.close();
   }
@@ -76,7 +76,7 @@ export class ServerLog {
   }
 }
 
-/** One line whatever names clients gave: none of them ends it, forges another one, or speaks to the terminal. */
+/** Escapes control characters, so that text from a client cannot end a line, forge another, or control the terminal. */
 function printable(text: string): string {
   // deno-lint-ignore no-control-regex
   return text.replace(/[\0-\x08\n-\x1f\x7f-\x9f\u2028\u2029]/g, (control) => {
@@ -84,7 +84,7 @@ function printable(text: string): string {
   });
 }
 
-/** Whether the levels that are off by default are on. Asked for each message: no object is made for that. */
+/** The levels that are off by default. They are read for each message, so reading must not allocate. */
 interface Levels {
   readonly debug: () => boolean;
   readonly trace: () => boolean;
@@ -155,7 +155,7 @@ export function terminalSink(): LogSink {
       try {
         writeAll(encoder.encode(`${stamp}[${shown}] ${text}\n`));
       } catch {
-        // Nobody reads any more; the server goes on.
+        // The reader is gone, and the server continues.
       }
     },
     reopen: () => false,
@@ -164,7 +164,7 @@ export function terminalSink(): LogSink {
   return isFile(STDERR) ? new PatientSink(sink, () => tryDiskOf(() => STDERR)) : sink;
 }
 
-/** Whether standard error, or the like, was sent to a file. */
+/** Whether a descriptor, such as standard error, is redirected to a file. */
 function isFile(descriptor: number): boolean {
   try {
     return Deno.statSync(`/proc/self/fd/${descriptor}`).isFile;

@@ -1,4 +1,4 @@
-/** A log file with an optional size limit: when it grows above, it is renamed with the time and a new one begins. */
+/** A log file with an optional size limit. Above it, the file is renamed with a timestamp and a new one begins. */
 import { type LogSink, timeOfDay } from "./log.ts";
 import { nodeFs } from "./node_modules.ts";
 import { PatientSink, tryDiskOf } from "./patient_sink.ts";
@@ -9,11 +9,14 @@ export interface LogFileOptions {
   readonly path: string;
   /** Bytes above which the file is rotated; 0 for never. */
   readonly sizeLimit: number;
-  /** Stands in the line that begins a rotated file. */
+  /** Appears in the first line after a rotation. */
   readonly pid: number;
 }
 
-/** Opens the log file, made when missing. Throws with the operator's text when that fails, e.g. `error opening file: open x.log: no such file or directory`. */
+/**
+ * Opens or creates the log file. Throws an error for the operator, e.g. `error opening file: open x.log: no such file
+ * or directory`.
+ */
 export function fileSink(options: LogFileOptions): LogSink {
   const file = new LogFile(options);
   return new PatientSink(file, () => tryDiskOf(() => file.systemDescriptor));
@@ -48,7 +51,7 @@ class LogFile implements LogSink {
     try {
       this.#use(openForAppending(this.#path));
     } catch {
-      // The old file is better than none; the line about the reopening shows where it went.
+      // The old file stays in use. The line about the reopening shows where the log went.
     }
     return true;
   }
@@ -58,7 +61,7 @@ class LogFile implements LogSink {
     this.#descriptor = -1;
   }
 
-  /** For calls to the system's library; negative where there is none. */
+  /** The descriptor for calls to the C library; negative if there is none. */
   get systemDescriptor(): number {
     return this.#descriptor < 0 ? -1 : this.#inSystem!.number;
   }
@@ -75,7 +78,7 @@ class LogFile implements LogSink {
     try {
       this.#size += nodeFs().writeSync(this.#descriptor, line);
     } catch {
-      // A full disk takes no lines, and must not take the server down with it.
+      // A full disk must not stop the server.
     }
   }
 
@@ -84,7 +87,7 @@ class LogFile implements LogSink {
     try {
       nodeFs().renameSync(this.#path, backup);
       this.#use(openForAppending(this.#path));
-      // The reference ends this one line so; scripts may look for it.
+      // The Go server ends this one line in this way, and scripts may depend on it.
       this.#append(`${stamp}[INF] Rotated log, backup saved as "${backup}"\r\n`);
     } catch (cause) {
       this.#limit *= 2;
@@ -109,7 +112,7 @@ class LogFile implements LogSink {
   }
 }
 
-/** What the reference says of the system's reasons. */
+/** The Go server's texts for system errors. */
 const reasons = new Map<string, string>([
   ["ENOENT", "no such file or directory"],
   ["EACCES", "permission denied"],
@@ -127,7 +130,7 @@ function openForAppending(path: string): number {
   }
 }
 
-/** Where a rotated file goes: the path with the local time, e.g. `x.log.2026.11.22.11.40.32.123456789`, not taken yet. */
+/** Returns an unused path for a rotated file, with the local time, e.g. `x.log.2026.11.22.11.40.32.123456789`. */
 function backupPath(path: string): string {
   const millis = wallTime();
   const [time, micros] = timeOfDay(false, millis).split(".");

@@ -41,7 +41,7 @@ Deno.test("a log file that cannot be opened gives the operator's text", () => {
   });
 });
 
-Deno.test("reopen() begins the file anew after it was moved away", () =>
+Deno.test("reopen() creates a new file after the old one was moved", () =>
   inFolder((folder) => {
     const path = `${folder}/x.log`;
     const log = logTo(path);

@@ -60,7 +60,7 @@ Deno.test("debug and trace of the two parts are independent, and may change", ()
   assert.deepEqual(sink.lines, ["[42] [DBG] d", "[42] [TRC] STREAM: t"]);
 });
 
-Deno.test("timestamps have the reference's form", () => {
+Deno.test("timestamps have the Go server's format", () => {
   const sink = new ListSink();
   logTo(sink, { timestamps: true }).nats.notice("x");
   assert.match(sink.lines[0]!, /^\[42\] \d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d\.\d{6} \[INF\] x$/);
@@ -100,7 +100,7 @@ Deno.test("a name with control characters neither ends its line nor reaches the 
   assert.deepEqual(sink.lines, [`[42] [ERR] STREAM: ${line}`]);
 });
 
-Deno.test("reopen() of what is not a file says so", () => {
+Deno.test("reopen() reports that the sink is not a file", () => {
   const sink = new ListSink();
   logTo(sink).reopen();
   assert.deepEqual(sink.lines, ["[42] [INF] STREAM: File log re-open ignored, not a file logger"]);

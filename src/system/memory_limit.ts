@@ -1,9 +1,9 @@
-/** How much memory this process may use: what its control groups allow, and no more than the machine has. */
+/** The process's memory limit: the smaller of its control groups' limits and the machine's memory. */
 import { nodeFs } from "./node_modules.ts";
 
 let limit: number | undefined;
 
-/** In bytes; 0 where nobody can tell. */
+/** Returns bytes, or 0 if the limit is unknown. */
 export function memoryLimit(): number {
   return limit ??= leastOf([...groupLimits(), machineMemory()]);
 }
@@ -12,7 +12,7 @@ function groupLimits(): number[] {
   return limitFiles(textOf("/proc/self/cgroup")).map((path) => Number(textOf(path)));
 }
 
-/** Files with the limits of the groups that `/proc/self/cgroup` names, of either version, and of all groups above them. */
+/** Returns the limit files of the groups in `/proc/self/cgroup` and of their ancestors, for cgroup v1 and v2. */
 export function limitFiles(groups: string): string[] {
   return groups.split("\n").flatMap((line) => {
     const [, number, controllers, group] = /^(\d+):([^:]*):(.*)$/.exec(line) ?? [];
@@ -23,19 +23,19 @@ export function limitFiles(groups: string): string[] {
   });
 }
 
-/** A container that sees its own group as the root may still be told the name that others know it by. */
+/** A container that sees its group as the root may still be given the group's path on the host. */
 function upwards(root: string, group: string, file: string): string[] {
   const names = group.split("/").filter((name) => name !== "");
   return [...names, ""].map((_, i) => [root, ...names.slice(0, names.length - i), file].join("/"));
 }
 
-/** The least of those that are numbers above 0; 0 where there is none. */
+/** Returns the smallest positive number, or 0 if there is none. */
 export function leastOf(limits: readonly number[]): number {
   const known = limits.filter((each) => each > 0);
   return known.length === 0 ? 0 : Math.min(...known);
 }
 
-/** 0 where this program may not know. */
+/** Returns 0 without the permission to ask. */
 function machineMemory(): number {
   try {
     return Deno.systemMemoryInfo().total;
@@ -44,7 +44,7 @@ function machineMemory(): number {
   }
 }
 
-/** Empty where there is no such file. */
+/** Returns an empty text if the file is missing. */
 function textOf(path: string): string {
   try {
     return nodeFs().readFileSync(path, "utf8");

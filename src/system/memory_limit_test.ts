@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { leastOf, limitFiles, memoryLimit } from "./memory_limit.ts";
 
-Deno.test("limits of control groups are looked for in the group and above it, in both versions", () => {
+Deno.test("control group limits are looked up in the group and its ancestors, for both versions", () => {
   assert.deepEqual(limitFiles("0::/system.slice/nats.service\n"), [
     "/sys/fs/cgroup/system.slice/nats.service/memory.max",
     "/sys/fs/cgroup/system.slice/memory.max",
@@ -16,7 +16,7 @@ Deno.test("limits of control groups are looked for in the group and above it, in
   assert.deepEqual(limitFiles(""), []);
 });
 
-Deno.test("the least limit counts, and what says none does not", () => {
+Deno.test("the smallest limit applies, and unlimited ones are ignored", () => {
   assert.equal(leastOf([Number("max\n"), Number(""), Number("134217728\n"), 24e9]), 134_217_728);
   assert.equal(leastOf([Number("max")]), 0);
   assert.ok(memoryLimit() > 0 && memoryLimit() <= Deno.systemMemoryInfo().total);

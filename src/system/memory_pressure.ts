@@ -1,19 +1,19 @@
 /**
- * Keeps a server within a small limit. The engine lets tens of megabytes of buffers wait until it collects them, and the C
- * library keeps what was freed: that is as it should be where there is enough.
+ * Keeps a server within a small memory limit. V8 lets tens of megabytes of buffers wait for collection, and the C
+ * library keeps freed memory, which is fine only if there is plenty.
  */
 import { returnMemory } from "./idle_memory.ts";
 import { ownMemory } from "./process.ts";
 
 const MB = 1024 * 1024;
-/** Nothing is done with as much as this. */
+/** With this limit or more, nothing is done. */
 const ENOUGH = 512 * MB;
-/** How often is looked, in milliseconds: a busy server takes a few megabytes meanwhile. */
+/** The interval of the checks in milliseconds. A busy server allocates a few megabytes in that time. */
 const INTERVAL = 100;
-/** The C library gives larger buffers back at once; without this it keeps some of any size. `M_MMAP_THRESHOLD` of <malloc.h>. */
+/** With a fixed `M_MMAP_THRESHOLD` of <malloc.h>, the C library releases larger buffers at once. */
 const MAPPED_BYTES = 128 * 1024, MAPPED_OPTION = -3;
 
-/** From now on, until the answer is called. `limit`: bytes that this process may use; 0: unknown. */
+/** Runs until the returned function is called. `limit` is the memory limit in bytes, or 0 if it is unknown. */
 export function keepWithin(limit: number): () => void {
   if (Deno.build.os !== "linux" || limit === 0 || limit >= ENOUGH) return () => {};
   mapBuffers();
@@ -30,17 +30,17 @@ export function keepWithin(limit: number): () => void {
   return () => clearInterval(timer);
 }
 
-/** When memory is to be given back although there is work. */
+/** Decides when memory is returned under load. */
 export class PressurePlan {
   readonly #limit: number;
-  /** What was in use after the last time. */
+  /** The memory in use after the last collection. */
   #least = 0;
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
-  /** `used`: bytes in use now. What is really needed is not looked through again and again. */
+  /** `used` is in bytes. Memory that is really needed does not trigger one collection after another. */
   isDue(used: number): boolean {
     this.#least = Math.min(this.#least, used);
     return used > 0.6 * this.#limit && used > this.#least + this.#limit / 16;
@@ -58,6 +58,6 @@ function mapBuffers(): void {
     library.symbols.mallopt(MAPPED_OPTION, MAPPED_BYTES);
     library.close();
   } catch {
-    // Another C library.
+    // The C library lacks this function.
   }
 }

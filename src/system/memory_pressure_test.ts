@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { PressurePlan } from "./memory_pressure.ts";
 
-Deno.test("memory is given back beyond three fifths of the limit, and then when there is more again", () => {
+Deno.test("memory is returned above three fifths of the limit, and again after it has grown", () => {
   const plan = new PressurePlan(100);
   assert.deepEqual([20, 60, 61].map((used) => plan.isDue(used)), [false, false, true]);
   plan.returned(58);

@@ -1,7 +1,7 @@
 /**
- * The machine: clock, chance, files, sockets, log, web server, signals; the ports' production implementations.
- * Knows Deno, `node:fs`, `node:tls` and the ports; nothing else names them.
- * Must not know what the server does with any of it.
+ * The production implementations of the ports: clock, randomness, files, sockets, log, web server and signals.
+ * Knows Deno, `node:fs`, `node:tls` and the ports. No other folder uses the runtime's APIs.
+ * Must not know what the server does with them.
  */
 export { keyPairFault } from "./certificates.ts";
 export { systemClock } from "./clock.ts";

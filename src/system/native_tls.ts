@@ -1,4 +1,4 @@
-/** TLS as the client by the runtime's own means: less able than `tls.ts`, but working before Deno 2.9. */
+/** The client side of the runtime's native TLS. It can do less than `tls.ts`, but works before Deno 2.9. */
 import type { Connection, TlsOptions } from "../ports/network.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { needsCurrentRuntime } from "./runtime_version.ts";

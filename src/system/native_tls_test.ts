@@ -54,7 +54,7 @@ Deno.test(
     }),
 );
 
-Deno.test("secureNatively() says of a certificate that is its own authority what to do", () =>
+Deno.test("secureNatively() names the remedy for a certificate that is its own authority", () =>
   pair(async (plainServer, plainClient) => {
     const server = network.secureServer(plainServer, { ...strangerIdentity, timeout: PATIENCE }).catch(() => undefined);
     const options = { authorities: strangerIdentity.certificate, serverName: "localhost", timeout: PATIENCE };
@@ -63,7 +63,7 @@ Deno.test("secureNatively() says of a certificate that is its own authority what
     (await server)?.close();
   }));
 
-Deno.test("secureNatively() says what it cannot do", () =>
+Deno.test("secureNatively() names what it does not support", () =>
   pair(async (_server, client) => {
     await assert.rejects(secureNatively(client, clientIdentity), { code: "ENOTSUP", message: /needs Deno 2\.9/ });
     await assert.rejects(secureNatively(client, { verify: false }), { code: "ENOTSUP" });

@@ -1,6 +1,4 @@
-/**
- * The machine's sockets: Deno's own for plain bytes, with the delay of small packets switched off, and TLS on top of them.
- */
+/** The machine's sockets: Deno's TCP with Nagle's algorithm off, and TLS and WebSocket on top of it. */
 import {
   type Address,
   type Connection,
@@ -37,7 +35,7 @@ export function systemNetwork(): Network {
   };
 }
 
-/** Loaded late: a start without TLS is a third faster. */
+/** TLS is loaded on demand, because a start without it is a third faster. */
 async function secureServer(connection: Connection, options: TlsOptions): Promise<Connection> {
   const secured = await import("./secured_connections.ts");
   return await secured.secureServer(connection, options);
@@ -78,7 +76,7 @@ async function download(
   }
 }
 
-/** All addresses of this machine, loopback included; none where a service manager forbids to ask for them. */
+/** Returns all addresses of this machine, including loopback; none if a service manager forbids the query. */
 export function machineAddresses(): readonly string[] {
   try {
     return Deno.networkInterfaces().map(({ address }) => address);
@@ -126,7 +124,7 @@ async function resolve(host: string, { timeout }: { timeout: Millis }): Promise<
 
 async function dial(address: Address, options: { timeout: Millis }): Promise<Connection> {
   const what = `cannot connect to ${address.host}:${address.port}`;
-  // The system tries for minutes, and each try takes a descriptor.
+  // The system would retry for minutes, and each attempt holds a descriptor.
   const giveUp = new AbortController();
   const connecting = Deno.connect({ hostname: address.host, port: address.port, signal: giveUp.signal });
   try {

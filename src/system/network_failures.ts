@@ -1,4 +1,4 @@
-/** What the runtime's network errors mean in the words of the network port. */
+/** Converts the runtime's network errors to those of the network port. */
 import { NetworkFailed } from "../ports/network.ts";
 import type { Millis } from "../protocol/units.ts";
 
@@ -17,7 +17,7 @@ const codesOfClasses = new Map<string, string>([
   ["TimedOut", "ETIMEDOUT"],
 ]);
 
-/** Wraps what went wrong; `action` says what was tried, e.g. `cannot read`. */
+/** Wraps an error. `action` says what failed, e.g. `cannot read`. */
 export function networkFailure(action: string, cause: unknown): NetworkFailed {
   if (cause instanceof NetworkFailed) return cause;
   const { code, name, message } = cause as { code?: unknown; name?: string; message?: string };

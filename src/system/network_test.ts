@@ -35,7 +35,7 @@ Deno.test("bytes arrive in order, also when they are many", async () => {
   listener.close();
 });
 
-Deno.test("a read that waits answers 0 when the connection is closed here", async () => {
+Deno.test("a pending read returns 0 when the connection is closed locally", async () => {
   const { server, client, listener } = await pair();
   const reading = server.read(new Uint8Array(10));
   server.close();
@@ -47,7 +47,7 @@ Deno.test("a read that waits answers 0 when the connection is closed here", asyn
   listener.close();
 });
 
-Deno.test("accept() answers undefined once the listener is closed", async () => {
+Deno.test("accept() returns undefined once the listener is closed", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const accepting = listener.accept();
   listener.close();
@@ -55,7 +55,7 @@ Deno.test("accept() answers undefined once the listener is closed", async () => 
   assert.equal(await listener.accept(), undefined);
 });
 
-Deno.test("resolve() finds the addresses of a name; an address stands for itself", async () => {
+Deno.test("resolve() returns the addresses of a name, and an address itself", async () => {
   const limit = { timeout: 60_000 };
   const local = await network.resolve("LOCALHOST", limit);
   assert.equal(local.length > 0 && local.every((address) => address === "127.0.0.1" || address === "::1"), true);
@@ -69,7 +69,7 @@ Deno.test("listen() on a port in use is EADDRINUSE", async () => {
   listener.close();
 });
 
-Deno.test("dial() to nobody is ECONNREFUSED", async () => {
+Deno.test("dial() to a closed port is ECONNREFUSED", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   listener.close();
   await assert.rejects(network.dial(listener.address, { timeout: PATIENCE }), {
@@ -104,7 +104,7 @@ Deno.test("addresses() are those that other machines can reach", () => {
   }
 });
 
-Deno.test("a machine that does not tell its addresses has none", () => {
+Deno.test("a machine that does not reveal its addresses has none", () => {
   const { networkInterfaces } = Deno;
   try {
     Deno.networkInterfaces = () => {

@@ -1,20 +1,20 @@
-/** A log in a file whose disk may hang: its lines wait for that in memory, and nobody waits for them. */
+/** A log sink for a file whose disk may stall. Lines are queued in memory meanwhile, so that no caller blocks. */
 import type { Unanswered } from "../ports/files.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 import { diskCalls } from "./disk_calls.ts";
 import type { LogSink } from "./log.ts";
 
-/** So long a line holds the whole process. */
+/** How long one line may block the process. */
 const PATIENCE: Millis = 100;
-/** How often a disk that does not answer is looked at. */
+/** How often a stalled disk is checked. */
 const LOOK_INTERVAL: Millis = 100;
-/** When the log is closed. */
+/** How long closing the log may block. */
 const LAST_PATIENCE: Millis = 1000;
 const LINES_MAX = 10_000;
 
 type Line = Parameters<LogSink["write"]>;
 
-/** Writes nothing to an open file, which takes as long as if it were something. */
+/** Writes zero bytes to an open file, which blocks whenever a real write would. */
 export function tryDiskOf(descriptor: () => number): Unanswered | undefined {
   const calls = diskCalls();
   const known = calls === undefined ? -1 : descriptor();
@@ -27,11 +27,11 @@ export class PatientSink implements LogSink {
   readonly #tryDisk: () => Unanswered | undefined;
   readonly #lines: Line[] = [];
   #lost = 0;
-  /** The file is to be opened anew. */
+  /** Whether the file must be reopened. */
   #isMoved = false;
   #probe: Unanswered | undefined;
 
-  /** `tryDisk`: `undefined` when the disk answers that `inner` writes to. */
+  /** `tryDisk` returns `undefined` if the disk under `inner` responds. */
   constructor(inner: LogSink, tryDisk: () => Unanswered | undefined) {
     this.#inner = inner;
     this.#tryDisk = tryDisk;
@@ -68,7 +68,7 @@ export class PatientSink implements LogSink {
     }, LOOK_INTERVAL));
   }
 
-  /** Writes what waits, if the disk answers within `limit`. */
+  /** Writes the queued lines if the disk responds within `limit`. */
   #goOn(limit: Millis): void {
     if (this.#probe?.isDone(limit) !== true) return;
     this.#probe = undefined;

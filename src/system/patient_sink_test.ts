@@ -25,13 +25,13 @@ class World {
     for (const text of texts) this.sink.write("", "INF", text);
   }
 
-  /** The sink looks at the disk now and then. */
+  /** Waits for the sink's periodic check of the disk. */
   async until(count: number): Promise<void> {
     await eventually(() => this.said.length >= count || undefined, `${count} lines`);
   }
 }
 
-Deno.test("lines wait for a disk that hangs, in order, and only the first one tries it", async () => {
+Deno.test("lines are queued in order while the disk stalls, and only the first one probes it", async () => {
   const world = new World();
   world.say("1");
   world.hangs = true;
@@ -44,7 +44,7 @@ Deno.test("lines wait for a disk that hangs, in order, and only the first one tr
   assert.deepEqual(world.said, ["1", "2", "3", "4", "5", "6"]);
 });
 
-Deno.test("a file that was moved away meanwhile is opened anew afterwards", async () => {
+Deno.test("a file that was moved during a stall is reopened afterwards", async () => {
   const world = new World();
   world.hangs = true;
   world.say("1");
@@ -55,7 +55,7 @@ Deno.test("a file that was moved away meanwhile is opened anew afterwards", asyn
   assert.deepEqual(world.said, ["(a new file)", "1"]);
 });
 
-Deno.test("more lines than a log needs are lost, and it says so", async () => {
+Deno.test("lines beyond the queue's limit are dropped, and the log reports it", async () => {
   const world = new World();
   world.hangs = true;
   for (let i = 0; i < 10_007; i++) world.say("x");
@@ -64,7 +64,7 @@ Deno.test("more lines than a log needs are lost, and it says so", async () => {
   assert.equal(world.said.at(-1), "7 lines are missing here: the disk did not answer");
 });
 
-Deno.test("close() writes what waits, or leaves it where it cannot", () => {
+Deno.test("close() writes the queued lines, or gives up if the disk still stalls", () => {
   const world = new World();
   world.hangs = true;
   world.say("1");

@@ -1,4 +1,4 @@
-/** This process: its arguments, environment, output and end. */
+/** This process: its arguments, environment, standard streams and exit. */
 import { savedText } from "../protocol/saved_text.ts";
 import { memoryLimit } from "./memory_limit.ts";
 import { nodeFs } from "./node_modules.ts";
@@ -22,18 +22,21 @@ export function hostName(): string {
   return Deno.hostname();
 }
 
-/** This machine's name; empty where this program may not ask for it. */
+/** Returns the host name; empty without the permission to ask. */
 export function permittedHostName(): string {
   return Deno.permissions.querySync({ name: "sys", kind: "hostname" }).state === "granted" ? Deno.hostname() : "";
 }
 
-/** The base name of the executable; where Deno runs the sources, the name by which tools look for this server's files. */
+/**
+ * Returns the executable's base name. When Deno runs the sources, returns the name by which tools find this server's
+ * files.
+ */
 export function programName(): string {
   const name = Deno.execPath().split(/[\\/]/).pop()!.replace(/\.exe$/, "");
   return name === "deno" ? "nats-streaming-server" : name;
 }
 
-/** Has Linux call this process by the program's name, by which `pgrep`, `killall` and `top` know servers; others stay Deno's. */
+/** Sets the process name on Linux, by which `pgrep`, `killall` and `top` find the server. Elsewhere it stays Deno's. */
 export function nameProcess(): void {
   if (Deno.build.os !== "linux") return;
   try {
@@ -53,7 +56,7 @@ export function printError(text: string): void {
   writeAll(Deno.stderr, text);
 }
 
-/** Writes all of it to standard output. Throws node's error where the reading end is closed. */
+/** Writes all bytes to standard output. Throws node's error if the reader has closed. */
 export function writeBytes(bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length;) at += nodeFs().writeSync(1, bytes, at);
 }
@@ -63,12 +66,12 @@ export function readInput(into: Uint8Array): number {
   return nodeFs().readSync(0, into);
 }
 
-/** Standard input as it comes, while other things go on. */
+/** Yields standard input as it arrives, without blocking. */
 export function inputPieces(): AsyncIterable<Uint8Array> {
   return Deno.stdin.readable;
 }
 
-/** Asks a question that is answered with yes or no; `undefined` where there is no terminal. */
+/** Asks a yes-or-no question. Returns `undefined` without a terminal. */
 export function confirm(question: string): boolean | undefined {
   return Deno.stdin.isTerminal() && Deno.stdout.isTerminal() ? globalThis.confirm(question) : undefined;
 }
@@ -78,7 +81,7 @@ function writeAll(stream: typeof Deno.stdout, text: string): void {
   try {
     for (let at = 0; at < bytes.length;) at += stream.writeSync(bytes.subarray(at));
   } catch {
-    // Nobody reads any more.
+    // The reader is gone.
   }
 }
 
@@ -87,7 +90,7 @@ export function readText(path: string): string {
   return savedText(Deno.readFileSync(path));
 }
 
-/** Writes a small file anew; `mode`: permission bits before the umask. Throws node's error. */
+/** Creates or replaces a small file. `mode` is the permission bits before the umask. Throws node's error. */
 export function writeText(path: string, text: string, mode = 0o666): void {
   // `writeFileSync` sets the mode afterwards, past the umask.
   const descriptor = nodeFs().openSync(path, "w", mode);
@@ -103,10 +106,7 @@ export function removeFile(path: string): void {
   nodeFs().rmSync(path, { force: true });
 }
 
-/**
- * Tells of errors that were not caught. Each ends the process right after that, and the runtime writes it to standard
- * error.
- */
+/** Reports uncaught errors. The process ends right afterwards, and the runtime writes the error to standard error. */
 export function onUncaught(tell: (error: string) => void): void {
   const textOf = (error: unknown) => error instanceof Error ? error.stack ?? error.message : String(error);
   globalThis.addEventListener("error", ({ error }) => tell(textOf(error)));
@@ -118,14 +118,14 @@ export function exit(code: number): never {
   Deno.exit(code);
 }
 
-/** Open file descriptors and how many there may be; zeros where the system does not say. */
+/** Returns the number of open descriptors and their limit; zeros if unknown. */
 export function openFiles(): { open: number; max: number } {
   const { soft: max } = openFileLimits();
-  // Looking into the folder opens one more.
+  // Reading the directory opens one more.
   return { open: max === 0 ? 0 : [...Deno.readDirSync("/proc/self/fd")].length - 1, max };
 }
 
-/** How many files may be open, and how many the soft limit can be raised to; zeros where the system does not say. */
+/** Returns the soft and the hard limit on open files; zeros if unknown. */
 export function openFileLimits(): { soft: number; hard: number } {
   try {
     const limits = Deno.readTextFileSync("/proc/self/limits");
@@ -141,7 +141,7 @@ export function residentMemory(): number {
   return Deno.memoryUsage().rss;
 }
 
-/** Bytes that this process alone has in memory, its files aside; where the system does not say, all that it has. */
+/** Returns the process's private memory in bytes, without mapped files; the resident size if that is unknown. */
 export function ownMemory(): number {
   try {
     const kilobytes = /^RssAnon:\s+(\d+)/m.exec(nodeFs().readFileSync("/proc/self/status", "utf8"))?.[1];
@@ -151,13 +151,13 @@ export function ownMemory(): number {
   }
 }
 
-/** How long the processor time of one measurement counts, in milliseconds. */
+/** The period over which CPU use is averaged, in milliseconds. */
 const MEASURING_INTERVAL = 1_000;
 let measuredAt = 0;
 let measured = 0;
 let share = 0;
 
-/** Resident bytes, processors, and per cent of one processor since about a second ago. */
+/** Returns the resident bytes, the number of cores, and the CPU use of about the last second in percent of one core. */
 export function resourceUsage(): { memory: number; memoryLimit: number; cores: number; cpu: number } {
   const now = performance.now();
   if (now - measuredAt >= MEASURING_INTERVAL) {
@@ -174,10 +174,7 @@ function cpuMillis(): number {
   return (user + system) / 1_000;
 }
 
-/**
- * The other processes whose program, or the script it runs, has this base name; only where the system lists processes as
- * files.
- */
+/** Returns the ids of other processes whose program or script has this base name. Needs `/proc`. */
 export function processesNamed(name: string): number[] {
   const found: number[] = [];
   for (const entry of nodeFs().readdirSync("/proc")) {
@@ -195,7 +192,7 @@ function programOf(pid: string): string {
   }
 }
 
-/** Ends other processes politely or otherwise: what `-sl` does. Throws node's or Deno's error. */
+/** Sends a signal to another process, for `-sl`. Throws node's or Deno's error. */
 export function sendSignal(
   pid: number,
   signal: "SIGKILL" | "SIGINT" | "SIGTERM" | "SIGHUP" | "SIGUSR1" | "SIGUSR2",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { programName, residentMemory, runtimeVersion } from "./process.ts";
 
-/** In a process of its own: other tests open files in this one. */
+/** This runs in its own process, because other tests open files in this one. */
 Deno.test("openFiles() counts what is open", { ignore: Deno.build.os !== "linux" }, async () => {
   const module = JSON.stringify(new URL("./process.ts", import.meta.url).href);
   const program = `import { openFiles } from ${module};

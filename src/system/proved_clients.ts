@@ -1,10 +1,10 @@
 /**
- * Clients' certificates that a whole handshake has proved, and to which authorities. The runtime has one store of TLS
- * sessions for all ports, and takes whoever resumes one for proved: a client could come in where its authority does not
- * count, or although it was refused before.
+ * The client certificates that a full handshake has verified, per set of authorities. The runtime shares one TLS
+ * session cache among all ports and treats a resumed session as verified. Without this record, a client could enter a
+ * port that does not trust its authority, or one that has refused it before.
  */
 
-/** Certificates that are remembered for one set of authorities; whose is forgotten has to begin anew. */
+/** The limit on certificates per set of authorities. An evicted client needs a full handshake again. */
 const MOST_CERTIFICATES = 65_536;
 /** A reload may bring other authorities. */
 const MOST_AUTHORITIES = 16;
@@ -12,7 +12,7 @@ const MOST_AUTHORITIES = 16;
 export class ProvedClients {
   readonly #byAuthorities = new Map<string, Set<string>>();
 
-  /** A whole handshake has proved the certificate with this fingerprint. */
+  /** Records that a full handshake has verified the certificate with this fingerprint. */
   add(authorities: string, fingerprint: string): void {
     let fingerprints = this.#byAuthorities.get(authorities);
     if (fingerprints === undefined) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ProvedClients } from "./proved_clients.ts";
 
-Deno.test("a certificate is proved to the authorities of its handshake alone; the oldest are forgotten", () => {
+Deno.test("a certificate counts as verified only for the authorities of its handshake, and the oldest are evicted", () => {
   const proved = new ProvedClients();
   proved.add("A", "first");
   assert.deepEqual([proved.has("A", "first"), proved.has("B", "first"), proved.has("A", "second")], [

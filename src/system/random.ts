@@ -1,10 +1,10 @@
-/** Chance from the operating system's secure source. */
+/** Randomness from the operating system's secure source. */
 import type { Random } from "../ports/random.ts";
 
 /** The most bytes that one call of `crypto.getRandomValues` gives. */
 const mostAtOnce = 65536;
 
-/** The source of chance that a running server uses. */
+/** The source of randomness that a running server uses. */
 export function systemRandom(): Random {
   return new SystemRandom();
 }

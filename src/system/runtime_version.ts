@@ -1,4 +1,4 @@
-/** What the runtime's version tells about what works in it. */
+/** The capabilities of the runtime, by its version. */
 
 import { NetworkFailed } from "../ports/network.ts";
 
@@ -16,7 +16,7 @@ export function compareVersions(a: string, b: string): number {
 /** Whether this is Deno 2.9 or later: immediates are fast there, and TLS works on any stream, on both sides. */
 export const isCurrentRuntime = compareVersions(Deno.version.deno, "2.9.0") >= 0;
 
-/** The refusal of what an older runtime cannot do. */
+/** Returns the error for a feature that an older runtime lacks. */
 export function needsCurrentRuntime(what: string): NetworkFailed {
   return new NetworkFailed("ENOTSUP", `${what} needs Deno 2.9 or later; this is Deno ${Deno.version.deno}`);
 }

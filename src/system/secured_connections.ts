@@ -1,4 +1,4 @@
-/** TLS on connections that have carried plain bytes, by whatever the runtime can do for them. */
+/** Starts TLS on an established connection, with the best implementation that the runtime has for it. */
 import type { Connection, TlsOptions } from "../ports/network.ts";
 import { secureNatively } from "./native_tls.ts";
 import { networkFailure, withTimeLimit } from "./network_failures.ts";
@@ -10,7 +10,10 @@ import { SocketConnection } from "./upgradable_listener.ts";
 
 export const secureClient = isCurrentRuntime ? secureAsClient : secureNatively;
 
-/** The runtime's native TLS where it can, which costs a third; client certificates need `node:tls`. */
+/**
+ * Uses the runtime's native TLS where possible, which takes a third of the CPU time. Client certificates need
+ * `node:tls`.
+ */
 export async function secureServer(connection: Connection, options: TlsOptions): Promise<Connection> {
   if (options.verify !== true && !(connection instanceof SocketConnection)) {
     const timeout = options.timeout ?? usualTimeout;
@@ -19,7 +22,7 @@ export async function secureServer(connection: Connection, options: TlsOptions):
     try {
       pair = await withTimeLimit(opening, timeout, "cannot connect to this process");
     } catch (cause) {
-      // No file descriptors are left, or the loopback is closed off. A pair that comes late is closed.
+      // There are no free descriptors, or loopback is blocked. A pair that opens late is closed.
       opening.then(closePair, () => {});
       if (isCurrentRuntime) return await secureAsServer(connection, options);
       void connection.close();

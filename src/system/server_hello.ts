@@ -1,4 +1,6 @@
-/** Reads what a TLS server has chosen out of its ServerHello, which is never encrypted (RFC 5246, RFC 8446 section 4.1.3). */
+/**
+ * Reads the version and cipher suite from a ServerHello, which is never encrypted (RFC 5246, RFC 8446 section 4.1.3).
+ */
 
 /** Protocol version and cipher suite, both in the names that are shown: `TLSv1.3`, `TLS_AES_128_GCM_SHA256`. */
 export interface Choice {
@@ -29,8 +31,8 @@ const SUPPORTED_VERSIONS = 43;
 const SESSION_ID = 5 + 4 + 2 + 32;
 
 /**
- * What the first record from the server tells; empty names for what is unknown or not a ServerHello. `bytes` begins with
- * that record. `undefined`: it is not complete yet.
+ * Parses the server's first record, with which `bytes` begins. Unknown values yield empty names. Returns `undefined` if
+ * the record is incomplete.
  */
 export function serverChoice(bytes: Uint8Array): Choice | undefined {
   const nothing = { version: "", cipher: "" };

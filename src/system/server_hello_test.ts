@@ -22,7 +22,7 @@ function hello(suite: number, versionNow?: number): Uint8Array {
   return Uint8Array.from([22, 3, 3, ...bytes(message.length), ...message]);
 }
 
-Deno.test("serverChoice() finds version and suite of either version, with more behind the record", () => {
+Deno.test("serverChoice() finds the version and suite of TLS 1.2 and 1.3, even if more bytes follow", () => {
   const more = (bytes: Uint8Array) => Uint8Array.from([...bytes, 20, 3, 3, 0, 1, 1]);
   assert.deepEqual(serverChoice(more(hello(0x1302, 0x0304))), {
     version: "TLSv1.3",
@@ -34,7 +34,7 @@ Deno.test("serverChoice() finds version and suite of either version, with more b
   });
 });
 
-Deno.test("serverChoice() waits for the whole record, and names nothing that it does not know", () => {
+Deno.test("serverChoice() waits for the whole record, and leaves unknown values empty", () => {
   const whole = hello(0x1301, 0x0304);
   for (let length = 0; length < whole.length; length++) {
     assert.equal(serverChoice(whole.subarray(0, length)), undefined, String(length));
@@ -45,7 +45,7 @@ Deno.test("serverChoice() waits for the whole record, and names nothing that it 
   assert.deepEqual(serverChoice(Uint8Array.of(22, 3, 3, 0, 1, 1)), nothing, "another message");
 });
 
-Deno.test("serverChoice() takes any bytes", () => {
+Deno.test("serverChoice() handles any bytes", () => {
   const record = fc.uint8Array({ maxLength: 120 }).map((body) =>
     Uint8Array.from([22, 3, 3, 0, body.length, 2, ...body.subarray(1)])
   );

@@ -1,11 +1,11 @@
-/** The signals that a server listens to. */
+/** The signals that a server handles. */
 import { keepInspectorShut } from "./inspector.ts";
 
 export type Signal = "SIGINT" | "SIGTERM" | "SIGHUP" | "SIGUSR1" | "SIGUSR2" | "SIGQUIT";
 
 /**
- * Calls `handler` for each signal until the returned function is called. A signal that this system does not have is left
- * away: Windows knows only some of them.
+ * Calls `handler` for each signal until the returned function is called. Signals that the system lacks, as Windows does
+ * some, are skipped.
  */
 export function onSignals(signals: readonly Signal[], handler: (signal: Signal) => void): () => void {
   const undo: (() => void)[] = [];
@@ -26,20 +26,20 @@ export function onSignals(signals: readonly Signal[], handler: (signal: Signal) 
   };
 }
 
-/** On Windows SIGHUP says that the console is being closed, and a few seconds later the process is gone. */
+/** On Windows, SIGHUP means that the console is closing and the process will end in a few seconds. */
 export function meaningOf(signal: Signal, system: string = Deno.build.os): Signal {
   return system === "windows" && signal === "SIGHUP" ? "SIGTERM" : signal;
 }
 
-/** Why no signal can be sent to another process; `undefined`: it can. */
+/** Returns why a signal cannot be sent to another process, if it cannot. */
 export function obstacleToSending(signal: Signal | "SIGKILL", system: string = Deno.build.os): string | undefined {
-  // Whatever is sent there ends the process at once.
+  // On Windows, any signal kills the process at once.
   if (system !== "windows" || signal === "SIGKILL") return undefined;
   return "Windows has no signals between processes: stop the service, or press Ctrl+C in the server's console; a changed " +
     'configuration takes a restart; "-sl stop=<pid>" ends it at once';
 }
 
-/** Resolves with the first signal that asks this process to end; the next one ends it. */
+/** Resolves at the first signal that asks the process to stop. A second one ends the process. */
 export function interrupted(): Promise<void> {
   return new Promise((resolve) => {
     const ignore = onSignals(["SIGINT", "SIGTERM", "SIGHUP"], () => {

@@ -36,7 +36,7 @@ Deno.test("closing a console on Windows stops the server, and no signal that wou
   assert.equal(obstacleToSending("SIGKILL", "windows"), undefined);
 });
 
-Deno.test("onSignals() leaves away what the system does not have", () => {
+Deno.test("onSignals() skips signals that the system lacks", () => {
   onSignals(["SIGINT", "SIGNONE" as Signal], () => {})();
 });
 

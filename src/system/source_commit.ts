@@ -1,10 +1,10 @@
-/** Which commit the sources are that run: git notes it in a copy of the repository, npm beside what it fetched from one. */
+/** The commit of the running sources, as git records it in a checkout or npm for a package from a repository. */
 import { nodeFs } from "./node_modules.ts";
 
 const COMMIT = /^[0-9a-f]{40}$/;
 const ROOT = new URL("../../", import.meta.url);
 
-/** Of the sources in a folder; the empty text where nobody has noted it. */
+/** Returns the commit of the sources in a folder; empty if it is not recorded. */
 export function sourceCommit(root: URL = ROOT): string {
   if (root.protocol !== "file:") return "";
   const folder = decodeURIComponent(root.pathname).replace(/\/$/, "");
@@ -21,7 +21,7 @@ function textOf(path: string): string {
 
 function checkedOut(folder: string): string {
   const git = `${folder}/.git`;
-  // A further work tree has a file that names its folder, and shares the branches with the first one.
+  // A linked work tree has a file that names its git folder, and shares the branches of the main one.
   const named = /^gitdir: (.*)$/.exec(textOf(git))?.[1];
   const own = named === undefined ? git : placeOf(folder, named);
   const shared = placeOf(own, textOf(`${own}/commondir`) || ".");
@@ -37,7 +37,7 @@ function placeOf(folder: string, path: string): string {
   return path.startsWith("/") ? path : `${folder}/${path}`;
 }
 
-/** npm notes it where a project has the package, but not for packages of the machine (`-g`). */
+/** npm records it for a project's packages, but not for global ones. */
 function installed(folder: string): string {
   const [, packages, name] = /^(.*\/node_modules)\/([^/]+)$/.exec(folder) ?? [];
   const line = textOf(`${packages}/.package-lock.json`).split(`"node_modules/${name}": {`)[1];

@@ -3,7 +3,7 @@ import { sourceCommit } from "./source_commit.ts";
 
 const COMMIT = "0123456789abcdef0123456789abcdef01234567";
 
-/** What is found in a folder with these files, at a place below it. */
+/** Returns the commit that is found at `place` in a folder with these files. */
 function found(files: Readonly<Record<string, string>>, place = ""): string {
   const folder = Deno.makeTempDirSync({ prefix: "source commit-" });
   try {
@@ -17,7 +17,7 @@ function found(files: Readonly<Record<string, string>>, place = ""): string {
   }
 }
 
-Deno.test("the commit is what git has checked out, on a branch or not, and in a further work tree", () => {
+Deno.test("the commit is the one checked out: on a branch, detached, or in a linked work tree", () => {
   const branch = { ".git/HEAD": "ref: refs/heads/main\n" };
   assert.equal(found({ ...branch, ".git/refs/heads/main": `${COMMIT}\n` }), COMMIT);
   assert.equal(found({ ...branch, ".git/packed-refs": `# pack-refs\n${COMMIT} refs/heads/main\n` }), COMMIT);
@@ -42,7 +42,7 @@ Deno.test("a package in a project is of the commit that npm fetched", () => {
   assert.equal(found(lock("file:server.tgz"), "node_modules/server/"), "");
 });
 
-Deno.test("without a note there is none", () => {
+Deno.test("without a record the commit is empty", () => {
   assert.equal(found({}), "");
   assert.equal(found({ ".git/HEAD": "ref: refs/heads/new\n" }), "");
   assert.equal(sourceCommit(new URL("https://example.com/server/")), "");

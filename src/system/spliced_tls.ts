@@ -1,7 +1,7 @@
 /**
- * TLS as the server by the runtime's native code, on a connection that has carried plain bytes: its encrypted bytes go
- * through a {@link TlsPair}. They pass the kernel twice, and still this costs a third of what `node:tls` costs. The
- * runtime offers no client certificates here; those need `tls.ts`.
+ * The server side of the runtime's native TLS on an established connection, whose encrypted bytes go through a {@link
+ * TlsPair}. They pass the kernel twice, and still take a third of the CPU time of `node:tls`. Client certificates are
+ * not available here and need `tls.ts`.
  */
 import type { Address, Connection, TlsInfo } from "../ports/network.ts";
 import { type Choice, serverChoice } from "./server_hello.ts";
@@ -16,15 +16,14 @@ const SMALL_BUFFER = 1_024;
 const LARGE_BUFFER = 262_144;
 const SMALL_READS = 8;
 /**
- * Others have a turn after so many bytes: what is there is read at once, and a flood would keep all other connections
- * waiting.
+ * The copy yields after this many bytes. Available data is read at once, so a flood would block all other connections.
  */
 const YIELD_BYTES = 262_144;
-/** How long what was written before the end may take to get out. */
+/** How long pending output may take at a close. */
 const DRAIN_TIMEOUT: Millis = 1_000;
-/** How long a refusal of TLS itself may take to get out. */
+/** How long a TLS alert may take to be sent. */
 const REFUSAL_TIMEOUT: Millis = 100;
-/** Bytes from the server among which its hello must be. */
+/** The ServerHello must be within this many bytes. */
 const HELLO_LIMIT = 16_384;
 
 const clock = systemClock();
@@ -49,7 +48,7 @@ class Splice {
   choice: Choice = { version: "", cipher: "" };
   readonly #raw: Connection;
   readonly #encrypted: TcpConnection;
-  /** Resolves when the peer has been hung up on. */
+  /** Resolves when the connection to the peer is closed. */
   readonly #done: Promise<void>;
   #setDone: () => void = () => {};
 
@@ -61,7 +60,7 @@ class Splice {
     void this.#inward();
   }
 
-  /** The plain end is closed: waits until everything is with the peer, but not for ever, and hangs up. */
+  /** Called after the plain end has closed. Flushes to the peer for at most `limit`, and disconnects. */
   async end(limit: Millis): Promise<void> {
     const timer = setTimeout(() => this.#hangUp(), limit);
     await this.#done;
@@ -71,10 +70,10 @@ class Splice {
   async #inward(): Promise<void> {
     try {
       await pass(this.#raw, this.#encrypted);
-      // What came before the end is still read.
+      // The bytes before the end of the stream are still read.
       await (this.#encrypted.native as Deno.TcpConn).closeWrite();
     } catch {
-      // Whoever broke off is seen by the other direction, too, but a peer's reset by this one only.
+      // The other direction sees most failures too, but only this one sees a reset by the peer.
       this.#encrypted.close();
     }
   }
@@ -91,11 +90,11 @@ class Splice {
   #hangUp(): void {
     this.#encrypted.close();
     void this.#raw.close();
-    // Older runtimes do not end a write that is under way.
+    // Older runtimes do not cancel a write in flight.
     this.#setDone();
   }
 
-  /** Looks at the first bytes until they tell the choice. */
+  /** Inspects the first bytes until they reveal the version and the suite. */
   #listenForHello(): (bytes: Uint8Array) => boolean {
     let seen = new Uint8Array(0);
     return (bytes) => {
@@ -110,7 +109,9 @@ class Splice {
   }
 }
 
-/** Passes on what comes until the end. `look` sees it as long as it answers true. Rejects when either side breaks. */
+/**
+ * Copies until the end of the stream. `look` sees the bytes as long as it returns true. Rejects if either side fails.
+ */
 async function pass(from: Connection, to: Connection, look?: (bytes: Uint8Array) => boolean): Promise<void> {
   let buffer = new Uint8Array(SMALL_BUFFER);
   let smallReads = 0;

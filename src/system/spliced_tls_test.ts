@@ -10,7 +10,7 @@ import { systemNetwork } from "./network.ts";
 
 const network = systemNetwork();
 
-/** Both ends of a connection that became TLS; `plain` is what the client's end stands on. */
+/** Returns both ends of a TLS connection. `plain` is the connection under the client's end. */
 async function secured(
   run: (ends: { server: Connection; client: Connection; plain: Connection }) => Promise<void>,
 ): Promise<void> {
@@ -43,7 +43,7 @@ Deno.test("spliced TLS: what was written before the end arrives, then the end", 
     await writing;
   }));
 
-Deno.test("spliced TLS: a client that ends its stream is heard to the end", () =>
+Deno.test("spliced TLS: a client that closes its side is read to the end", () =>
   secured(async ({ server, client }) => {
     await client.write(new TextEncoder().encode("last words"));
     client.close();
@@ -53,7 +53,7 @@ Deno.test("spliced TLS: a client that ends its stream is heard to the end", () =
     assert.equal(await server.read(buffer), 0);
   }));
 
-Deno.test("spliced TLS: a read that waits answers 0 when the connection is closed here, and a write fails", () =>
+Deno.test("spliced TLS: after a local close, a pending read returns 0 and a write fails", () =>
   secured(async ({ server, client }) => {
     const reading = server.read(new Uint8Array(1));
     await server.close();
@@ -62,7 +62,7 @@ Deno.test("spliced TLS: a read that waits answers 0 when the connection is close
     assert.equal(await client.read(new Uint8Array(1)), 0);
   }));
 
-Deno.test("spliced TLS: a client that takes nothing cannot hold a closed connection open", () =>
+Deno.test("spliced TLS: a client that does not read cannot keep a closed connection open", () =>
   secured(async ({ server, client }) => {
     const chunk = new Uint8Array(65_536);
     let full = false;
@@ -73,7 +73,7 @@ Deno.test("spliced TLS: a client that takes nothing cannot hold a closed connect
     }
     await server.close();
     const rest = new Uint8Array(1_000_000);
-    // The stream was cut off: at its end there is no goodbye, or a reset.
+    // The stream was cut off, so it ends without close_notify, or with a reset.
     while (await client.read(rest).catch(() => 0) > 0);
   }));
 
@@ -100,14 +100,14 @@ Deno.test("spliced TLS: version and suite are those that the client sees", { ign
   }
 });
 
-Deno.test("openTlsPair() keeps strangers out, and listens for a moment only", async () => {
+Deno.test("openTlsPair() refuses other connections, and listens only briefly", async () => {
   const listenTls = Deno.listenTls;
   let port = 0;
   let stranger: Promise<Deno.TcpConn> | undefined;
   Deno.listenTls = (options) => {
     const listener = listenTls(options);
     port = listener.addr.port;
-    // First in the row.
+    // This connection is first in the accept queue.
     stranger = Deno.connect({ hostname: "127.0.0.1", port });
     return listener;
   };
@@ -137,7 +137,7 @@ Deno.test("a certificate that cannot be used fails the handshake", async () => {
   listener.close();
 });
 
-Deno.test("where the loopback is closed off, node:tls stands in", { ignore: !isCurrentRuntime }, async () => {
+Deno.test("if loopback is blocked, node:tls is used instead", { ignore: !isCurrentRuntime }, async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [accepted, plain] = await Promise.all([
     listener.accept(),

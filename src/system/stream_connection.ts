@@ -1,25 +1,25 @@
-/** A connection on a stream of `node:net` or `node:tls`: their chunks behind the reads and writes of the network port. */
+/** Adapts a stream of `node:net` or `node:tls` to the reads and writes of the network port. */
 import type { Duplex } from "node:stream";
 import { type Address, type Connection, NetworkFailed } from "../ports/network.ts";
 import { networkFailure } from "./network_failures.ts";
 
-/** Bytes that may wait to be read before the stream is told to stop, and below which it may go on. */
+/** The buffered bytes above which the stream is paused, and below which it resumes. */
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 
-/** What the stream gets its bytes from, where pausing the stream does not reach that far. */
+/** The source under the stream, if pausing the stream does not pause it. */
 export interface Source {
   hold(): void;
   release(): void;
 }
 
-/** Base of what reads from a stream; begins to listen to it with {@link attach}. */
+/** The base class of connections that read from a stream. Reading begins with {@link attach}. */
 export abstract class StreamConnection implements Connection {
   abstract readonly local: Address;
   abstract readonly remote: Address;
   readonly #stream: Duplex;
   readonly #source: Source | undefined;
-  /** What has come and was not read yet, from {@link #first} on. */
+  /** The unread chunks, from {@link #first} on. */
   readonly #chunks: Uint8Array[] = [];
   #first = 0;
   #waiting = 0;
@@ -39,7 +39,7 @@ export abstract class StreamConnection implements Connection {
     });
   }
 
-  /** Whether anything was, or is being, read from here. */
+  /** Whether nothing has been read yet. */
   get untouched(): boolean {
     return !this.#attached;
   }
@@ -86,10 +86,10 @@ export abstract class StreamConnection implements Connection {
     this.#wake();
   }
 
-  /** Takes what the stream reads from now on. */
+  /** Starts collecting the stream's chunks. */
   protected attach(): void {
     this.#attached = true;
-    // Letting chunks flow costs half of asking for each.
+    // Flowing mode takes half the CPU time of reading each chunk.
     this.#stream.on("data", (chunk: Uint8Array) => this.#take(chunk));
     this.#stream.on("end", () => this.#end());
     this.#stream.resume();

@@ -16,7 +16,7 @@ const DAEMON = 3 << 3;
 
 const SEVERITIES: Readonly<Record<Level, number>> = { FTL: 2, ERR: 3, WRN: 4, INF: 5, TRC: 5, DBG: 7 };
 
-/** Bytes that wait for a daemon that does not take them; what comes on top is counted and dropped. */
+/** The limit on bytes queued for a daemon that does not read. Further lines are counted and dropped. */
 const MAX_WAITING = 4 * 1024 * 1024;
 
 /** Milliseconds between two tries to reach a daemon that was lost. */
@@ -26,14 +26,14 @@ const RETRY_DELAY = 1_000;
 const CLOSE_TIMEOUT = 500;
 
 /**
- * Connects to the daemon. Rejects with the operator's text, e.g. `error connecting to syslog: "Unix syslog delivery
- * error"`. A daemon that goes away later is looked for again; lines wait for it within limits.
+ * Connects to the daemon. Rejects with an error for the operator, e.g. `error connecting to syslog: "Unix syslog
+ * delivery error"`. A lost daemon is dialed again, and lines are queued meanwhile.
  */
 export async function openSyslog(options: SyslogOptions): Promise<LogSink> {
   return new Syslog(options, await openSyslogTransport(options.address));
 }
 
-/** Few servers need it, so that it is loaded late. */
+/** The transport is loaded on demand, because few servers need it. */
 async function openSyslogTransport(address: SyslogAddress): Promise<SyslogTransport> {
   const transports = await import("./syslog_transport.ts");
   return await transports.openSyslogTransport(address);
@@ -98,7 +98,7 @@ class Syslog implements LogSink {
     return `<${severity}>${zonedTime()} ${this.#host} ${body}`;
   }
 
-  /** Sends what waits; ends when nothing does. Lines are taken away only when they are sent. */
+  /** Sends until the queue is empty. A line is removed only after it is sent. */
   async #send(): Promise<void> {
     for (;;) {
       const line = this.#waiting[0];
@@ -119,7 +119,7 @@ class Syslog implements LogSink {
     }
   }
 
-  /** Once there is room again. */
+  /** Called when the queue has space again. */
   #reportDropped(): void {
     if (this.#dropped === 0 || this.#waitingBytes > MAX_WAITING / 2) return;
     const lines = this.#dropped;

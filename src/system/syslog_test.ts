@@ -6,7 +6,7 @@ import net from "node:net";
 import { openSyslog } from "./syslog.ts";
 import { openSyslogTransport } from "./syslog_transport.ts";
 
-/** Collects text until it holds what is waited for. */
+/** Collects text until it contains what a test waits for. */
 class Received {
   text = "";
   #changed = Promise.withResolvers<void>();
@@ -84,7 +84,7 @@ Deno.test("lines go over a stream in their order, the last before closing too", 
   await once(daemon, "close");
 });
 
-Deno.test("a daemon that comes back gets the lines that waited", async () => {
+Deno.test("a daemon that returns gets the queued lines", async () => {
   const first = new Received();
   const daemon = net.createServer((connection) => {
     connection.once("data", (bytes) => {
@@ -101,7 +101,7 @@ Deno.test("a daemon that comes back gets the lines that waited", async () => {
   await once(daemon, "close");
   const second = new Received();
   const successor = await streamDaemon({ port, host: "127.0.0.1" }, second);
-  // A stream tells of its end with a delay: what is written before that is lost.
+  // The end of a stream is noticed with a delay, and what is written before that is lost.
   let sent = 0;
   const writing = setInterval(() => sink.write("", "INF", `again ${sent++}`), 20);
   await second.lines(2);
@@ -133,7 +133,7 @@ Deno.test("a local daemon gets datagrams or a stream, in the short form", async 
   Deno.removeSync(folder, { recursive: true });
 });
 
-Deno.test("daemons that are not there are named with the reason", async () => {
+Deno.test("an unreachable daemon is reported with the reason", async () => {
   const fails = async (address: Parameters<typeof openSyslogTransport>[0], message: string | RegExp) => {
     await assert.rejects(openSyslogTransport(address, []), { message });
   };

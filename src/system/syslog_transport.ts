@@ -1,4 +1,4 @@
-/** The ways to a syslog daemon: datagrams and streams, over the network and on this machine. */
+/** The transports to a syslog daemon: datagrams and streams, remote and local. */
 import dgram from "node:dgram";
 import fs from "node:fs";
 
@@ -42,7 +42,7 @@ export async function openSyslogTransport(
   }
 }
 
-/** No local daemon takes lines. */
+/** No local daemon is listening. */
 class NoDaemon extends Error {}
 
 /** A stream where the daemon offers one, else datagrams. */

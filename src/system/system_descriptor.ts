@@ -1,6 +1,7 @@
 /**
- * The number by which the system knows an open file, for calls to its library. Older runtimes, as a binary may have one, count
- * open files themselves: their numbers mean other files to the system, or connections. There the file is opened a second time.
+ * The operating system's descriptor of an open file, for calls to the C library. Older runtimes, which a binary may
+ * have, number open files themselves, so their numbers mean something else to the system. There the file is opened
+ * again.
  */
 import { nodeFs } from "./node_modules.ts";
 
@@ -21,16 +22,16 @@ export class SystemDescriptor {
   #number: number | undefined;
   #isOpenedAgain = false;
 
-  /** `descriptor`: what the runtime calls the file at `path`; `isForeign`: it is not to be believed. */
+  /** `descriptor` is the runtime's number for the file at `path`. `isForeign` means that it is not the system's. */
   constructor(path: string, descriptor: number, isForeign = false) {
     this.#path = path;
     this.#descriptor = descriptor;
     this.#isForeign = isForeign;
   }
 
-  /** Negative where there is none. Only for systems whose library can be called. */
+  /** Negative if there is none. Only for systems whose C library can be called. */
   get number(): number {
-    // The two may count alike for a while: what holds for one file says nothing of the next.
+    // The two numberings may coincide for a while, so each file is checked.
     return this.#number ??= !this.#isForeign && this.#isSame(this.#descriptor) ? this.#descriptor : this.#openAgain();
   }
 
@@ -51,7 +52,7 @@ export class SystemDescriptor {
     return NONE;
   }
 
-  /** Whether the system knows the same file by `number`: another may have taken the name since. */
+  /** Whether `number` is the same file for the system. Another file may have taken the path since. */
   #isSame(number: number): boolean {
     const known = nodeFs().fstatSync(this.#descriptor);
     try {

@@ -5,7 +5,7 @@ import { SystemDescriptor } from "./system_descriptor.ts";
 
 const LIMIT = 60_000;
 
-Deno.test("the system writes to the file that is meant, whatever the runtime calls it", {
+Deno.test("the C library writes to the intended file, whatever the runtime's number for it", {
   ignore: Deno.build.os !== "linux",
 }, () => {
   const folder = Deno.makeTempDirSync();

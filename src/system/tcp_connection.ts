@@ -19,7 +19,7 @@ export class TcpConnection implements Connection {
     try {
       if ("setNoDelay" in connection) connection.setNoDelay(true);
     } catch {
-      // The peer is already gone, which the first read tells.
+      // The peer is already gone, which the first read reports.
     }
   }
 
@@ -27,7 +27,7 @@ export class TcpConnection implements Connection {
     try {
       return await this.#connection.read(into) ?? 0;
     } catch (cause) {
-      // With TLS: gone without a goodbye.
+      // With TLS, the peer has closed without close_notify.
       if (this.#closed || cause instanceof Deno.errors.UnexpectedEof) return 0;
       throw networkFailure("cannot read", cause);
     }
@@ -60,7 +60,7 @@ export function addressOf(address: Deno.Addr): Address {
   return { host: plainHost(hostname), port };
 }
 
-/** A peer of IPv4 by its own address, on a socket for both versions as well. */
+/** Converts an IPv4-mapped address from a dual-stack socket to plain IPv4. */
 export function plainHost(host: string): string {
   return host.replace(/^::ffff:(?=\d+\.)/i, "");
 }

@@ -1,7 +1,7 @@
 /**
- * TLS over any connection, through `node:tls`: Deno's own TLS cannot start as a server after plain bytes. It takes the
- * sockets of an upgradable listener over as they are, and stands on a stream of ours for any other connection. Because
- * either reads only when TLS asks, no byte is lost between. Needs Deno 2.9.
+ * TLS over any connection, through `node:tls`, because Deno's own TLS cannot start as a server after plain bytes. It
+ * takes over the sockets of an upgradable listener, and uses a wrapper stream for other connections. Both read only
+ * when TLS asks, so no byte is lost. Needs Deno 2.9.
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -19,15 +19,17 @@ const provedClients = new ProvedClients();
 /** How long a handshake may take when the options do not say, in milliseconds. */
 export const usualTimeout = 2_000;
 
-/** How long a client that is refused may take to hear so: hanging up on what it sends would take the refusal back. */
+/**
+ * How long a refused client has to read the refusal. Closing with unread input would reset the connection and lose it.
+ */
 const PARTING: Millis = 100;
 
 /** Starts TLS as the server. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
 export async function secureAsServer(connection: Connection, options: TlsOptions): Promise<Connection> {
   const verify = options.verify === true;
   const secured = await secure(connection, options, (stream, ready, failed) => {
-    // Only a server object checks client certificates; a socket alone lets any pass. It takes a single stream and never
-    // listens. It is told not to reject by itself: it would hang up without a word to anybody.
+    // Only a server object verifies client certificates. This one gets a single stream and never listens. It must not
+    // reject by itself, because it would disconnect without a reason for the client or the log.
     const server = tls.createServer({ ...certificates(options), requestCert: verify, rejectUnauthorized: false });
     server.once("secureConnection", ready);
     server.once("tlsClientError", (cause) => failed(verify ? explained(cause) : cause));
@@ -39,13 +41,14 @@ export async function secureAsServer(connection: Connection, options: TlsOptions
   throw new NetworkFailed("", `${ACTION}: ${fault}`);
 }
 
-/** Why a client's certificate is not taken; `undefined` when it is. */
+/** Returns why a client's certificate is refused, if it is. */
 function clientFault(socket: tls.TLSSocket, authorities: string): string | undefined {
   const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
   if (raw === undefined) return "the client has shown no certificate";
   const certificate = new X509Certificate(raw);
   const named = `the client's certificate ${JSON.stringify(peerOf(certificate).subject)}`;
-  // The runtime does not look at whether such a client has the key, so not even one of a known authority can be let in.
+  // The runtime does not check that such a client has the private key, so it is refused even if its authority is
+  // trusted.
   if (versionOf(certificate) < 3) return `${named} is of X.509 version 1, and this server takes version 3 only`;
   const reason = String(socket.authorizationError);
   if (reason === "CERT_HAS_EXPIRED" || certificate.validToDate.getTime() < Date.now()) {
@@ -62,7 +65,7 @@ function clientFault(socket: tls.TLSSocket, authorities: string): string | undef
   return `no authority in the CA file vouches for ${named} (${reason})`;
 }
 
-/** What the runtime says of a client that could not sign with its key is what it says of an unknown authority. */
+/** The runtime reports a failed client signature as an unknown authority. */
 function explained(cause: Error): Error {
   if ((cause as { code?: unknown }).code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
   const hint = `it has another key than its certificate, or an RSA key below ${SHORTEST_RSA_KEY} bits`;
@@ -76,7 +79,7 @@ async function dismiss(connection: Connection, refusal: Uint8Array | undefined):
     if (refusal !== undefined) await connection.write(refusal);
     while (await connection.read(rest) > 0);
   } catch {
-    // It has left by itself.
+    // The client has already disconnected.
   }
   clearTimeout(timer);
   connection.close();
@@ -109,7 +112,7 @@ export function secureAsClient(connection: Connection, options: TlsOptions): Pro
   });
 }
 
-/** The runtime does not look at whether a server has the key of a certificate of version 1. */
+/** The runtime does not check that a server has the private key of a version 1 certificate. */
 function hasKey(socket: tls.TLSSocket, digests: readonly string[]): boolean {
   const certificate = new X509Certificate(socket.getPeerCertificate().raw);
   return versionOf(certificate) >= 3 && digests.includes(peerOf(certificate).keyDigest);

@@ -1,23 +1,21 @@
 /**
- * The runtime's own TLS as a server, for encrypted bytes that arrive elsewhere. The runtime has it for connections that a
- * listener of its own accepts only; so this process listens on the loopback for a moment and dials itself. What is written
- * into one end encrypted is read from the other in plain, and the reverse.
- *
- * Nobody else gets in: the listener is closed as soon as it has accepted the connection just dialed, and any other one is
- * hung up on.
+ * The runtime's native TLS server, for encrypted bytes from another connection. The runtime offers it only for
+ * connections that its own listener accepts, so this process listens on loopback briefly and dials itself. Encrypted
+ * bytes written to one end are read as plain text from the other, and the reverse.
+ * The listener closes as soon as it has accepted that connection, and refuses any other.
  */
 import { TcpConnection } from "./tcp_connection.ts";
 
 const LOOPBACK = "127.0.0.1";
 
 export interface TlsPair {
-  /** Takes what came from the peer and gives what is for it, encrypted both. */
+  /** The end that carries the encrypted bytes from and to the peer. */
   readonly encrypted: TcpConnection;
-  /** The end that speaks plain text. */
+  /** The end that carries plain text. */
   readonly plain: Deno.TlsConn;
 }
 
-/** Rejects with an error of the runtime's when its TLS cannot use the key, or the loopback cannot be used. */
+/** Rejects with the runtime's error if the key is unusable or loopback is blocked. */
 export async function openTlsPair(certificate: string, key: string): Promise<TlsPair> {
   const listener = Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key });
   try {

@@ -18,7 +18,7 @@ const network = systemNetwork();
 /** Whether this runtime can ask for client certificates; the oldest supported one cannot. */
 const ignore = Deno.version.deno.startsWith("2.4.");
 
-/** What the server listens for: the runtime's own TLS, and the one that can ask for client certificates. */
+/** Both kinds of listener: for native TLS, and for TLS that can verify client certificates. */
 const kinds = [{ upgradable: false }, { upgradable: true }];
 
 interface Sides {
@@ -139,7 +139,7 @@ for (const kind of kinds) {
             assert.ok(sides.server instanceof Error, "the server accepted");
             assert.equal(sides.server.name, "NetworkFailed");
             assert.match(sides.server.message, reason);
-            // With TLS 1.3 the client hears of it only after its own handshake.
+            // With TLS 1.3 the client learns of the refusal only after its own handshake.
             if (sides.client instanceof Error) return;
             const heard = new Uint8Array(2);
             const count = await sides.client.read(heard).catch(() => 0);

@@ -1,6 +1,6 @@
 /**
- * Listens through `node:net`, whose sockets `node:tls` can take over without a detour: TLS on them costs half of what it
- * costs on a stream of ours. Plain bytes are slower here, so only ports that speak TLS listen this way.
+ * Listens through `node:net`, whose sockets `node:tls` can take over directly, at half the CPU time of a wrapper
+ * stream. Unencrypted traffic is slower here, so only the ports that need these sockets listen this way.
  */
 import net from "node:net";
 import type { Address, Connection, Listener } from "../ports/network.ts";
@@ -8,7 +8,7 @@ import { networkFailure } from "./network_failures.ts";
 import { StreamConnection } from "./stream_connection.ts";
 import { plainHost } from "./tcp_connection.ts";
 
-/** A connection that nothing is read from until its reader asks, so that TLS may take its socket over. */
+/** A connection that is not read until its reader asks, so that TLS can take over its socket. */
 export class SocketConnection extends StreamConnection {
   readonly local: Address;
   readonly remote: Address;
@@ -65,7 +65,7 @@ class SocketListener implements Listener {
 
   close(): void {
     if (this.#closed) return;
-    // It cannot be asked afterwards.
+    // The address is not available after the close.
     void this.address;
     this.#closed = true;
     for (const connection of this.#arrived.splice(0)) connection.close();

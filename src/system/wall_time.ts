@@ -1,10 +1,10 @@
 /** The wall clock with digits below a millisecond, which `Date.now` lacks. */
 import type { Millis } from "../protocol/units.ts";
 
-/** How far this clock may run ahead of the system's before the system is believed again, in milliseconds. */
+/** How far this clock may run ahead of the system's before it is corrected, in milliseconds. */
 const tolerance = 2;
 
-/** Tells wall time from a clock of whole milliseconds and a steady one with a fraction. */
+/** Combines a wall clock of whole milliseconds with a finer monotonic clock. */
 export class WallTime {
   readonly #coarse: () => Millis;
   readonly #fine: () => Millis;
@@ -20,11 +20,11 @@ export class WallTime {
   now(): Millis {
     const coarse = this.#coarse();
     const fine = this.#fine();
-    // The coarse clock cuts digits off, so it is never ahead of the time: whoever is behind it is late. Each time that a
-    // millisecond has just begun, this brings the two closer.
+    // The coarse clock truncates, so it is never ahead of the true time, and an estimate below it is late. Each reading
+    // just after a millisecond boundary improves the estimate.
     let drift = coarse - (fine + this.#offset);
-    // Far behind is the coarse clock when it was set back, or when the process slept between the two questions: asked
-    // once more it is behind only in the first case.
+    // The coarse clock is far behind if it was set back, or if the process slept between the two readings. A second
+    // reading is still behind only in the first case.
     if (drift < -1 - tolerance) drift = this.#coarse() - (fine + this.#offset);
     if (drift > 0 || drift < -1 - tolerance) this.#offset += drift;
     return fine + this.#offset;

@@ -12,7 +12,7 @@ function clocks(start: number) {
   return { truth, clock, pass };
 }
 
-Deno.test("wall time comes close to the true time, whatever moment it began at", () => {
+Deno.test("wall time converges on the true time from any starting point", () => {
   const { truth, clock, pass } = clocks(1_000_000.9);
   for (let i = 0; i < 200; i++) {
     pass(0.37);
@@ -22,7 +22,7 @@ Deno.test("wall time comes close to the true time, whatever moment it began at",
   assert.ok(truth.wall - clock.now() < 0.05);
 });
 
-Deno.test("wall time never goes back while the wall clock goes on", () => {
+Deno.test("wall time never goes back while the wall clock advances", () => {
   const { clock, pass } = clocks(1_000_000.5);
   let last = clock.now();
   for (let i = 0; i < 1000; i++) {
@@ -33,7 +33,7 @@ Deno.test("wall time never goes back while the wall clock goes on", () => {
   }
 });
 
-Deno.test("wall time does not go back when the process sleeps between looking at one clock and at the other", () => {
+Deno.test("wall time does not go back if the process sleeps between the readings of the two clocks", () => {
   let [wall, steady, sleep] = [1_000_000, 0.25, 0];
   const clock = new WallTime(() => Math.floor(wall), () => {
     wall += sleep;

@@ -12,7 +12,7 @@ const usual = {
   refusalOf: () => undefined,
 };
 
-/** Takes one client; `outcome` is its connection, or why there is none. */
+/** Accepts one client. `outcome` is its connection, or the handshake's error. */
 async function listening(
   options: Partial<WebSocketOptions>,
   test: (port: number, outcome: Promise<Connection | NetworkFailed>, listener: Listener) => Promise<void>,
@@ -76,7 +76,7 @@ Deno.test("WebSocket: a message that is too large ends the connection", () =>
     assert.equal((await end).code, 1009);
   }));
 
-Deno.test("WebSocket: over TLS, where the request says so", async () => {
+Deno.test("WebSocket: the request tells whether it came over TLS", async () => {
   const asked: unknown[] = [];
   const refusalOf = (request: unknown) => void asked.push(request);
   await listening({ refusalOf }, async (port, outcome) => {
@@ -130,7 +130,7 @@ for (const [what, sent, answer, reason] of refusals) {
     }));
 }
 
-Deno.test("WebSocket: a handshake that does not end is ended", () =>
+Deno.test("WebSocket: a handshake times out", () =>
   listening({ timeout: 50 }, async (port, outcome) => {
     const client = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
     assert.match((await outcome as NetworkFailed).message, /websocket handshake error/);

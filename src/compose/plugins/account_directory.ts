@@ -1,4 +1,4 @@
-/** Accounts' tokens in a directory, one file each, as nats-server keeps them: `ACCOUNT_KEY.jwt`. */
+/** Stores account JWTs in a directory as nats-server does, one file each: `ACCOUNT_KEY.jwt`. */
 import type { NatsOptions } from "../../config/mod.ts";
 import type { AccountStore } from "../../nats/embedded/mod.ts";
 import { FileFailed, type Files } from "../../ports/files.ts";

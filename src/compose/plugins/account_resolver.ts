@@ -1,4 +1,4 @@
-/** Where the embedded NATS server gets the tokens of operators' accounts. */
+/** The source of account JWTs for the embedded NATS server. */
 import type { NatsOptions } from "../../config/mod.ts";
 import { parseJwt } from "../../protocol/nats_jwt.ts";
 import { accountDirectory } from "./account_directory.ts";
@@ -12,7 +12,7 @@ import { optionalTextFile } from "./texts.ts";
 
 const TIMEOUT: Millis = 2_000;
 
-/** What the configuration holds itself comes first, but a directory keeps what is newer. */
+/** Preloaded JWTs take precedence, except that a directory keeps a newer one. */
 export function accountSource(
   { preload, resolver, resolverTls }: NatsOptions["operators"],
   { files, network, clock }: System,

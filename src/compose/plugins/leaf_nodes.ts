@@ -1,4 +1,4 @@
-/** The configured connections with hubs and leaf nodes → options of this project's own NATS server. */
+/** Converts the `leafnodes` configuration to the options of the embedded NATS server. */
 import type { NatsOptions } from "../../config/mod.ts";
 import type { LeafNodeOptions, LeafPortOptions, LeafRemoteOptions } from "../../nats/embedded/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -9,7 +9,7 @@ import { optionalTextFile } from "./texts.ts";
 
 const SECOND: Millis = 1_000;
 
-/** `undefined` where there are none. */
+/** Returns `undefined` if there is neither a leaf port nor a remote. */
 export async function leafNodesOf(nats: NatsOptions, system: System): Promise<LeafNodeOptions | undefined> {
   const { port, remotes, reconnect } = nats.leafNodes;
   const hubs = remotes.filter(({ disabled }) => !disabled);
@@ -57,7 +57,7 @@ function proxyOf({ proxy }: NatsOptions["leafNodes"]["remotes"][number]): LeafRe
   return { ...address, username, password, ...given({ timeout: timeout || undefined }) };
 }
 
-/** Those of the block itself; `undefined`: leaf nodes log in as clients do. */
+/** Returns the block's own users, or `undefined` if leaf nodes log in as clients do. */
 function ownUsersOf({ leafNodes }: NatsOptions): LeafPortOptions["authorization"] | undefined {
   const { user, password, nkey, users } = leafNodes;
   if (user !== "") return { user, password };
@@ -85,7 +85,7 @@ async function remoteOf(
   };
 }
 
-/** Keys are for few, and take a while to load. */
+/** The key library is loaded on demand, because few servers need it and it slows the start. */
 async function loginOf(
   { credentials: path, nkeySeed }: NatsOptions["leafNodes"]["remotes"][number],
   { files }: System,

@@ -1,18 +1,17 @@
-/** Of accounts' tokens those that were used lately, for a server that gets the others when it needs them. */
+/** A cache of recently used account JWTs, for a server that fetches the others on demand. */
 import type { AccountStore } from "../../nats/embedded/mod.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /**
- * `limit`: so many are kept at most; `lifetime`: what was not used for so long is removed at the next use of any; 0: no
- * such limit.
+ * At most `limit` JWTs are kept. One that is unused for `lifetime` is removed at the next access. 0 means unlimited.
  */
 export function recentAccounts(
   store: AccountStore,
   clock: Clock,
   { limit, lifetime }: { readonly limit: number; readonly lifetime: Millis },
 ): AccountStore {
-  /** When each was used last, beginning with the one that was not for the longest time. */
+  /** The time of each last use, least recent first. */
   const uses = new Map<string, Millis>(store.keys().map((key) => [key, clock.now()]));
   const noteUse = (key: string) => {
     uses.delete(key);

@@ -16,7 +16,7 @@ function world(limits: { readonly limit: number; readonly lifetime: number }) {
   return { clock, open, accounts: open() };
 }
 
-Deno.test("a full cache of accounts gives up the one that was not used for the longest time", () => {
+Deno.test("a full account cache evicts the least recently used JWT", () => {
   const { accounts } = world({ limit: 2, lifetime: 0 });
   accounts.put(first, "1");
   accounts.put(second, "2");
@@ -27,7 +27,7 @@ Deno.test("a full cache of accounts gives up the one that was not used for the l
   assert.deepEqual([accounts.get(first), accounts.get(second), accounts.get(third)], ["1", undefined, "4"]);
 });
 
-Deno.test("accounts leave a cache when they were not used for its time, counted anew after a restart", async () => {
+Deno.test("unused accounts expire from the cache, and a restart resets their age", async () => {
   const { accounts, clock, open } = world({ limit: 0, lifetime: 60_000 });
   accounts.put(first, "1");
   accounts.put(second, "2");

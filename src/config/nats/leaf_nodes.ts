@@ -11,7 +11,6 @@ import { readSubjects } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 
-/** Puts the block into the options. */
 export function readLeafNodes(entry: Entry, { leafNodes }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { value } = entry;
   if (value instanceof ConfigMap) {
@@ -147,7 +146,7 @@ function readRemotes(entry: Entry, problems: NatsProblems, io: ConfigIo): NatsLe
   });
 }
 
-/** A remote of which nothing is said. */
+/** Returns a remote with all defaults. */
 export function emptyRemote(): NatsLeafRemote {
   return {
     urls: [],
@@ -227,7 +226,7 @@ function readRemotePart(part: Entry, remote: NatsLeafRemote, problems: NatsProbl
   }
 }
 
-/** One, or an array of them. */
+/** Reads one URL or an array. */
 function readUrls(entry: Entry, problems: NatsProblems): string[] {
   return (Array.isArray(entry.value) ? entry.value : [entry]).flatMap((node) => {
     const url = problems.string(node)?.trim();

@@ -12,14 +12,14 @@ function parsed(text: string): CommandLineResult {
   return parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });
 }
 
-/** The options of a file that is taken. */
+/** Returns the options of a valid file. */
 function read(text: string): Options {
   const result = parsed(text);
   assert.ok(result.kind === "run", result.kind === "exit" ? result.stderr : text);
   return effectiveOptions(result.options, () => undefined);
 }
 
-/** What is said of a file that is not taken, or with which a server does not start. */
+/** Returns the error for a file that is refused, or with which the server does not start. */
 function complaint(text: string): string {
   const result = parsed(text);
   if (result.kind === "exit") return result.stderr;
@@ -29,7 +29,7 @@ function complaint(text: string): string {
 
 const off = defaultOptions().nats.leafNodes;
 
-Deno.test("leafnodes: a port for leaf nodes, by any names of the keys", () => {
+Deno.test("leafnodes: the port's keys are read under all their names", () => {
   const text = `leafnodes {
     listen: "127.0.0.1:7422", leafnode_advertise: "a.test", no_advertise: true, minimum_version: "2.9.0", reconnect: 3
     authorization { username: u, pass: p, account: "$G", timeout: 4 }, compression: off }`;
@@ -93,7 +93,7 @@ Deno.test("leafnodes: off when it is absent, false, or has neither a port nor re
   }
 });
 
-Deno.test("leafnodes: what is wrong is named, with its place or its remedy", () => {
+Deno.test("leafnodes: errors name their place or their remedy", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["leafnodes: 7422", /Expected map to define a leafnode, got int64/],
     ["leafnodes { prot: 1 }", /x\.conf:\d+:\d+: unknown field "prot"/],
@@ -126,7 +126,7 @@ Deno.test("leafnodes: a reload changes remotes and users, not the port", () => {
   assert.match(refusal.line, /not supported for leafnodes port: old=7422, new=7423/);
 });
 
-Deno.test("an external NATS server that is named by its leaf port is the hub of the one inside", () => {
+Deno.test("an external NATS server with a leaf URL becomes the hub of the embedded one", () => {
   const text = "port: 4223\nstreaming { nats_server_url: 'nats-leaf://a:1, nats-leaf://b', credentials: 'x.creds' }";
   const { streaming, nats } = read(text);
   const [remote, ...others] = nats.leafNodes.remotes;

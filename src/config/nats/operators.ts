@@ -1,4 +1,4 @@
-/** Reads who may say which accounts and users there are: operators, and where accounts' tokens are kept. */
+/** Reads the operators, and the resolver of account JWTs. */
 import { BadJwt, type Claims, jwtIn, parseJwt } from "../../protocol/nats_jwt.ts";
 import { isOlderVersion, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
 import { Fields } from "../../protocol/unchecked_fields.ts";
@@ -8,7 +8,7 @@ import { readTls } from "./tls.ts";
 import { isPublicKey } from "./nkeys.ts";
 import type { NatsProblems } from "./problems.ts";
 
-/** Takes the operators' tokens, each a text or the name of a file that holds it. */
+/** Reads the operators' JWTs. Each is given inline or as a file name. */
 export function readOperators(entry: Entry, nats: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { operators } = nats;
   for (const node of Array.isArray(entry.value) ? entry.value : [entry]) {
@@ -47,7 +47,7 @@ function claimsIn(value: string, io: ConfigIo): Claims {
   return claims;
 }
 
-/** Takes public keys of operators without their tokens. */
+/** Reads the public keys of operators that have no JWT here. */
 export function readTrustedKeys(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {
   for (const node of Array.isArray(entry.value) ? entry.value : [entry]) {
     const key = problems.string(node);
@@ -73,7 +73,7 @@ export function readResolver(entry: Entry, nats: NatsOptions, problems: NatsProb
   } else problems.error(entry, `error parsing account resolver: ${quoted(text)} is neither MEMORY nor URL(…)`);
 }
 
-/** What a resolver of that type has no use for. */
+/** The keys that each type of resolver refuses. */
 const UNUSED_KEYS = {
   full: ["ttl"],
   cache: ["interval", "allow_delete", "hard_delete"],
@@ -122,7 +122,7 @@ export function readResolverTls(entry: Entry, nats: NatsOptions, problems: NatsP
   else nats.operators.resolverTls = tls;
 }
 
-/** Accounts' tokens by their public keys. */
+/** Reads account JWTs by public key. */
 export function readPreload(entry: Entry, nats: NatsOptions, problems: NatsProblems): void {
   if (!(entry.value instanceof ConfigMap)) {
     return problems.error(entry, "preload should be a map of account_public_key:account_jwt");

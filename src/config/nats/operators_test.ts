@@ -16,7 +16,7 @@ function resolverOf(resolver: string) {
   return result.options.nats.operators.resolver!;
 }
 
-Deno.test("resolver: what its type has no use for is refused by name", () => {
+Deno.test("resolver: keys that its type does not use are refused by name", () => {
   assert.match(complaint('{ type: full, dir: "./jwt", ttl: "1h" }'), /FULL does not accept ttl/);
   assert.match(complaint('{ type: cache, dir: "./jwt", interval: "1m" }'), /CACHE does not accept interval/);
   assert.match(complaint('{ type: cache, dir: "./jwt", allow_delete: true }'), /CACHE does not accept allow_delete/);

@@ -6,7 +6,10 @@ import { ConfigMap, type Entry, natsKind, type Node, parseDuration, shownValue }
 
 const DEFAULT_RESPONSES: ResponsePermission = { max: 1, expires: 120_000 };
 
-/** Reads a permissions map; `undefined` after noting an error. `placed`: the error about its type names a place. */
+/**
+ * Reads a permissions map. Returns `undefined` after recording an error. With `placed`, a type error names its
+ * position.
+ */
 export function readPermissions(entry: Node, problems: NatsProblems, placed = true): NatsPermissions | undefined {
   if (!(entry.value instanceof ConfigMap)) {
     const text = `Expected permissions to be a map/struct, got ${shownValue(entry.value)}`;
@@ -65,7 +68,7 @@ function readSubjectPermission(entry: Entry, problems: NatsProblems): SubjectPer
   return permission;
 }
 
-/** One subject or several. Some of these errors name no place, as operators know them. */
+/** Reads one subject or several. As in the Go server, some errors have no position. */
 export function readSubjects(entry: Node, problems: NatsProblems, placed: boolean): string[] | undefined {
   const nodes = Array.isArray(entry.value) ? entry.value : [entry];
   const subjects: string[] = [];
@@ -89,7 +92,7 @@ export function readSubjects(entry: Node, problems: NatsProblems, placed: boolea
   return subjects;
 }
 
-/** A subject, with or without a queue group behind it. */
+/** Whether the text is a subject, optionally followed by a queue group. */
 function isValidPermissionSubject(text: string): boolean {
   const parts = text.trim().split(/[ \t]+/);
   return parts.length <= 2 && isValidSubject(parts[0] ?? "");

@@ -1,4 +1,4 @@
-/** Reads what accounts share with each other: exports and imports. */
+/** Reads the exports and imports of accounts. */
 import {
   type AccountExport,
   type AccountImport,
@@ -11,7 +11,7 @@ import { isValidSubject } from "./permissions.ts";
 import type { NatsProblems } from "./problems.ts";
 import { ConfigMap, type Entry, natsKind, type Node, parseDuration, quoted } from "../language/mod.ts";
 
-/** An import or export that was read, and where: whether it is possible shows when all accounts are known. */
+/** An import or export with its position. It can be validated only when all accounts are known. */
 export interface Shared {
   readonly place: Node;
   readonly account: NatsAccount;
@@ -37,7 +37,10 @@ export function readImports(entry: Entry, account: NatsAccount, problems: NatsPr
   });
 }
 
-/** Gives the accounts those of their exports and imports that can be; exports first, since imports rely on them. */
+/**
+ * Validates the exports and imports, and adds the valid ones to their accounts. Exports come first, because imports
+ * need them.
+ */
 export function checkSharing(
   block: Entry,
   shared: readonly Shared[],
@@ -108,7 +111,7 @@ function readExport(map: ConfigMap, problems: NatsProblems): AccountExport | und
   return result.subject === "" ? undefined : result;
 }
 
-/** What would not have the effect that it seems to have, in nats-server's words. */
+/** Returns nats-server's error for an export setting that would have no effect. */
 function exportFault({ kind, subject, manyAnswers, threshold, latency, accountToken }: AccountExport) {
   if (kind === "stream") {
     if (manyAnswers !== undefined || threshold !== undefined) return "Detected response directive on non-service";
@@ -138,14 +141,14 @@ function readThreshold(part: Entry, problems: NatsProblems): number {
   try {
     if (text !== undefined) return Number(parseDuration(text)) / 1e6;
   } catch {
-    // Said below.
+    // The error is recorded below.
   }
   const got = text === undefined ? natsKind(part.value) : quoted(text);
   problems.error(part, `Expected response threshold to be a parseable time duration, got ${got}`);
   return 0;
 }
 
-/** A subject, or a map with `subject` and `sampling`: per cent, or `headers`. */
+/** Reads a subject, or a map with `subject` and `sampling`, which is a percentage or `headers`. */
 function readLatency(part: Entry, problems: NatsProblems): LatencyReports | undefined {
   if (typeof part.value === "string") return { subject: part.value, sampling: 100 };
   if (!(part.value instanceof ConfigMap)) {

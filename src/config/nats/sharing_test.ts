@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parseCommandLine } from "../command_line.ts";
 
-/** What is wrong with accounts in a file; empty when nothing is. */
+/** Returns the error for the accounts in a file; empty if they are valid. */
 function faultOf(accounts: string): string {
   const io = { read: () => `accounts { ${accounts} }\n`, env: () => undefined };
   const result = parseCommandLine(["-c", "x.conf"], io) as { kind: string; stderr?: string };
@@ -10,7 +10,7 @@ function faultOf(accounts: string): string {
 
 const imported = (what: string) => `B { imports: [{ ${what} }] }`;
 
-Deno.test("imports that cannot be say why, in nats-server's words", () => {
+Deno.test("invalid imports are refused with nats-server's texts", () => {
   const service = (subject: string, more = "") => imported(`service: { account: A, subject: "${subject}" }${more}`);
   const stream = (subject: string, more = "") => imported(`stream: { account: A, subject: "${subject}" }${more}`);
   const cases: [string, string][] = [
@@ -58,7 +58,7 @@ Deno.test("imports that cannot be say why, in nats-server's words", () => {
   }
 });
 
-Deno.test("imports that nats-server takes are taken", () => {
+Deno.test("imports that nats-server accepts are accepted", () => {
   for (
     const accounts of [
       `A { exports: [{ service: x }] }, ${imported('service: { account: A, subject: x }, to: "y.*"')}`,

@@ -47,7 +47,7 @@ export const CURVES: readonly string[] = ["CurveP256", "CurveP384", "CurveP521",
 
 const AUTO_HANDSHAKE_WAIT = 50;
 
-/** A `tls` block without anything in it. */
+/** Returns a `tls` block with all defaults. */
 export function emptyTls(): NatsTlsOptions {
   return {
     certFile: "",
@@ -66,7 +66,9 @@ export function emptyTls(): NatsTlsOptions {
   };
 }
 
-/** Reads `entry`; only the first mistake is noted. `routes`: the block of the cluster. `undefined` after a mistake. */
+/**
+ * Reads a `tls` block; `routes` marks that of the cluster. Records only the first error, and returns `undefined` then.
+ */
 export function readTls(
   entry: Entry,
   routes: boolean,
@@ -214,7 +216,7 @@ function readHandshakeFirst(tls: NatsTlsOptions, { value }: Entry, fault: (text:
   }
 }
 
-/** What is wrong with the files of a TLS block. */
+/** Returns what is wrong with the files of a TLS block, if anything. */
 export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undefined {
   if (io.startsNothing) return undefined;
   if (tls.certFile !== "" && tls.keyFile === "") return "missing 'key_file' in TLS configuration";

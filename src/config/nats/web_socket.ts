@@ -7,7 +7,6 @@ import { readListen } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
 import { readTls } from "./tls.ts";
 
-/** Puts the block into the options. */
 export function readWebSocket(entry: Entry, { webSocket }: NatsOptions, problems: NatsProblems, io: ConfigIo): void {
   const { value } = entry;
   if (value instanceof ConfigMap) {
@@ -72,7 +71,7 @@ function readPart(part: Entry, to: NatsWebSocketOptions, problems: NatsProblems,
   }
 }
 
-/** One, or an array of them. */
+/** Reads one origin or an array. */
 function readOrigins(entry: Entry, problems: NatsProblems): string[] {
   const origins: string[] = [];
   for (const node of Array.isArray(entry.value) ? entry.value : [entry]) {
@@ -87,7 +86,7 @@ function readOrigins(entry: Entry, problems: NatsProblems): string[] {
   return origins;
 }
 
-/** Milliseconds. */
+/** Returns milliseconds. */
 function readTimeout(entry: Entry, problems: NatsProblems): number | undefined {
   const { value } = entry;
   if (typeof value === "bigint") return Number(value) * 1_000;

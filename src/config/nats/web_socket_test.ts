@@ -11,7 +11,7 @@ function parsed(text: string): CommandLineResult {
   return parseCommandLine(["-c", "x.conf"], { read: () => text, env: () => undefined });
 }
 
-/** The options of a file that is taken. */
+/** Returns the options of a valid file. */
 function read(text: string): Options {
   const result = parsed(text);
   assert.ok(result.kind === "run", text);
@@ -22,7 +22,7 @@ function block(text: string): NatsWebSocketOptions {
   return read(`websocket { ${text} }`).nats.webSocket;
 }
 
-/** What is said of a file that is not taken, or with which a server does not start. */
+/** Returns the error for a file that is refused, or with which the server does not start. */
 function complaint(text: string): string {
   const result = parsed(text);
   if (result.kind === "exit") return result.stderr;
@@ -90,7 +90,7 @@ for (const [text, problem] of mistakes) {
   Deno.test(`websocket: a mistake is told: ${text}`, () => assert.match(complaint(text), problem));
 }
 
-Deno.test("websocket: where it listens stays over a reload, the rest changes", () => {
+Deno.test("websocket: a reload changes everything except the address", () => {
   const options = (changes: Partial<NatsWebSocketOptions>) => {
     const all = defaultOptions();
     Object.assign(all.nats.webSocket, { port: 8080, noTls: true }, changes);
