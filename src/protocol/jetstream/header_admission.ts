@@ -7,6 +7,7 @@ import { type ApiError, ApiErrors, badRequest, wrongLastSequence } from "./api_e
 import { isSubject } from "./names.ts";
 
 export interface HeaderContext {
+  readonly stream: string;
   readonly last: Sequence;
   /** The last sequence of `pattern`, or of the message's own subject if there is no pattern. */
   lastOf(pattern: string | undefined): Sequence;
@@ -15,9 +16,11 @@ export interface HeaderContext {
 /** Returns the reason to refuse a message with this header block, if there is one. */
 export function headersProblem(headers: string, context: HeaderContext): ApiError | undefined {
   const values = new Map<string, string>();
-  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Schedule|Expected-Last-[\w-]+)):([^\r]*)/g)) {
+  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Schedule|Expected-[\w-]+)):([^\r]*)/g)) {
     if (value!.trim() !== "") values.set(name!, value!.trim());
   }
+  // A message for another stream is refused even if its id is a duplicate.
+  if ((values.get("Nats-Expected-Stream") ?? context.stream) !== context.stream) return ApiErrors.streamNotMatch;
   if (values.has("Nats-Incr")) return ApiErrors.countersDisabled;
   return values.has("Nats-Schedule") ? ApiErrors.schedulesDisabled : conditionProblem(values, context);
 }

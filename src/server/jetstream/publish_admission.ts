@@ -32,12 +32,11 @@ export function admitPublish(
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
     isInRepublishCycle(config, streams.values().map(({ stream }) => stream!.config));
   if (hasReturned) return undefined;
-  const headers = byteDecoder.decode(block);
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
     index?.lastOf(pattern) ?? last;
-  const problem = headersProblem(headers, { last, lastOf });
+  const problem = headersProblem(decoder.decode(block), { stream: config.name, last, lastOf });
   if (problem !== undefined) return problem;
-  const keywords = keywordRanges(headers);
+  const keywords = keywordRanges(byteDecoder.decode(block));
   if (keywords.length === 0) return message;
   // Other subscribers share the buffer.
   const copy = copyOf(message);

@@ -142,8 +142,9 @@ virtualTest("more replicas than nodes are refused with a code that clients retry
 
 virtualTest("publish headers are refused or honoured as on nats-server", standalone, async ({ client }) => {
   await client.createStream({ name: "S", subjects: ["S.*"], allow_rollup_hdrs: true });
-  await client.json("S.a", "x");
+  await client.json("S.a", "x", ["Nats-Msg-Id: 1"]);
   const refusals = {
+    "Nats-Msg-Id: 1\r\nNats-Expected-Stream: T": 10060,
     "Nats-Expected-Last-Sequence: x": 10071,
     "Nats-Expected-Last-Subject-Sequence: -1": 10071,
     "Nats-Expected-Last-Subject-Sequence-Subject: S.*": 10193,
