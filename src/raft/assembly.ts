@@ -1,4 +1,4 @@
-/** Puts one node's parts together: each knows the others only through what it is given here. */
+/** Wires the components of one node. A component knows the others only through the dependencies passed here. */
 import type { DecisionObserver, Recalled, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
 import {
@@ -29,7 +29,7 @@ import type { Links } from "./network.ts";
 import type { RaftPorts } from "./ports.ts";
 import type { Roster } from "./roster.ts";
 
-/** What the parts are made from, and what they tell. */
+/** The dependencies of a node's components, and the events that they raise. */
 export interface AssemblyContext {
   readonly options: CheckedOptions;
   readonly ports: Pick<RaftPorts, "clock" | "random" | "log">;
@@ -41,31 +41,31 @@ export interface AssemblyContext {
   readonly proposals: Proposals;
   readonly notices: Notices;
   readonly inheritance: Inheritance;
-  /** Names this process among others of the same node. */
+  /** Distinguishes this process from other processes with the same node id. */
   readonly boot: string;
   readonly end: NodeEnd;
   readonly events: NodeEvents;
 }
 
-/** Whether this node has stopped, and what makes it stop. */
+/** The ways in which a node stops. */
 export interface NodeEnd {
   stopped(): boolean;
   failed(error: unknown): void;
   die(reason: string): void;
-  /** Its state went its own way. */
+  /** This node's state has diverged from the cluster's. */
   diverged(reason: string): void;
 }
 
 export interface NodeEvents {
   roleChange(change: RoleChange): void;
-  /** `leading`: this node leads, and has applied its term's first entry. */
+  /** Called after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void;
   membershipChange(membership: MembershipAt): void;
   /** The cluster's identity became known. */
   identity(identity: string): void;
 }
 
-/** A node that lives, or is about to. */
+/** The components of a running node. */
 export interface Assembly {
   readonly node: RaftNode;
   readonly transport: Transport;
@@ -79,18 +79,18 @@ export interface Assembly {
   readonly divergence: Divergence;
   recall(wanted: WantedMessages, visit: MessageVisitor): Promise<Recalled>;
   readonly alarms: Alarms;
-  /** Another process said who it is. */
+  /** Another process has announced its presence. */
   heard(other: Presence): void;
   /** Whether a majority's wall clocks agree with this node's. */
   clocksAgree(): boolean;
 }
 
-/** The membership with which a log begins. */
+/** Returns the membership at the start of the log. */
 export function firstMembership(summary: LogSummary, founders: readonly string[]): MembershipAt {
   return summary.snapshot?.membership ?? { index: 0, membership: foundersMembership(founders) };
 }
 
-/** Throws StartFailed when the log cannot be used. Nothing runs yet but the answers to requests. */
+/** Throws StartFailed if the log is unusable. The request handlers run at once; nothing else is started. */
 export function assemble(context: AssemblyContext, summary: LogSummary): Assembly {
   const { options, directory, links: { transport, bulk }, replica, roster } = context;
   const { clock, random, log } = context.ports;
@@ -111,7 +111,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       applied(entry, count, bytes) {
         digests.note(entry.index, replica.digest);
         node.applied(entry);
-        // The next start need not take it over again.
+        // A snapshot spares the next start from importing the state again.
         if (entry.kind === "inheritance") void snapshotter.take(entry.index);
         else snapshotter.applied(entry, count, bytes);
       },
@@ -172,7 +172,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   };
 }
 
-/** Whether this node leads, in the core's sense. */
+/** Whether the core is in the leader role. */
 function leads({ raft }: RaftNode, { stopped }: NodeEnd): boolean {
   return !stopped() && raft.role === "leader";
 }

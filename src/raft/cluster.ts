@@ -1,5 +1,5 @@
 /**
- * One node's part in its cluster: brings the pieces up in order, and stops for good where going on would not be safe.
+ * The life cycle of one cluster node. It starts the components in order, and stops for good when continuing is unsafe.
  */
 import { sleep } from "../ports/clock.ts";
 import { FileFailed } from "../ports/files.ts";
@@ -24,13 +24,13 @@ import { presenceOf, rejoiningPresence } from "./presence.ts";
 import { Roster } from "./roster.ts";
 import { type RaftJournalStatus, statusOf } from "./status.ts";
 
-/** So long a leader may stand still before another node leads: an election takes less. */
+/** A leader steps down after a disk stall of this length, because an election takes less time. */
 const MAX_STALL: Millis = 300;
 
 export interface ClusterEvents {
-  /** This node does not lead any more. */
+  /** This node is no longer the leader. */
   follow(): void;
-  /** This node is dead: it must not go on. */
+  /** This node has failed and must stop. */
   failed(): void;
 }
 
@@ -52,12 +52,12 @@ export class Cluster {
   #replica: Replica | undefined;
   #running: Assembly | undefined;
   readonly #roster: Roster;
-  /** Looks around before it decides how its cluster begins. */
+  /** True while the node surveys its peers to decide how the cluster is formed. */
   #isDeciding = false;
   #stopped = false;
-  /** Terms that began since the start, and the last one heard of. */
+  /** The number of terms that began since the start. */
   #elections = 0;
-  /** Of the other members, as they say themselves. */
+  /** The status page URL that each other member has announced. */
   readonly #statusPages = new Map<string, string>();
   /** The operations version that each other member has announced. */
   readonly #versions = new Map<string, number>();
@@ -145,7 +145,7 @@ export class Cluster {
     return this.#running.node.propose(kind, payloads);
   }
 
-  /** What was proposed so far belongs together: it goes on its way. */
+  /** Ends a batch of proposals, so that they are written and sent together. */
   endBatch(): void {
     this.#running?.node.endBatch();
   }
@@ -205,7 +205,7 @@ export class Cluster {
     return this.#running?.clocksAgree() ?? false;
   }
 
-  /** Says goodbye, syncs, and frees everything. Idempotent. */
+  /** Steps down, syncs the log and releases all resources. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     const running = this.#running;
@@ -225,7 +225,7 @@ export class Cluster {
     await this.#tearDown();
   }
 
-  /** Going on would not be safe: falls silent at once and has the process end. */
+  /** Stops serving at once and ends the process, because continuing is unsafe. */
   die(reason: string, exitCode = 1): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -244,7 +244,7 @@ export class Cluster {
     if (this.#options.store.apart === true) refuseStandaloneStore(directory);
     const links = await this.#network.open();
     if (directory.predecessor !== undefined && !this.#hasPast) {
-      // Others may not be started before this one says that it is.
+      // The start must not wait, because the other nodes may be started only after this one is ready.
       void this.#inherit(replica, links).catch((error: unknown) => this.#failed(error));
       return;
     }
@@ -259,7 +259,7 @@ export class Cluster {
     await this.#run(replica, links);
   }
 
-  /** Founds a cluster with those that a predecessor's was made of. */
+  /** Founds a cluster with the members of the Go server's cluster. */
   async #inherit(replica: Replica, links: Links): Promise<void> {
     const directory = this.#directory;
     const { nodeId } = directory.member;
@@ -272,7 +272,7 @@ export class Cluster {
     await this.#run(replica, links);
   }
 
-  /** Founds a cluster with whoever is there, or joins it. */
+  /** Founds a cluster with the nodes that respond, or joins their cluster. */
   async #meet(replica: Replica, links: Links): Promise<void> {
     const { nodeId } = this.#directory.member;
     const { leastNodes: least } = this.#options;
@@ -294,7 +294,7 @@ export class Cluster {
     running.node.start(running.applier);
     void running.snapshotter.recover();
     running.membershipWatch.start();
-    // A snapshot is there only of a state that was taken over.
+    // While the import is open, a snapshot can only hold the imported state.
     if (directory.snapshot !== undefined && this.#inheritance.isOpen) await this.#inheritance.end(replica);
   }
 
@@ -304,7 +304,7 @@ export class Cluster {
     return rejoin(this.#directory, { clusterId, boot: this.#boot, discovery, bus: control, ...this.#ports, stopped });
   }
 
-  /** The store is told, too, whose messages it holds. */
+  /** Records the cluster's identity in the store. */
   #belongTo(identity: string): void {
     if (identity === "" || this.#inheritance.isOpen) return;
     Promise.resolve(this.#replica?.belongTo(identity)).catch((error: unknown) => this.#failed(error));
@@ -316,14 +316,14 @@ export class Cluster {
     return directory.member.identity !== "" || directory.wal.lastIndex > 0 || directory.snapshot !== undefined;
   }
 
-  /** A node without a past decides how it begins, and notes that before any other node hears of it. */
+  /** A node without state decides how it starts, and persists the decision before it tells any other node. */
   async #chooseFounders({ control, discovery }: Links): Promise<void> {
     const { member } = this.#directory;
     const mayForm = this.#options.peers.length > 0 || this.#options.bootstrap;
     if (this.#hasPast) return;
     if (mayForm) {
       this.#isDeciding = true;
-      // The list of an earlier start may have been corrected.
+      // The operator may have corrected the peer list since an earlier start.
       this.#directory.updateMember({ founders: [] });
       const parts = { ...this.#ports, nodeId: member.nodeId, boot: this.#boot, discovery, bus: control };
       this.#directory.beginCluster(await decideStart({ ...parts, options: this.#options }));
@@ -375,10 +375,7 @@ export class Cluster {
     this.leadership.roleChange(change);
   }
 
-  /**
-   * While this node has lost its state it is no member: all that matters of another process is whether it runs under the
-   * same name.
-   */
+  /** A node that has lost its state is not a member, so it only watches for another process with its id. */
   #heard(other: Presence, isAnswer: boolean): void {
     if (this.#directory.stateLoss !== undefined && other.nodeId !== this.#directory.member.nodeId) return;
     this.#inheritance.heard(other);
@@ -390,7 +387,7 @@ export class Cluster {
     if (!this.#stopped) this.#running?.heard(other);
   }
 
-  /** The next start of this node sets everything aside and gets it anew. */
+  /** The next start quarantines this node's state and fetches it again from the other nodes. */
   #diverged(reason: string): void {
     if (this.#stopped) return;
     this.#directory.updateMember({ renewal: "due" });

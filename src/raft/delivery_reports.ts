@@ -1,49 +1,52 @@
 /**
- * What followers hear of deliveries. A subscription that changed is looked at once, when it is time to report, and they are
- * told how it differs from what they know: what it was sent and has acknowledged meanwhile needs no mention.
+ * Reports deliveries and acks to the followers. A changed subscription is read once, when the report is due, and only
+ * its difference from the previous report is sent. A message that was delivered and acknowledged in between is omitted.
  */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { DeliveryNews, ReportedSubscription } from "../ports/journal.ts";
 import type { DeliveryFact } from "../protocol/operations.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 
-/** A report of so many deliveries and acks goes out after the shorter time. */
+/** A report with this many deliveries and acks is sent after the shorter delay. */
 const MANY = 100;
 const SHORT_INTERVAL: Millis = 100;
 const LONG_INTERVAL: Millis = 1000;
-/** Statements sent at a time: each may list as many sequences as a subscription has in flight. */
+/** The complete subscription states per entry. Each may list all of a subscription's pending sequences. */
 const STATEMENTS_AT_ONCE = 16;
 
-/** How a subscription changed since it was reported. */
+/** The changes of a subscription since its last report. */
 interface Change {
-  /** Others may have heard of what it, or its group, was sent up to this sequence. */
+  /** Followers may know the deliveries to the subscription or its group up to this sequence. */
   known: Sequence;
-  /** What it was sent, or was given of another member's. */
+  /** The messages that were delivered or reassigned to the subscription. */
   sent: Sequence[];
-  /** What it is done with, or has lost to another member: of later ones nobody has heard. */
+  /** The reported messages that were acknowledged or reassigned to another member. */
   done: Sequence[];
-  /** It, or its group, may have come further than others have heard. */
+  /** The position of the subscription or its group may be ahead of the last report. */
   isAhead: boolean;
-  /** Of a consumer's group: how often messages were delivered again. */
+  /** The redelivery counts of a consumer's group. */
   redeliveries: Map<Sequence, number> | undefined;
-  /** Of a consumer: the number of its last delivery; 0: there was none. */
+  /** A consumer's last delivery number, or 0. */
   delivered: number;
 }
 
 export class DeliveryReports {
   readonly #clock: Clock;
   readonly #send: (facts: readonly DeliveryFact[]) => boolean;
-  /** What a new leader states, as far as it has not been sent. */
+  /** The part of a new leader's complete state that has not been sent yet. */
   #statements: readonly DeliveryFact[] = [];
   #changes = new Map<ReportedSubscription, Change>();
-  /** How far subscriptions, and queue groups, had come when they were reported; absent: nobody can say what others know. */
+  /**
+   * The last reported positions of subscriptions and queue groups. Without an entry, the followers' knowledge is
+   * unknown.
+   */
   #known = new WeakMap<object, Sequence>();
-  /** Deliveries and acks that are yet to be reported, and when the first of them came. */
+  /** The number of unreported deliveries and acks. */
   #count = 0;
   #since: Millis = 0;
   #cancel: Cancel | undefined;
 
-  /** `send` gets what is reported, which may be lost on the way; it answers `false` where it has to come again later. */
+  /** `send` proposes a report, which may still be lost. It returns false if the report has to be retried. */
   constructor(clock: Clock, send: (facts: readonly DeliveryFact[]) => boolean) {
     this.#clock = clock;
     this.#send = send;
@@ -70,30 +73,30 @@ export class DeliveryReports {
     if (before < MANY && this.#count >= MANY) this.#flushAt(this.#since + SHORT_INTERVAL);
   }
 
-  /** Something else is on its way to the log: what has waited for a while goes along, and costs no sync of its own. */
+  /** Another entry is being proposed. A report that has waited for a while joins it and needs no fsync of its own. */
   join(): void {
     if (this.#count > 0 && this.#clock.now() - this.#since >= SHORT_INTERVAL) this.flush();
   }
 
-  /** Sends statements in place of what changed so far, ahead of what will. */
+  /** Sends complete states, which supersede the pending changes and precede later ones. */
   state(facts: readonly DeliveryFact[]): void {
     this.drop();
     this.#statements = facts;
     this.flush();
   }
 
-  /** Reports what changed, now; what cannot go now goes later. */
+  /** Reports the pending changes now. What cannot be proposed is retried later. */
   flush(): void {
     this.#cancel?.();
     this.#cancel = undefined;
     this.#count = 0;
-    // Also where nothing can be sent: whoever asked may take a snapshot now, by which others get to know of all this.
+    // This runs even if nothing can be sent, because the caller may take a snapshot that reveals these deliveries.
     const facts = this.#look();
     if (this.#sendStatements() && (facts.length === 0 || this.#send(facts))) this.#changes = new Map();
     else this.#flushAt(this.#clock.now() + LONG_INTERVAL);
   }
 
-  /** Forgets what changed: this node does not lead any more. */
+  /** Discards the pending changes, because this node no longer leads. */
   drop(): void {
     this.#cancel?.();
     this.#cancel = undefined;
@@ -116,7 +119,7 @@ export class DeliveryReports {
     return true;
   }
 
-  /** Reads the subscriptions that changed; from now on others may know of what they were sent. */
+  /** Reads the changed subscriptions. From now on, followers may know their deliveries. */
   #look(): DeliveryFact[] {
     const facts: DeliveryFact[] = [];
     for (const [subscription, change] of this.#changes) {
@@ -147,14 +150,14 @@ function ascending(sequences: readonly Sequence[]): Sequence[] {
   return [...new Set(sequences)].sort((a, b) => a - b);
 }
 
-/** Adds what is to be told of the subscription. */
+/** Appends the facts that describe the subscription's change. */
 function tell(subscription: ReportedSubscription, change: Change, facts: DeliveryFact[]): void {
   const { channel: { name: channel, incarnation }, id: subscriptionId, pending, group } = subscription;
   const { sent, done, isAhead, redeliveries, delivered } = change;
   const about = { channel, incarnation, subscriptionId };
-  // Apart from what is done with: in a queue group followers look each message up there.
+  // Deliveries are reported separately from acks, because a queue group's follower searches the acks for each delivery.
   if (sent.length > 0) facts.push({ ...about, sent, acknowledged: [] });
-  // The newest raises the position though it is done with.
+  // The newest delivery advances the position even if it is already acknowledged.
   const { lastSent } = subscription;
   const newest = isAhead && !pending.has(lastSent) && lastSent === (group ?? subscription).lastSent ? [lastSent] : [];
   if (newest.length + done.length + (redeliveries?.size ?? 0) + delivered === 0) return;

@@ -1,6 +1,6 @@
 /**
- * The journal of a cluster: operations become entries of the Raft log and are applied on every node once a quorum holds
- * them; reports of deliveries follow lazily. One entry is one batch of operations.
+ * The journal of a cluster. Each batch of operations becomes one Raft entry, which every node applies once it is
+ * committed. Delivery reports are replicated lazily.
  */
 import type { Files } from "../ports/files.ts";
 import {
@@ -31,8 +31,8 @@ import type { RaftPorts } from "./ports.ts";
 import { describe, type RaftJournalStatus } from "./status.ts";
 
 /**
- * Checks all options, then takes the Raft directory, so that the node's id is known; nothing talks to the network before
- * `start`. Throws StartFailed with the text for the operator, FileFailed.
+ * Validates the options and opens the Raft directory, which determines the node id. Nothing uses the network before
+ * `start`. Throws StartFailed or FileFailed.
  */
 export function openRaftJournal(options: RaftOptions, ports: RaftPorts): RaftJournal {
   const checked = checkOptions({ ...options, machineBoot: options.machineBoot ?? machineBoot(ports.files) });
@@ -40,7 +40,7 @@ export function openRaftJournal(options: RaftOptions, ports: RaftPorts): RaftJou
   return new RaftJournal(checked, ports, new RaftDirectory(ports.files, ports.random, checked));
 }
 
-/** What Linux draws anew with each boot of the machine; empty elsewhere. */
+/** Returns the Linux boot id, or an empty string on other systems. */
 function machineBoot(files: Files): string {
   try {
     const file = files.open("/proc/sys/kernel/random/boot_id", { mode: "read" });
@@ -55,7 +55,7 @@ function machineBoot(files: Files): string {
 
 export class RaftJournal implements ClusterJournal {
   readonly nodeId: string;
-  /** So many batches are synced by followers and sent at the same time before others grow larger. */
+  /** This many batches are replicated concurrently before further ones grow larger instead. */
   readonly commitsAtOnce = 12;
   readonly logPath: string;
   readonly #ports: RaftPorts;
@@ -76,13 +76,13 @@ export class RaftJournal implements ClusterJournal {
     });
   }
 
-  /** Rejects with StartFailed; the directory is free again then. */
+  /** Rejects with StartFailed after releasing the directory. */
   start(replica: Replica): Promise<void> {
     return this.#cluster.start(replica);
   }
 
   commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
-    // Others hear the same requests, and may carry them out.
+    // The other nodes receive the same requests and may execute them.
     if (this.#stopped) return Promise.reject(new NotAgreed("not-leader", Text.notLeader));
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);
@@ -131,7 +131,6 @@ export class RaftJournal implements ClusterJournal {
     return this.#stopped ? "Shutdown" : this.#cluster.role;
   }
 
-  /** Confirms that this node leads and has applied everything that was agreed before the call; `false` where it cannot. */
   confirm(): Promise<boolean> {
     return this.#cluster.confirm();
   }
@@ -160,7 +159,6 @@ export class RaftJournal implements ClusterJournal {
     return this.#cluster.clocksAgree;
   }
 
-  /** Asks that another voter lead, `target` if given; answers when something came of it, at the latest after two seconds. */
   handOver(target?: string): Promise<void> {
     this.#reports.flush();
     return this.#cluster.leadership.handOver(target);
@@ -186,7 +184,7 @@ export class RaftJournal implements ClusterJournal {
     await this.#cluster.stop();
   }
 
-  /** Reports of a node that does not lead any more are lost, as they would be if it died; others go again later. */
+  /** Returns false if the report should be retried. A node that no longer leads drops it, as if it had crashed. */
   #propose(facts: readonly DeliveryFact[]): boolean {
     if (this.#stopped || !this.#cluster.leadership.isHeld) return true;
     const result = this.#cluster.propose("facts", [encodeFacts(facts)]);
@@ -203,7 +201,7 @@ function refusal(reason: ProposalRefusal): NotAgreed {
   return new NotAgreed("busy", "too many requests are waiting to be replicated");
 }
 
-/** Entries stay below the size that travels as one append; one operation is never split. */
+/** Splits the operations so that each entry fits into one append. A single operation is never split. */
 function inBatches(operations: readonly Operation[]): (readonly Operation[])[] {
   const batches: Operation[][] = [];
   let room = 0;

@@ -1,6 +1,6 @@
 /**
- * Tells the replica when to lead and when to be silent. When this node ceases to lead, those whose operations are not agreed
- * upon yet are told that the outcome is unknown: the next leader may still bring them about.
+ * Tells the replica when to lead and when to follow. When this node loses its leadership, its pending proposals fail
+ * with an unknown outcome, because the next leader may still commit them.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { Replica } from "../ports/journal.ts";
@@ -16,24 +16,24 @@ export interface LeadershipDependencies {
   readonly network: Network;
   readonly proposals: Proposals;
   readonly inheritance: Inheritance;
-  /** Absent before this node runs. */
+  /** Returns `undefined` before the node has started. */
   running(): Assembly | undefined;
   replica(): Replica | undefined;
   stopped(): boolean;
-  /** This node does not lead any more. */
+  /** This node is no longer the leader. */
   follow(): void;
   failed(error: unknown): void;
 }
 
-/** How long a hand-over of leadership may take, and one by a new leader that has served nobody yet. */
+/** The timeout of a leadership transfer. A new leader that has served no client uses the shorter one below. */
 const HAND_OVER_TIMEOUT: Millis = 2000;
 const YIELD_TIMEOUT: Millis = 250;
 
 export class Leadership {
   readonly #parts: LeadershipDependencies;
-  /** The term in which the replica was told to lead; 0: it was told to follow. */
+  /** The term in which the replica was told to lead, or 0 while it follows. */
   #servedTerm = 0;
-  /** Whether the replica was told that another one hears for it what clients publish. */
+  /** Whether the replica was told that only the preferred successor buffers publishes. */
   #skipsPublishes = false;
   #roleChanged: (() => void)[] = [];
   #handingOver: Promise<void> | undefined;
@@ -42,12 +42,12 @@ export class Leadership {
     this.#parts = parts;
   }
 
-  /** Whether this node leads, in the core's sense. */
+  /** Whether the core is in the leader role. */
   get isHeld(): boolean {
     return !this.#parts.stopped() && this.#parts.running()?.node.raft.role === "leader";
   }
 
-  /** Whether the replica leads, and no other node can at this moment. */
+  /** Whether the replica leads and holds the lease. */
   get mayServe(): boolean {
     const running = this.#parts.running();
     return running !== undefined && !this.#parts.stopped() && this.#servedTerm === running.node.raft.term &&
@@ -60,7 +60,7 @@ export class Leadership {
     for (const resolve of this.#roleChanged.splice(0)) resolve();
   }
 
-  /** `leading`: this node leads, and has applied its term's first entry. */
+  /** Called after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void {
     const { term, skipsPublishes } = this.#parts.running()!.node.raft;
     if (skipsPublishes !== this.#skipsPublishes) this.#parts.replica()?.spare(this.#skipsPublishes = skipsPublishes);
@@ -69,7 +69,7 @@ export class Leadership {
     void this.#begin();
   }
 
-  /** The replica falls silent first; then those who wait for an agreement are told that its outcome is unknown. */
+  /** Stops the replica from serving, and only then fails the pending proposals. */
   end(): void {
     const { running, replica, follow, inheritance, proposals } = this.#parts;
     if (this.#servedTerm !== 0) {
@@ -83,8 +83,8 @@ export class Leadership {
   }
 
   /**
-   * Hands leadership to `target`, or to the best voter, if this node has it; gives up after two seconds. Whoever asks
-   * while that is under way waits for its outcome.
+   * Transfers the leadership to `target` or to the best voter, if this node leads. Concurrent callers share one
+   * attempt.
    */
   handOver(target?: string): Promise<void> {
     this.#handingOver ??= this.#handOver(target).finally(() => this.#handingOver = undefined);
@@ -97,7 +97,7 @@ export class Leadership {
     await this.#changeWithin(HAND_OVER_TIMEOUT);
   }
 
-  /** Waits until role, term or leader change, but no longer than that. */
+  /** Waits until the role, term or leader changes, or until the timeout. */
   #changeWithin(timeout: Millis): Promise<void> {
     const { clock } = this.#parts;
     return new Promise((resolve) => {
@@ -123,7 +123,7 @@ export class Leadership {
     }
   }
 
-  /** Answers whether this node still leads, and has all that its cluster is to begin with. */
+  /** Imports a Go cluster's state if one is pending. Returns whether this node still leads and has that state. */
   async #settleInheritance(): Promise<boolean> {
     const { inheritance, network, running, replica, stopped } = this.#parts;
     if (!inheritance.isOpen) return true;

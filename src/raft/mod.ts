@@ -1,10 +1,10 @@
 /**
- * How replicas agree: the journal of a cluster, over NATS and this node's disk.
- * Knows entries, members, snapshots and who leads; the algorithm is in `core/`, and it is pure.
- * Must not know: what operations mean, clients, stores, or where the bus and the disk come from.
+ * The journal of a cluster: Raft over NATS and this node's disk. The pure algorithm is in `core/`. This folder does not
+ * depend on the meaning of operations, on clients or stores, or on how the bus and the disk are implemented.
  *
- * Its rooms, none of which imports one above it: the journal and the cluster here · `start/` and `watch/` · `node/` and `inheritance/` ·
- * `disk/` · `members/` and `snapshots/` · `log/` · `links/` · `wire/` · `core/`. Everybody may read `options.ts`.
+ * Its layers, from the top: the journal and the cluster here · `start/` and `watch/` · `node/` and `inheritance/` ·
+ * `disk/` · `members/` and `snapshots/` · `log/` · `links/` · `wire/` · `core/`. No layer imports a higher one, and all
+ * may import `raft_options.ts`.
  */
 export { openForcedMembership, openStoppedNode, type StoppedNode } from "./start/mod.ts";
 export { openRaftJournal, RaftJournal } from "./journal.ts";

@@ -1,4 +1,4 @@
-/** How this node speaks with the others: over its connections to NATS, and by direct links where there are any. */
+/** This node's connections to the other nodes: NATS, and direct links where they are available. */
 import type { MessageBus } from "../ports/message_bus.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import type { Message } from "./core/mod.ts";
@@ -8,9 +8,11 @@ import { SignedBus, Transport } from "./wire/mod.ts";
 import type { CheckedOptions } from "./raft_options.ts";
 import type { RaftPorts } from "./ports.ts";
 
-/** With a smaller largest payload an entry would travel in too many pieces. */
+/** A smaller `max_payload` would split an entry into too many chunks. */
 const MIN_PAYLOAD = 8 * 1024;
-/** A link is used while NATS brings heartbeats: so much of a heartbeat timeout may pass without one. */
+/**
+ * A link is used only while heartbeats arrive over NATS, with gaps of at most this fraction of the heartbeat timeout.
+ */
 const MISSED_HEARTBEATS = 0.35;
 const ANY_ADDRESS = "0.0.0.0";
 const NO_OFFER = new Uint8Array(0);
@@ -21,31 +23,31 @@ export interface NetworkDependencies {
   readonly ports: RaftPorts;
   readonly nodeId: string;
   readonly boot: string;
-  /** What this node says of itself. */
+  /** Returns this node's presence. */
   self(): Presence;
-  /** What another process says of itself; `isAnswer`: asked just now. */
+  /** Receives another process's presence. `isAnswer` is true if it replies to a current survey. */
   heard(other: Presence, isAnswer: boolean): void;
   message(message: Message): void;
-  /** What came together has been handed out. */
+  /** All messages of one read have been delivered. */
   batchEnded(): void;
-  /** Something came that was no message for this node. */
+  /** A message was dropped because it is malformed or not for this node. */
   dropped(reason: string): void;
-  /** The cluster's; empty while this node knows none. */
+  /** Returns the cluster identity, or an empty string while it is unknown. */
   identity(): string;
   isMember(id: string, incarnation: string): boolean;
   /** A direct link to that node broke. */
   linkBroken(id: string): void;
 }
 
-/** What is there once the network is open. */
+/** The connections of an open network. */
 export interface Links {
   readonly control: MessageBus;
   readonly bulk: MessageBus;
-  /** Without signatures: what operators ask for is a matter of permissions. */
+  /** The bus for operators' requests. They are unsigned, and NATS permissions protect them. */
   readonly operators: MessageBus;
   readonly transport: Transport;
   readonly discovery: Discovery;
-  /** Absent where there are none. */
+  /** Absent if direct links are disabled. */
   readonly direct: DirectLinks | undefined;
 }
 
@@ -58,7 +60,7 @@ export class Network {
     this.#parts = parts;
   }
 
-  /** Answers when others can reach this node. Throws StartFailed. */
+  /** Resolves when other nodes can reach this one. Throws StartFailed. */
   async open(): Promise<Links> {
     const { options: { clusterId, heartbeatTimeout }, ports: { clock }, nodeId, boot, ...events } = this.#parts;
     const control = await this.#connect("raft");
@@ -78,22 +80,22 @@ export class Network {
     return this.#links;
   }
 
-  /** Once it is open. */
+  /** Available once the network is open. */
   get discovery(): Discovery {
     return this.#links!.discovery;
   }
 
-  /** What this node says of how to reach it directly; empty where it cannot be. */
+  /** This node's link offer; empty if it has no direct links. */
   get linkOffer(): Uint8Array {
     return this.#links?.direct?.offer ?? NO_OFFER;
   }
 
-  /** Asks until the process with this boot id has answered, or it is not there. */
+  /** Surveys until the process with this boot id has replied or turns out to be gone. */
   async confirm(boot: string): Promise<void> {
     await this.#links?.discovery.answers(boot);
   }
 
-  /** Answers when everything sent so far has left this process, or cannot. */
+  /** Resolves when all sent messages have left this process or cannot be sent. */
   async flush(): Promise<void> {
     await Promise.allSettled(this.#buses.map((bus) => bus.flush()));
   }

@@ -1,4 +1,4 @@
-/** What a node of a cluster stands on. */
+/** The ports that a cluster node needs. */
 import type { Clock } from "../ports/clock.ts";
 import type { Files } from "../ports/files.ts";
 import type { Log } from "../ports/log.ts";
@@ -8,14 +8,14 @@ import type { Random } from "../ports/random.ts";
 import type { Awaitable } from "../protocol/units.ts";
 
 export interface RaftPorts {
-  /** A connection to NATS of its own; `role` becomes part of its name (`raft`, `raft_snap`). */
+  /** Opens a dedicated NATS connection. `role` (`raft` or `raft_snap`) becomes part of its name. */
   openBus(role: string): Awaitable<MessageBus>;
-  /** For direct links; absent: there are none. */
+  /** Without it, there are no direct links. */
   readonly network?: Network;
   readonly files: Files;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** This node must not go on: the process logs `reason` and exits. */
+  /** This node must stop. The process logs `reason` and exits. */
   onFatal(reason: string, exitCode: number): void;
 }

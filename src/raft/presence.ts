@@ -1,4 +1,4 @@
-/** What a node says of itself when another node, or an operator's command, asks who is there. */
+/** Builds the presence with which a node replies to other nodes and to admin commands. */
 import { OPERATIONS_VERSION } from "../protocol/operations.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Membership, votersOf } from "./core/mod.ts";
@@ -8,7 +8,7 @@ import { NO_MARKS } from "./node/mod.ts";
 import type { Assembly } from "./assembly.ts";
 import { claimOf, NO_CLAIM } from "./inheritance/mod.ts";
 
-/** What only this process knows. */
+/** The parts of a presence that are not on disk. */
 export interface ProcessState {
   readonly boot: string;
   readonly bootstrapping: boolean;
@@ -20,11 +20,11 @@ export interface ProcessState {
   /** How many messages the store holds. */
   readonly messages: () => number;
   readonly statusPage: string;
-  /** How to reach it directly, or empty. */
+  /** The link offer, or empty. */
   readonly link: Uint8Array;
 }
 
-/** `running`: absent while the node looks around before it begins. */
+/** `running` is absent while the node is still surveying its peers. */
 export function presenceOf(
   directory: RaftDirectory,
   running: Assembly | undefined,
@@ -63,7 +63,9 @@ export function presenceOf(
   };
 }
 
-/** Of a node that lost its state and wants to be taken in again: of no cluster, so that no node acts on what it was. */
+/**
+ * The presence of a node that lost its state and wants to rejoin. It names no cluster, so no node relies on its past.
+ */
 export function rejoiningPresence({ nodeId, incarnation }: MemberRecord, boot: string, age: Millis): Presence {
   return {
     ...{ nodeId, incarnation, boot, age, wall: 0 },

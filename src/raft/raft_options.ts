@@ -1,6 +1,6 @@
 /**
- * What an operator can ask of the cluster, checked as a whole before anything touches the disk. The texts are the
- * reference's where it has one.
+ * The cluster options, which are validated before anything touches the disk. Error texts are the Go server's where it
+ * has one.
  */
 import type { Address } from "../ports/network.ts";
 import type { Predecessors } from "../ports/predecessor.ts";
@@ -12,73 +12,76 @@ import { RESERVE_BYTES, SEGMENT_BYTES } from "./log/mod.ts";
 
 export interface RaftOptions {
   readonly clusterId: string;
-  /** Option `node_id`; empty: recovered, or drawn. */
+  /** Option `node_id`. If it is empty, the id is recovered or generated. */
   readonly nodeId?: string;
-  /** What this server's store knows: whether it held a server's state, under which node id, and of which cluster. */
+  /** What the store knows: whether it held a server's state, and that server's node id and cluster. */
   readonly store: {
     readonly recovered: boolean;
     readonly nodeId: string;
     readonly identity?: string;
-    /** It holds messages that were stored without the cluster, and that this does not know. */
+    /** The store holds messages that were stored in standalone mode and that the cluster does not know. */
     readonly apart?: boolean;
-    /** What it knew of this node is lost: only the log tells. */
+    /** The store has lost its record of this node, so only the log identifies it. */
     readonly unknown?: boolean;
   };
   readonly bootstrap?: boolean;
   readonly peers?: readonly string[];
   /**
-   * Where there are no peers: how many nodes, more than half, have to be there before they form a cluster by themselves; 0, or
-   * absent: they only join one.
+   * Without `peers`, this many nodes, a majority, found a cluster once they see each other. With 0 or no value, nodes
+   * only join.
    */
   readonly leastNodes?: number;
-  /** Option `log_path`; empty: {@link ownLogPath}. The files go to `<log_path>/<cluster id>/`. */
+  /** Option `log_path`, by default {@link ownLogPath}. The files go to `<log_path>/<cluster id>/`. */
   readonly logPath?: string;
   /**
-   * Where a node keeps its log that was given no path, unless it has one in the place of the reference and of earlier
-   * releases: `<cluster id>/<node id>` below the working directory, which is also meant where this is empty.
+   * The default log path. `<cluster id>/<node id>` in the working directory, which the Go server and earlier releases
+   * used, applies instead if a log exists there or this value is empty.
    */
   readonly ownLogPath?: string;
-  /** Absent or 0: this server's own, shorter default ({@link DEFAULT_TIMEOUTS}). */
+  /** With 0 or no value, {@link DEFAULT_TIMEOUTS} applies. */
   readonly heartbeatTimeout?: Millis;
   readonly electionTimeout?: Millis;
   readonly leaseTimeout?: Millis;
   readonly commitTimeout?: Millis;
-  /** Whether the log is synced before anything is acknowledged; true by default here. */
+  /** Whether entries are fsynced before they are acknowledged; true by default. */
   readonly sync?: boolean;
   readonly logCacheSize?: number;
   readonly logSnapshots?: number;
   readonly trailingLogs?: number;
-  /** Log entries, and bytes of them, after which a snapshot is taken. */
+  /** A snapshot is taken after this many entries, or after `snapshotBytes`. */
   readonly snapshotEntries?: number;
   readonly snapshotBytes?: number;
   /** Limits the size of the entries that `trailingLogs` retains. */
   readonly trailingBytes?: number;
-  /** Bytes after which the log goes on in another file: 8 MiB by default, at least 256. */
+  /** The segment size: 8 MiB by default, at least 256 bytes. */
   readonly segmentBytes?: number;
-  /** Bounds on what is under way and in memory ({@link DEFAULT_LIMITS}); whole numbers above 0. */
+  /** Positive integers that override {@link DEFAULT_LIMITS}. */
   readonly limits?: Partial<Omit<RaftLimits, "trailingEntries">>;
   readonly allowAddRemoveNode?: boolean;
   readonly proceedOnRestoreFailure?: boolean;
   readonly raftLogging?: boolean;
-  /** Where people find this node's status page; empty where they do not. */
+  /** This node's status page URL, or empty. */
   readonly statusPage?: string;
-  /** Nodes sign what they tell one another with it; empty: they do not. At least 16 characters. */
+  /** If set, nodes sign their messages with it. At least 16 characters. */
   readonly secret?: string;
-  /** Whether nodes that reach each other talk directly, too; true by default. */
+  /** Whether nodes use direct links where they can; true by default. */
   readonly links?: boolean;
-  /** Where others reach this node directly; an empty host: by the address on its way to NATS; port 0: any free one. */
+  /**
+   * The listen address for direct links. An empty host selects the local address of the NATS connection, and port 0 any
+   * free port.
+   */
   readonly linksListen?: Address;
   /** Encrypts the log and snapshots on this node's disk. */
   readonly seal?: Seal | undefined;
-  /** Finds what servers of another make left in the Raft directory. */
+  /** Finds a Go server's files in the Raft directory. */
   readonly predecessors?: Predecessors | undefined;
-  /** What changes when the machine restarts; absent: Linux' boot id, where there is one. Matters with `sync` off only. */
+  /** Identifies the machine's current boot, by default Linux's boot id. It matters only if `sync` is off. */
   readonly machineBoot?: string;
-  /** Bytes of disk that are kept for votes when it is full; 16 MiB by default, 0: none. */
+  /** The disk space reserved for votes: 16 MiB by default, 0 for none. */
   readonly reserveBytes?: number;
 }
 
-/** All of {@link RaftOptions}, checked and filled in. Empty `nodeId` and `logPath` still mean "to be found out". */
+/** Validated {@link RaftOptions} with defaults. An empty `nodeId` or `logPath` is still to be determined. */
 export interface CheckedOptions {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -89,7 +92,7 @@ export interface CheckedOptions {
     readonly apart?: boolean;
   };
   readonly bootstrap: boolean;
-  /** Without duplicates of itself; sorted; without this node. */
+  /** Sorted, without duplicates and without this node. */
   readonly peers: readonly string[];
   readonly leastNodes: number;
   readonly logPath: string;
@@ -117,13 +120,12 @@ export interface CheckedOptions {
   readonly predecessors: Predecessors | undefined;
   readonly machineBoot: string;
   readonly reserveBytes: number;
-  /** Lines for the log that are no reason to stop. */
+  /** Warnings to log. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Used where the operator gives no time of his own: the reference's 2 s, 2 s and 1 s would make a fail-over without a
- * hint last 2 to 4 seconds.
+ * These are shorter than the Go server's 2 s, 2 s and 1 s, with which a fail-over without a hint takes 2 to 4 seconds.
  */
 const DEFAULT_TIMEOUTS = { heartbeat: 1000, election: 1000, lease: 800, commit: 100 } as const;
 
@@ -252,7 +254,7 @@ function atMost(given: Millis | undefined, otherwise: Millis): Millis {
   return given === undefined || given === 0 ? otherwise : Math.min(given, otherwise);
 }
 
-/** A duration as Go prints it: `2s`, `1.5s`, `100ms`. */
+/** Formats a duration as Go does: `2s`, `1.5s`, `100ms`. */
 function seconds(millis: Millis): string {
   return millis < 1000 ? `${millis}ms` : `${millis / 1000}s`;
 }

@@ -1,4 +1,4 @@
-/** Who is in the cluster, as of the newest membership that this node has heard of: it may not be agreed on yet. */
+/** The newest membership that this node knows, which may be uncommitted. */
 import { isSameNode, memberOf, type MembershipAt } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 
@@ -14,7 +14,7 @@ export class Roster {
     return this.#newest;
   }
 
-  /** `incarnation`: nodes of one name on different disks are different members. */
+  /** Nodes with the same id and different incarnations are different members. */
   has(id: string, incarnation: string): boolean {
     const member = memberOf(this.#newest.membership, id);
     return member !== undefined && isSameNode(member, incarnation);
@@ -25,12 +25,12 @@ export class Roster {
     return this.has(nodeId, incarnation);
   }
 
-  /** What the log of this node ends with. */
+  /** Sets the membership recovered from the log. */
   begin(membership: MembershipAt): void {
     this.#newest = membership;
   }
 
-  /** A node that was removed, and is a member again, forgets that it was. */
+  /** Sets a new membership. A removed node that is a member again clears its removal. */
   change(membership: MembershipAt): void {
     this.#newest = membership;
     const { removedAt } = this.#directory.member;

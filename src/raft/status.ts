@@ -1,4 +1,4 @@
-/** What monitoring shows of a node's part in its cluster, and what is wrong there. */
+/** A node's cluster status for monitoring. */
 import type { ClusterPage, Role } from "../ports/journal.ts";
 import type { MembershipAt, PeerStatus } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
@@ -8,40 +8,42 @@ export interface RaftJournalStatus {
   readonly role: Role;
   readonly nodeId: string;
   readonly term: number;
-  /** Terms that this node has seen begin since its start. */
+  /** The number of terms that began since this node started. */
   readonly elections: number;
   /** Empty when unknown. */
   readonly leader: string;
   readonly identity: string;
   readonly members: readonly { readonly id: string; readonly voter: boolean }[];
   readonly lastIndex: number;
-  /** Up to here the log is known to be on this node's disk. */
+  /** The log is durable on this node up to this index. */
   readonly durableIndex: number;
   readonly commit: number;
   readonly applied: number;
   readonly snapshotIndex: number;
   readonly logBytes: number;
-  /** What is held in memory, in bytes: not agreed on yet, of the log, being applied, in messages that are not whole yet. */
+  /**
+   * Memory use in bytes: uncommitted entries, cached entries, entries being applied, and incomplete chunked messages.
+   */
   readonly held: {
     readonly uncommitted: number;
     readonly cached: number;
     readonly applying: number;
     readonly unfinished: number;
   };
-  /** Of the other members, as this node sees them while it leads. */
+  /** The leader's view of the other members. */
   readonly peers: readonly PeerStatus[];
-  /** Where the status pages of other members are; empty where they have none. */
+  /** The other members' status page URLs, which may be empty. */
   readonly statusPages: ReadonlyMap<string, string>;
   /** Members whose states were found to differ from this leader's. */
   readonly different: readonly string[];
-  /** What operators should look after, in words. */
+  /** Problems for operators. */
   readonly alarms: readonly string[];
   readonly failure: string;
-  /** Members that do not answer the leader, and for how many seconds. */
+  /** The members that do not respond to the leader, with the seconds since their last contact. */
   readonly silent: readonly (readonly [id: string, seconds: number])[];
 }
 
-/** `membership`: the one in effect as far as known before anything runs. */
+/** `membership` is used while the node is not running yet. */
 export function statusOf(
   directory: RaftDirectory,
   running: Assembly | undefined,
@@ -76,7 +78,7 @@ export function statusOf(
   };
 }
 
-/** The status as the monitoring page shows it. */
+/** Converts the status for the monitoring page. */
 export function describe(status: RaftJournalStatus): ClusterPage {
   const peerOf = new Map(status.peers.map((peer) => [peer.id, peer]));
   const silent = new Map(status.silent);

@@ -1,4 +1,6 @@
-/** What this server does when it begins to lead, and when it ceases to. A server alone leads from its start to its end. */
+/**
+ * Starts and stops serving clients when this server gains or loses the leadership. A standalone server always leads.
+ */
 import type { Clock } from "../ports/clock.ts";
 import { isClusterJournal, type Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
@@ -22,15 +24,15 @@ export interface LeaderRoleDependencies {
   readonly outbound: Outbound;
   readonly clock: Clock;
   readonly log: Log;
-  /** Set with partitioning: which channels are this server's. */
+  /** With partitioning, the channels that this server owns. */
   readonly partitions: { readonly channels: readonly string[] } | undefined;
-  /** Set in a cluster: hears all requests but pings, also while another server leads. */
+  /** In a cluster, receives all requests except pings, whichever server leads. */
   readonly buffers: FailoverBuffers | undefined;
   /** Set in a cluster. */
   readonly clusterLimits: ClusterLimits | undefined;
-  /** Takes in what operators order; absent where nothing of them is heard. */
+  /** Receives admin commands; absent if they are disabled. */
   readonly administration: { open(): void; close(): void } | undefined;
-  /** Serves JetStream clients; absent where that is not wanted. */
+  /** Serves JetStream clients; absent if JetStream is disabled. */
   readonly jetstream: Pick<JetStream, "lead" | "follow" | "restored" | "spare"> | undefined;
   readonly info: () => ServerInfo;
   readonly clustered: boolean;
@@ -38,7 +40,7 @@ export interface LeaderRoleDependencies {
 
 export class LeaderRole implements ReplicaListener {
   readonly #parts: LeaderRoleDependencies;
-  /** Publishes whose acknowledgements may have died with an earlier leader. */
+  /** The publishes whose acks an earlier leader may not have sent. */
   #unsure: PackedMessages[] = [];
 
   constructor(parts: LeaderRoleDependencies) {
@@ -47,7 +49,7 @@ export class LeaderRole implements ReplicaListener {
     if (buffers !== undefined && isClusterJournal(journal)) journal.observe(buffers.observer);
   }
 
-  /** These publishes are acknowledged once more as soon as clients are served. */
+  /** Schedules these publishes to be acknowledged again once clients are served. */
   acknowledgeAgain(messages: PackedMessages): void {
     this.#unsure.push(messages);
   }
@@ -74,8 +76,7 @@ export class LeaderRole implements ReplicaListener {
     journal.restate(machine.statement());
     machine.lead(clock.now(), clock.wall(), timeOf, unfinished);
     outbound.perform(machine.takeEffects());
-    // NATS hears of the acknowledgement inboxes before it gets what is acknowledged there: clients need not wait for the
-    // confirmation.
+    // NATS receives the ack subscriptions before any delivery, so clients need not wait for its confirmation.
     const answered = buffers?.lead(unfinished);
     this.#parts.administration?.open();
     this.#parts.jetstream?.lead();
@@ -118,8 +119,7 @@ export class LeaderRole implements ReplicaListener {
   }
 
   /**
-   * The channels whose publish requests are subscribed to while leading; `undefined` where requests are heard all the
-   * time.
+   * Returns the channels to subscribe to while leading, or `undefined` if the fail-over buffers are always subscribed.
    */
   #publishPatterns(): readonly string[] | undefined {
     if (this.#parts.buffers !== undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Agreement with oneself: what is committed is applied at once, one batch after the other. When the store is full the
- * clients of that batch are refused and the server goes on; when the disk fails, the server stops.
+ * The journal of a standalone server, which applies each commit at once and in order. A full store refuses that
+ * commit's clients and the server continues; a disk failure stops it.
  */
 import {
   type BaseJournal,
@@ -15,10 +15,10 @@ import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 
-/** Messages that are applied together, at least those of one commit. */
+/** Limits the messages that are applied together. A larger commit is applied alone. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
-/** Commits of messages that wait for the same moment. */
+/** Commits of publishes that wait to be applied together. */
 interface Batch {
   readonly operations: Operation[];
   bytes: number;
@@ -27,20 +27,20 @@ interface Batch {
 
 export class SoloJournal implements BaseJournal {
   readonly nodeId = "";
-  /** One: the next batch collects while this one is synced. */
+  /** The next batch grows while this one is synced. */
   readonly commitsAtOnce = 1;
   readonly #onFatal: (failure: StoreFailed) => void;
   #replica: StandaloneReplica | undefined;
   #index: number;
-  /** Settles when everything committed so far is applied; `undefined` when nothing is under way. */
+  /** Settles when all commits so far are applied; `undefined` while none is in flight. */
   #tail: Promise<unknown> | undefined;
   #stopped = false;
   readonly #gathers: boolean;
   #gathering: Batch | undefined;
 
   /**
-   * `firstIndex`: above every index used before a restart, so that channel incarnations never repeat. `gathers`: messages
-   * that wait are stored together, where each write takes long whatever it holds.
+   * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `gathers`
+   * combines waiting publishes, for stores whose writes are slow regardless of their size.
    */
   constructor(options: { firstIndex: number; gathers?: boolean; onFatal: (failure: StoreFailed) => void }) {
     this.#index = options.firstIndex;
@@ -66,7 +66,7 @@ export class SoloJournal implements BaseJournal {
     if (this.#gathers && operations.every(({ kind }) => kind === "publish")) {
       return this.#gather(operations, this.#tail);
     }
-    // What comes later must not go before this.
+    // Later publishes must not join a batch that precedes this commit.
     this.#gathering = undefined;
     return this.#track(this.#tail.then(() => this.#apply(operations)));
   }
@@ -110,7 +110,7 @@ export class SoloJournal implements BaseJournal {
     return isLater(outcomes) ? outcomes.catch((error: unknown) => this.#outcomesOf(error)) : outcomes;
   }
 
-  /** Remembers what is under way, so that the next batch waits for it. */
+  /** Records the commit in flight, so that the next one waits for it. */
   #track(outcomes: Awaitable<readonly Outcome[]>): Awaitable<readonly Outcome[]> {
     if (!isLater(outcomes)) return outcomes;
     const settled = outcomes.then(ignore, ignore).then(() => {
@@ -120,7 +120,7 @@ export class SoloJournal implements BaseJournal {
     return outcomes;
   }
 
-  /** What a failed apply comes to. Throws what is to be told to all clients that wait. */
+  /** Returns the outcomes of a partly failed apply, or throws the error for all of its clients. */
   #outcomesOf(error: unknown): readonly Outcome[] {
     if (error instanceof PartlyStored) return error.outcomes;
     if (!(error instanceof StoreFailed)) throw error;

@@ -1,15 +1,15 @@
 /**
- * A standstill: a part of the process stops, as the whole process would whose disk hangs, and all else goes on. What would
- * happen in that part meanwhile happens afterwards, in its order.
+ * Pauses the part of the process that depends on a stalled disk, while the rest keeps running. Events for the paused
+ * part are queued and run in order afterwards.
  */
 import type { Clock } from "../ports/clock.ts";
 
 export class DiskStall {
   readonly #clock: Clock;
-  /** What waits for the end; `undefined` while nothing stands still. */
+  /** The queued events; `undefined` unless the part is paused. */
   #held: (() => void)[] | undefined;
 
-  /** `clock`: of what goes on. */
+  /** `clock` is the process's clock, which never pauses. */
   constructor(clock: Clock) {
     this.#clock = clock;
   }
@@ -28,13 +28,13 @@ export class DiskStall {
     for (const run of held) this.#clock.soon(() => this.enter(run));
   }
 
-  /** Runs something of the part that may stand still: now, or afterwards. */
+  /** Runs an event of the pausable part now, or after the stall. */
   enter(run: () => void): void {
     if (this.#held === undefined) run();
     else this.#held.push(run);
   }
 
-  /** Runs something of that part all the same: what it says goes out. */
+  /** Runs code of the paused part anyway, and lets its messages out. */
   despite(run: () => void): void {
     const held = this.#held;
     this.#held = undefined;
@@ -45,12 +45,12 @@ export class DiskStall {
     }
   }
 
-  /** Resolves when that part goes on. */
+  /** Resolves when the stall has ended. */
   over(): Promise<void> {
     return new Promise((resolve) => this.enter(resolve));
   }
 
-  /** What something came to, once that part goes on. */
+  /** Delays a promise's result until the stall has ended. */
   async after<T>(something: Promise<T>): Promise<T> {
     try {
       return await something;
@@ -59,7 +59,7 @@ export class DiskStall {
     }
   }
 
-  /** Does something that goes on beside that part: neither begins nor ends meanwhile. */
+  /** Runs a background task that neither starts nor completes during a stall. */
   async beside<T>(run: () => Promise<T>): Promise<T> {
     if (this.isOn) await this.over();
     return await this.after(run());

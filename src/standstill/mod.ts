@@ -1,6 +1,5 @@
 /**
- * Lets a part of the process stand still while its disk does not answer, and all else of the process go on.
- * Knows the ports that it stands between: clock, files, network, NATS.
- * Must not know: what that part does.
+ * Pauses one part of the process while its disk is stalled, so that the rest keeps running. This folder wraps the
+ * clock, files, network and NATS ports, and does not depend on what the paused part does.
  */
 export { StandingPart } from "./standing_part.ts";

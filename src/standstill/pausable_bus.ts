@@ -1,6 +1,6 @@
 /**
- * The connection to NATS of a part that may stand still. What comes meanwhile waits, up to a limit: beyond it is lost, as
- * NATS lets it be for whoever reads too slowly. What is said meanwhile by whatever had begun goes out afterwards.
+ * The NATS connection of the pausable part. During a stall, incoming messages are queued up to a limit and then
+ * dropped, as NATS does for a slow consumer. Outgoing messages are sent after the stall.
  */
 import type {
   Answer,

@@ -1,4 +1,4 @@
-/** The clock of a part that may stand still: it shows the time, and wakes nobody meanwhile. */
+/** The clock of the pausable part. During a stall it still tells the time, but fires no timers. */
 import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
 import type { DiskStall } from "./disk_stall.ts";

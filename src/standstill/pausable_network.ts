@@ -1,4 +1,4 @@
-/** The network of a part that may stand still: connections stay, and neither bring nor take anything meanwhile. */
+/** The network of the pausable part. During a stall, connections stay open and carry no data. */
 import type { Address, Connection, Listener, ListenOptions, Network } from "../ports/network.ts";
 import type { DiskStall } from "./disk_stall.ts";
 
@@ -23,7 +23,7 @@ function pausableListener(inner: Listener, stall: DiskStall): Listener {
         const connection = await inner.accept();
         if (connection === undefined) return undefined;
         if (!stall.isOn) return new PausableConnection(connection, stall);
-        // Whoever comes meanwhile comes again.
+        // A peer that connects during a stall will dial again.
         void connection.close();
       }
     },
@@ -31,7 +31,7 @@ function pausableListener(inner: Listener, stall: DiskStall): Listener {
   };
 }
 
-/** What the machine's network knows. */
+/** Returns the underlying connection. */
 function bare(connection: Connection): Connection {
   return connection instanceof PausableConnection ? connection.inner : connection;
 }

@@ -1,24 +1,24 @@
-/** One of the patient files: what was asked of it shows, whether the disk has done it or not. */
+/** A file whose reads reflect all requested writes, whether or not the disk has completed them. */
 import type { OpenFile, Unanswered } from "../ports/files.ts";
 import type { Millis, Offset } from "../protocol/units.ts";
 import type { StallTolerantFiles } from "./stall_tolerant_files.ts";
 
-/** So long a call to the disk holds the whole process. */
+/** A disk call may block the whole process for this long. */
 export const PATIENCE: Millis = 100;
 
 const NOTHING = new Uint8Array(0);
 
-/** What the disk has not done yet: bytes in a place, or another end of the file. */
+/** An incomplete write or truncation. */
 export type Pending = { readonly at: Offset; readonly bytes: Uint8Array } | { readonly end: Offset };
 
 export class StallTolerantFile implements OpenFile {
   readonly #files: StallTolerantFiles;
-  /** Absent until the disk has made it. */
+  /** Absent until the disk has created the file. */
   inner: OpenFile | undefined;
   /** In order. */
   readonly #pending: Set<Pending>;
 
-  /** `pending`: of whoever had this file open before. */
+  /** `pending` holds the incomplete changes from an earlier handle of this file. */
   constructor(files: StallTolerantFiles, readonly path: string, inner?: OpenFile, pending = new Set<Pending>()) {
     this.#files = files;
     this.inner = inner;
@@ -36,7 +36,7 @@ export class StallTolerantFile implements OpenFile {
     for (const each of this.#pending) {
       if ("end" in each) count = Math.min(count, Math.max(0, each.end - at));
       const end = Math.min(into.length, ("end" in each ? each.end : each.at + each.bytes.length) - at);
-      // What nobody has written reads as zeros.
+      // Unwritten ranges read as zeros.
       if (end > count) into.fill(0, count, count = end);
       if ("bytes" in each) overlay(into, at, each.bytes, each.at);
     }
@@ -103,7 +103,7 @@ export class StallTolerantFile implements OpenFile {
   }
 }
 
-/** Puts `bytes`, which stand at `place`, where they belong in what was read `at`. */
+/** Copies `bytes`, which belong at offset `place`, into the buffer that was read at offset `at`. */
 function overlay(into: Uint8Array, at: Offset, bytes: Uint8Array, place: Offset): void {
   const from = Math.max(at, place);
   const to = Math.min(at + into.length, place + bytes.length);

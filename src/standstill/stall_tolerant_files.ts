@@ -1,7 +1,7 @@
 /**
- * Files for a part of the process that stands still while the disk does not answer. What it asks of the disk then counts as
- * done, and is done afterwards, in order: until it is, nobody hears of anything that builds on it. Only who looks into a
- * directory that is to be changed has to wait for that, and the whole process with it.
+ * The files of the pausable part. During a disk stall, changes appear to succeed and are queued in order. The part is
+ * paused until they are done, so nothing that depends on them is sent. Only reading a directory with queued changes
+ * blocks the whole process.
  */
 import {
   type DirectoryEntry,
@@ -18,21 +18,21 @@ import type { Millis } from "../protocol/units.ts";
 import { PATIENCE, type Pending, StallTolerantFile } from "./stall_tolerant_file.ts";
 import type { DiskStall } from "./disk_stall.ts";
 
-/** How often a disk that does not answer is looked at. */
+/** The polling interval during a stall. */
 const LOOK_INTERVAL: Millis = 10;
 const NOTHING = new Uint8Array(0);
-/** So long a sync beside all else may take. Others of the cluster have what it covers meanwhile. */
+/** A background fsync counts as stalled after this long. Until then, the other nodes' disks cover its data. */
 const SYNC_TIMEOUT: Millis = 2000;
 
-/** Does something to the disk; answers what is under way, if it was not done in time. */
+/** Performs a change. Returns the pending call if the disk did not complete it in time. */
 type Change = () => Unanswered | undefined | void;
 
 export interface StallEvents {
-  /** The disk has not answered since then; told again and again. `path`: what it was asked for. */
+  /** Raised repeatedly during a stall that began at `since`, with a call for `path`. */
   hangs(since: Millis, path: string): void;
-  /** It has done all that it was asked for meanwhile. */
+  /** The disk has completed all queued changes. */
   answers(since: Millis): void;
-  /** Something of that failed, though it counts as done. */
+  /** A queued change failed after it had appeared to succeed. */
   failed(error: FileFailed): void;
 }
 
@@ -41,18 +41,18 @@ export class StallTolerantFiles implements Files {
   readonly #inner: Files;
   readonly #clock: Clock;
   readonly #events: StallEvents;
-  /** Still to be done, in order; the first is under way. */
+  /** The queued changes in order. The first is in flight. */
   readonly #changes: Change[] = [];
   #unanswered: Unanswered | undefined;
   #since: Millis = 0;
-  /** How many of them are changes of directories. */
+  /** The number of queued changes to directories. */
   #entries = 0;
-  /** What the disk has not done yet, by the path of the file: it has one user at a time. */
+  /** The incomplete changes by path. A file has one user at a time. */
   readonly pending = new Map<string, Set<Pending>>();
-  /** Open files that were written to: whether the disk answers is tried with one of them. */
+  /** The open files that were written to. One of them is used to probe the disk. */
   readonly written = new Set<OpenFile>();
 
-  /** `clock`: of what goes on. */
+  /** `clock` is the process's clock, which never pauses. */
   constructor(inner: Files, clock: Clock, stall: DiskStall, events: StallEvents) {
     this.#inner = inner;
     this.#clock = clock;
@@ -132,7 +132,7 @@ export class StallTolerantFiles implements Files {
     return this.#inner.space?.(path);
   }
 
-  /** The files themselves, once no directory is to be changed any more. */
+  /** The underlying files, once no directory change is queued. */
   get #directories(): Files {
     while (this.#entries > 0 && this.#changes.length > 0) this.#goOn(Infinity);
     return this.#inner;
@@ -152,7 +152,7 @@ export class StallTolerantFiles implements Files {
     }
   }
 
-  /** Before a call that cannot be given up: that is only made while the disk answers. */
+  /** Probes the disk before a call that has no timeout. */
   tryDisk(path: string): void {
     const [file] = this.written;
     if (file?.writeWithin !== undefined && !this.isBehind) {
@@ -160,7 +160,7 @@ export class StallTolerantFiles implements Files {
     }
   }
 
-  /** Syncs beside all else. While a disk does not answer what is written would fill the memory. */
+  /** Syncs in the background, and pauses the part on a stall, because its writes would otherwise fill the memory. */
   async watchedSync(file: OpenFile): Promise<void> {
     const cancel = this.#clock.wakeAt(this.#clock.now() + SYNC_TIMEOUT, () => this.#stallFor(file));
     try {
@@ -170,24 +170,24 @@ export class StallTolerantFiles implements Files {
     }
   }
 
-  /** Until the disk has what was written to `file`, unless that is closed by now. */
+  /** Pauses the part until the writes to `file` are durable, unless it has been closed. */
   #stallFor(file: OpenFile): void {
     if (this.isBehind || !this.written.has(file)) return;
     try {
       this.change(file.path, () => file.writeWithin?.(0, NOTHING, 0, true));
     } catch (error) {
-      // The system tells a failure once: the sync that is under way may end well.
+      // The kernel reports a write error only once, so the fsync in flight may still succeed.
       if (!(error instanceof FileFailed)) throw error;
       this.#events.failed(error);
     }
   }
 
-  /** Whether something is still to be done. */
+  /** Whether changes are queued. */
   get isBehind(): boolean {
     return this.#changes.length > 0;
   }
 
-  /** Does something to the disk, now or afterwards. Throws what that throws, if it is now. */
+  /** Performs a change now, or queues it during a stall. Only an immediate change can throw. */
   change(path: string, change: Change): void {
     if (this.#changes.length > 0) return void this.#changes.push(change);
     const unanswered = change();
@@ -207,7 +207,7 @@ export class StallTolerantFiles implements Files {
     });
   }
 
-  /** Takes note of what is done, and has the rest done as far as the disk answers. */
+  /** Completes as many queued changes as the disk allows within `limit`. */
   #goOn(limit: Millis): void {
     if (this.#changes.length === 0) return;
     try {

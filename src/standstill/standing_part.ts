@@ -1,6 +1,6 @@
 /**
- * The part of a cluster's node that keeps something on the disk. While that does not answer this part stands still, others
- * take its place, and all else of the process goes on: NATS for the clients of this host, and the pages.
+ * The part of a cluster node that uses the disk. During a disk stall it is paused and other nodes take over, while the
+ * host's NATS server and monitoring pages keep running.
  */
 import type { Clock } from "../ports/clock.ts";
 import type { FileFailed, Files } from "../ports/files.ts";
@@ -14,10 +14,10 @@ import { PausableClock } from "./pausable_clock.ts";
 import { pausableNetwork } from "./pausable_network.ts";
 import { DiskStall } from "./disk_stall.ts";
 
-/** A disk that is busy for less is none that people have to look at. */
+/** A shorter stall is not logged. */
 const WORTH_TELLING: Millis = 1000;
 
-/** What the process has. */
+/** The process's own ports. */
 export interface Machine {
   readonly clock: Clock;
   readonly files: Files;
@@ -26,18 +26,18 @@ export interface Machine {
 }
 
 export class StandingPart {
-  /** What this part works with instead. */
+  /** The ports that the pausable part uses instead. */
   readonly clock: Clock;
   readonly files: Files;
   readonly network: Network;
   readonly #machine: Machine;
   readonly #stall: DiskStall;
   readonly #failed: (reason: string) => void;
-  /** Is told again and again that this part stands still, since when; what it says then goes out. */
+  /** Called repeatedly during a stall, with its start time. Messages that it sends are not queued. */
   onStandstill: ((since: Millis) => void) | undefined;
   #isTold = false;
 
-  /** `failed`: this part cannot go on, as the disk did not do what it counted on. */
+  /** `failed` is called if a queued change fails, after which the part cannot continue. */
   constructor(machine: Machine, failed: (reason: string) => void) {
     const { clock, files, network } = machine;
     this.#machine = machine;
@@ -56,7 +56,7 @@ export class StandingPart {
     return this.#stall.isOn;
   }
 
-  /** A connection to NATS for this part. */
+  /** Wraps a NATS connection for the pausable part. */
   connected(bus: MessageBus): MessageBus {
     return new PausableBus(bus, this.#stall);
   }

@@ -1,21 +1,20 @@
-/** A set of publishes by client and guid, as bytes: nothing is made per message. */
+/** A set of STAN publishes, keyed by the bytes of client and guid. It allocates nothing per message. */
 import { MARKS, type PackedMessages } from "../protocol/operations.ts";
 import { copyBytes, sameBytes } from "../protocol/bytes.ts";
 
 const FIRST_BYTES = 64 * 1024;
 const FIRST_KEYS = 1024;
-/** Of a key: where its client begins, where its guid begins, where that ends, and its hash. */
+/** Per key: the start of its client, the start and end of its guid, and its hash. */
 const FIELDS = 4;
-/** A table of slots is at most half full. */
+/** The slot table is at most half full. */
 const FIRST_SLOTS = 2 * FIRST_KEYS;
 
 export class PublishKeys {
-  /** The key plus one, in the first free slot from that of its hash on; 0: free. The length is a power of two. */
+  /** Open addressing. A slot holds a key's number plus one, or 0 if it is free. The length is a power of two. */
   #slots = new Int32Array(FIRST_SLOTS);
   #fields = new Int32Array(FIRST_KEYS * FIELDS);
   #bytes = new Uint8Array(FIRST_BYTES);
   #used = 0;
-  /** How many keys there are. */
   size = 0;
 
   /** Adds the keys of the STAN publishes among these messages. */
@@ -27,7 +26,7 @@ export class PublishKeys {
 
   #add(bytes: Uint8Array, clientStart: number, clientEnd: number, guidStart: number, guidEnd: number): void {
     const hash = hashOf(bytes, clientStart, clientEnd, bytes, guidStart, guidEnd);
-    // Once each: with a client that gives all its messages one guid, every look-up would go through all of them.
+    // Duplicates are skipped, because a client that reuses one guid would otherwise make every look-up linear.
     if (this.#find(hash, bytes, clientStart, clientEnd, bytes, guidStart, guidEnd)) return;
     const clientLength = clientEnd - clientStart;
     const end = this.#used + clientLength + guidEnd - guidStart;
@@ -106,7 +105,7 @@ function grown<T extends Uint8Array | Int32Array>(from: T, to: T): T {
   return to;
 }
 
-/** FNV-1a over both; the low bits of it are the best mixed. */
+/** FNV-1a over client and guid, folded so that the low bits are well mixed. */
 function hashOf(
   client: Uint8Array,
   clientStart: number,

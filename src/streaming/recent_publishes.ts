@@ -1,8 +1,8 @@
 /**
- * Whom to acknowledge again after a fail-over: the publishes applied in the last seconds, whose acks may have died with
- * an earlier leader. Clients ignore acks that they do not wait for.
+ * The STAN publishes of the last seconds, whose acks a failed leader may not have sent. The next leader repeats them,
+ * and clients ignore acks that they do not wait for.
  *
- * Kept by each node for itself, in slabs that are filled one after the other and reused: nothing is made per message.
+ * Each node keeps them in reusable slabs, and allocates nothing per message.
  */
 import { MARKS, type PackedMessages } from "../protocol/operations.ts";
 import { copyBytes } from "../protocol/bytes.ts";
@@ -11,18 +11,18 @@ import { isStanPublish, PublishKeys } from "./publish_keys.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SLAB_MESSAGES = 4096;
-/** More are not told apart: publishers that ask again may then be stored twice, as before. */
+/** Beyond this many keys, a retried publish may be stored twice. */
 const KEYS_MAX = 1_000_000;
-/** With more than these the oldest are forgotten: 64 MiB. */
+/** Beyond this many slabs, 64 MiB, the oldest are dropped. */
 const SLABS_MAX = 256;
-/** So many slabs go into a snapshot, the newest: 2 MiB. */
+/** A snapshot includes this many of the newest slabs: 2 MiB. */
 const SNAPSHOT_SLABS = 8;
 /**
- * A host that stood still or was cut off may yet send what its clients published before, until others give up its
- * connections: those NATS servers ask for a sign of life a few times, minutes apart.
+ * A paused or partitioned host may still forward old publishes until its routes time out, which takes several NATS
+ * pings that are minutes apart.
  */
 const LATE_SPAN: Millis = 10 * 60_000;
-/** So many slabs are kept for that in any case, and so many of those that are recent at a change of leader. */
+/** The number of slabs that are always kept, and the number of recent ones that are kept at a leader change. */
 const MIN_SLABS = 8, KEPT_SLABS = 64;
 
 interface Slab {
@@ -30,33 +30,30 @@ interface Slab {
   readonly bounds: Int32Array;
   count: number;
   used: number;
-  /** When the newest message in it was applied. */
+  /** The time at which the slab's newest message was applied. */
   newest: Millis;
-  /** It is not used again before, however old. */
+  /** The slab is not reused before this time. */
   keptUntil: Millis;
 }
 
-/**
- * Which publishes were applied lately, of those whose publishers wait for an acknowledgement. What is applied from now on
- * joins them.
- */
+/** The recently applied STAN publishes. Publishes that are applied later are added. */
 export interface KnownPublishes {
   readonly keys: Pick<PublishKeys, "has">;
-  /** Everything applied after this moment is among them. */
+  /** The set includes everything applied after this time. */
   readonly since: Millis;
-  /** Nobody asks for any of them later. */
+  /** No retry is expected after this time. */
   readonly until: Millis;
 }
 
 export class RecentPublishes {
   readonly #span: Millis;
   readonly #slabs: Slab[] = [];
-  /** When the newest of those forgotten for lack of room was applied. */
+  /** The apply time of the newest publish that was dropped. */
   #forgotten: Millis = -Infinity;
-  /** The keys that were told last, while they are added to. */
+  /** The key set that was returned last, while it is still being extended. */
   #told: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
 
-  /** `span`: how long publishes are remembered; 0 remembers none. */
+  /** `span` is how long publishes are remembered; 0 disables this. */
   constructor(span: Millis) {
     this.#span = span;
   }
@@ -87,7 +84,7 @@ export class RecentPublishes {
     return this.#views(now).length === 0;
   }
 
-  /** What is still remembered, oldest first; the messages' fields are left out. */
+  /** Returns copies of the remembered publishes, oldest first and without their message fields. */
   all(now: Millis): PackedMessages[] {
     return this.#views(now).map(({ count, bytes, bounds }) => ({
       count,
@@ -105,23 +102,20 @@ export class RecentPublishes {
     return count > 0 && newest >= now - this.#span;
   }
 
-  /** Another leader is coming: what was applied lately may be asked for again much later. */
+  /** A leader change is under way, so the recent publishes may be retried much later. */
   keep(now: Millis): void {
     const recent = this.#slabs.filter((slab) => this.#isRecent(slab, now));
     for (const slab of recent.slice(-KEPT_SLABS)) slab.keptUntil = now + LATE_SPAN;
   }
 
-  /**
-   * What a snapshot takes along for a node that did not apply it: the newest of {@link all}. Valid until the next
-   * {@link add}.
-   */
+  /** Returns the newest of {@link all} for a snapshot. The result is valid until the next {@link add}. */
   newest(now: Millis): PackedMessages[] {
     return this.#views(now).slice(-SNAPSHOT_SLABS);
   }
 
   /**
-   * For telling which requests were stored already: those that were held back, those that are made again, and those that
-   * were on their way for long. For {@link #span} what is applied joins them.
+   * Returns the keys that identify buffered, retried and delayed publishes as already stored. Publishes that are
+   * applied during the next {@link #span} are added.
    */
   known(now: Millis): KnownPublishes {
     const keys = new PublishKeys();
@@ -136,7 +130,7 @@ export class RecentPublishes {
     else keys.add(messages);
   }
 
-  /** Gives the room back of what is out of date, a few slabs apart. */
+  /** Frees the expired slabs, except for a few. */
   maintain(now: Millis): void {
     if (this.#told !== undefined && now > this.#told.until) this.#told = undefined;
     for (let i = 0; i < this.#slabs.length && this.#slabs.length > MIN_SLABS;) {
@@ -153,7 +147,7 @@ export class RecentPublishes {
     return newest < now - this.#span && keptUntil < now;
   }
 
-  /** An empty slab: one that is out of date, else a new one. */
+  /** Returns an empty slab, reusing an expired one if possible. */
   #nextSlab(now: Millis): Slab {
     const { length } = this.#slabs;
     const isReusable = (slab: Slab) => this.#isReusable(slab, now);

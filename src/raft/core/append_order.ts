@@ -1,28 +1,28 @@
 /**
- * Whom a leader sends its entries first. While little is under way these are as many voters as a majority needs, those
- * that are quickest to acknowledge: the others get the same a little later in one piece, which costs each node one write,
- * one sync and one answer for many entries. Nobody waits once the quickest are slow, or much is under way.
+ * Decides which followers receive entries first. Under light load, the leader replicates at once only to the fastest
+ * quorum. The other followers receive the entries slightly later in one batch, which saves writes, fsyncs and replies.
+ * No follower waits if the load is high or the fastest ones slow down.
  */
 import { type NodeId, quorumOf, voterCount } from "./membership.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** So many entries are sent at the latest. */
+/** A delayed follower is sent its entries once it lacks this many. */
 const ENTRIES = 48;
-/** Beyond so much that is not agreed upon all are sent everything at once. */
+/** With more uncommitted data than this, no follower is delayed. */
 const LITTLE_ENTRIES = 3;
 const LITTLE_BYTES = 16 * 1024;
-/** Ticks after which it is found out anew who is quickest. */
+/** The ticks between two measurements of which followers are fastest. */
 const RACE_INTERVAL = 100;
 
 export class AppendOrder {
   readonly #state: NodeState;
   readonly #peers: ReadonlyMap<NodeId, Progress>;
-  /** Who acknowledged the entry of the last race, in order. */
+  /** The followers that acknowledged the last measured entry, in order. */
   #first: NodeId[] = [];
   #racedEntry = Infinity;
   #raceAt = 0;
-  /** Before this tick no follower waits. */
+  /** No follower is delayed before this tick. */
   #hurryUntil = 0;
 
   constructor(state: NodeState, peers: ReadonlyMap<NodeId, Progress>) {
@@ -30,13 +30,13 @@ export class AppendOrder {
     this.#peers = peers;
   }
 
-  /** Whether little is under way that is not agreed upon. */
+  /** Whether few entries are uncommitted. */
   isLittle(uncommittedBytes: number): boolean {
     const { log } = this.#state;
     return log.lastIndex - log.commit <= LITTLE_ENTRIES && uncommittedBytes <= LITTLE_BYTES;
   }
 
-  /** Whether any follower may wait now; to be asked before {@link mayWait}. */
+  /** Whether any follower may be delayed now. Call it before {@link mayWait}. */
   isRelaxed(uncommittedBytes: number): boolean {
     const { log, now, timeouts } = this.#state;
     if (timeouts.appendDelay === 0 || !this.isLittle(uncommittedBytes) || now < this.#hurryUntil) return false;
@@ -45,7 +45,7 @@ export class AppendOrder {
     return this.#first.length >= this.#needed;
   }
 
-  /** Whether `peer` may get later what it lacks. */
+  /** Whether the entries that `peer` lacks may be delayed. */
   mayWait(peer: Progress): boolean {
     const { log, now, timeouts } = this.#state;
     if (peer.state !== "replicate" || !peer.voter || this.#first.includes(peer.id)) return false;
@@ -53,7 +53,7 @@ export class AppendOrder {
     if (log.lastIndex - peer.next >= ENTRIES) return false;
     peer.waitsSince ??= now;
     if (now < peer.waitsSince + timeouts.appendDelay) return true;
-    // What it waits for should have been agreed upon long ago: the quickest are not quick any more.
+    // The delayed entries should have been committed by now, so the fastest followers have slowed down.
     if (log.commit < peer.next) this.#hurryUntil = now + RACE_INTERVAL;
     return false;
   }
@@ -63,7 +63,7 @@ export class AppendOrder {
     if (!this.#first.includes(peer.id)) this.#first.push(peer.id);
   }
 
-  /** How many have to acknowledge an entry beside the leader. */
+  /** The number of followers that a quorum needs. */
   get #needed(): number {
     return quorumOf(voterCount(this.#state.membership)) - 1;
   }
@@ -73,7 +73,7 @@ export class AppendOrder {
     return peer !== undefined && peer.voter && peer.state === "replicate" && peer.disk === "ok";
   }
 
-  /** Everybody gets the newest entry at once. */
+  /** Starts a measurement: all followers receive the newest entry at once. */
   #race(): void {
     const { log, now } = this.#state;
     this.#first = [];

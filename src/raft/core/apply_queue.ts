@@ -1,16 +1,16 @@
-/** Hands committed entries out to be applied, in order, in portions, and lets an installed snapshot take their place. */
+/** Releases committed entries for application in ordered batches, and switches to an installed snapshot. */
 import { assert } from "./assert.ts";
 import { type Entry, entryBytes, type SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 
 export class ApplyQueue {
   readonly #state: NodeState;
-  /** Portions handed out and not reported as applied. */
+  /** The batches that were released and are not yet applied. */
   #portions: { readonly last: number; readonly bytes: number }[] = [];
   #bytes = 0;
-  /** Read back from disk, to be handed out next. */
+  /** Entries that were read back from disk and are released next. */
   #fetched: readonly Entry[] = [];
-  /** Nothing could be read back; tried again with the next tick. */
+  /** The last read returned nothing; the next tick retries it. */
   #readFailed = false;
 
   constructor(state: NodeState) {
@@ -18,8 +18,8 @@ export class ApplyQueue {
   }
 
   /**
-   * How far entries may be applied: what is committed, and on this node's own disk. A leader does not wait for its own
-   * disk, which may be the slowest: what a majority holds it cannot lose.
+   * The highest index that may be applied. A follower applies only what is durable on its own disk. A leader does not
+   * wait for its disk, which may be the slowest, because committed entries are durable on a quorum.
    */
   get #limit(): number {
     const { log, switching, role } = this.#state;
@@ -27,7 +27,7 @@ export class ApplyQueue {
     return role.name === "leader" ? log.commit : Math.min(log.commit, log.durable);
   }
 
-  /** Of what was handed out and not reported as applied. */
+  /** The size of the entries that were released and are not yet applied. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -37,7 +37,7 @@ export class ApplyQueue {
     return log.handedOut < this.#limit && this.#bytes < limits.applyBytes && !fetchingToApply && !this.#readFailed;
   }
 
-  /** The next portion, perhaps empty; what is not in memory is asked back from disk. */
+  /** Returns the next batch, which may be empty. Entries that are not in memory are requested from disk. */
   handOut(): readonly Entry[] {
     if (!this.canHandOut) return [];
     const { log, limits, outbox } = this.#state;
@@ -94,7 +94,7 @@ export class ApplyQueue {
     return true;
   }
 
-  /** The snapshot took the place of the state. Entries behind it stay if the log leads up to them. */
+  /** The snapshot has replaced the state. Later entries stay if the log contains the snapshot's last entry. */
   installed(snapshot: SnapshotMark): void {
     const state = this.#state;
     const { log, outbox } = state;

@@ -1,6 +1,6 @@
 /** Assertions that stay on in production: a bug ends the process instead of spreading. */
 
-/** A promise that this code makes to itself was broken. */
+/** An invariant of the core was violated. */
 export class RaftBug extends Error {
   override readonly name = "RaftBug";
 }

@@ -9,11 +9,11 @@ export class Candidate implements Role {
   readonly name: "pre-candidate" | "candidate";
   readonly #state: NodeState;
   readonly #kind: CampaignKind;
-  /** The term it wants to lead. */
+  /** The term that the candidate wants to lead. */
   readonly #term: number;
   readonly #grants: Grant[] = [];
   readonly #refusals = new Set<NodeId>();
-  /** The write of its own vote, until that is durable and counts. */
+  /** The write that holds the candidate's own vote, which counts once it is durable. */
   #ownVote: Ticket = 0;
   readonly #begun: number;
   #deadline: number;
@@ -27,12 +27,12 @@ export class Candidate implements Role {
     this.#deadline = state.now + this.#timeout();
   }
 
-  /** The leader that served before has asked for this itself. */
+  /** Whether the serving leader requested this election. */
   get isTransfer(): boolean {
     return this.#kind === "transfer";
   }
 
-  /** Asks all voters. May change the role at once: a single voter needs no other. */
+  /** Sends the requests to all voters. A single voter becomes leader at once. */
   start(): void {
     const state = this.#state;
     const hint = state.leaderIsSuspected;
@@ -52,7 +52,7 @@ export class Candidate implements Role {
   tick(): void {
     if (this.#state.now < this.#deadline) return;
     this.#state.campaign("pre-vote");
-    // Where it may not campaign any more it stays put until a node leads.
+    // A node that may no longer campaign waits as a follower.
     if (this.#state.role === this) this.#state.transitions.follow(this.#state.term, "");
   }
 
@@ -82,10 +82,10 @@ export class Candidate implements Role {
 
   gather(): void {}
 
-  /** Tries again as soon as it hears that the leader is gone, which a refusal may have been about. */
+  /** Retries soon, because a voter may have refused only for believing in a leader that is gone. */
   campaignWithin(ticks: number): void {
     if (this.name !== "pre-candidate") return;
-    // Not before there can be answers.
+    // The replies need time to arrive.
     const due = Math.max(this.#state.now + ticks, this.#begun + Math.ceil(this.#state.timeouts.heartbeatInterval / 4));
     this.#deadline = Math.min(this.#deadline, due);
   }
@@ -97,7 +97,7 @@ export class Candidate implements Role {
     return this.#preVoteTimeout();
   }
 
-  /** Pre-votes cost only messages: they are repeated sooner, soonest when the leader is thought to be gone. */
+  /** Pre-votes cost only messages, so they are retried sooner than votes, and soonest if the leader is suspected. */
   #preVoteTimeout(isSoonest = this.#state.leaderIsSuspected): number {
     const { timeouts, random } = this.#state;
     const { electionTimeout, heartbeatInterval } = timeouts;
@@ -105,15 +105,15 @@ export class Candidate implements Role {
     return least + random.below(least + 1);
   }
 
-  /** How long votes are waited for that may yet come, once there was a refusal. */
+  /** How long the candidate waits for further votes after a refusal. */
   #timeoutAfterRefusal(): number {
     const { leaderIsSuspected, suspectAnswers } = this.#state;
     return this.#preVoteTimeout(leaderIsSuspected && !suspectAnswers) + this.#giveWayTime;
   }
 
   /**
-   * After votes were split: how much longer than the voters before it this node waits. Between distant nodes an election takes
-   * longer than the random part of all waits, and votes would be split again and again.
+   * After a split vote, this node waits this much longer than the voters before it. Between distant nodes an election
+   * takes longer than the random part of the timeouts, so the vote would otherwise split repeatedly.
    */
   get #giveWayTime(): number {
     const { membership, suspectedLeader, id, now } = this.#state;
@@ -134,7 +134,7 @@ export class Candidate implements Role {
     if (member === undefined || !member.voter) return;
     if (member.incarnation !== "" && member.incarnation !== message.incarnation) return;
     if (message.from === state.suspectedLeader) state.suspectAnswers = true;
-    // What was granted stays so, whatever the answer to a question that came twice.
+    // A granted vote stands, whatever the reply to a duplicated request says.
     if (this.#grants.some((grant) => grant.from === message.from)) return;
     if (message.reason === "granted") {
       const { from, guardTicks, guardLeader } = message;
@@ -142,7 +142,7 @@ export class Candidate implements Role {
       this.#refusals.delete(from);
     } else {
       this.#refusals.add(message.from);
-      // Answers come quickly, so there is no gain in waiting long for one that does not come: but a vote is saved first.
+      // Replies come quickly, so the wait is short. It still allows for the voter's fsync.
       if (this.name === "candidate") this.#deadline = Math.min(this.#deadline, state.now + this.#timeoutAfterRefusal());
     }
     this.#decide();
@@ -156,13 +156,13 @@ export class Candidate implements Role {
       if (this.name === "candidate") return state.transitions.lead(this.#grants);
       return state.transitions.campaign("vote");
     }
-    // Once a voter refused, this node does not wait for the answer of a leader that is gone and was not started again.
+    // After a refusal, the candidate does not count on a suspected leader that has not restarted.
     const refused = this.#refusals.size;
     const { suspectedLeader, suspectAnswers } = state;
     const silent = refused > 0 && voters.includes(suspectedLeader) && !suspectAnswers;
     const possible = voters.length - refused - (silent ? 1 : 0);
     if (this.name === "candidate" && possible < quorumOf(voters.length)) {
-      // Votes were split: the quicker one wins now.
+      // The vote is split, so the node with the shorter timeout wins the next round.
       const wait = state.timeouts.heartbeatInterval + this.#preVoteTimeout() + this.#giveWayTime;
       state.transitions.follow(state.term, "", wait);
     }

@@ -1,9 +1,12 @@
-/** Messages of another cluster under the same name, or of founders who disagree, go no further. */
+/** Filters out messages from another cluster with the same name, and from founders with a different peer list. */
 import type { Message } from "./messages.ts";
 import { isFromLeader } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 
-/** Whether this message is for the cluster of this node; what is not is told once. An identity is certain when its sender carries no founders with it. */
+/**
+ * Whether the message belongs to this node's cluster. A mismatch is reported once. The sender's identity is committed
+ * if the message carries no founders.
+ */
 export function isOfSameCluster({ identity, founders, outbox }: NodeState, message: Message): boolean {
   const { from: peer, identity: theirs } = message;
   if (identity !== "") {

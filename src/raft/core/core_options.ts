@@ -1,44 +1,46 @@
-/** What a Raft core is made from: who it is, how patient, and what its disk remembers. */
+/** The inputs of a Raft core: the node's identity, timeouts, limits and recovered state. */
 import type { Membership, MembershipAt, NodeId } from "./membership.ts";
 import type { SnapshotMark } from "./messages.ts";
 import type { HardState } from "./ready.ts";
 
-/** The only chance in the core. */
+/** The core's only source of randomness. */
 export interface Chance {
-  /** A whole number from 0 up to, not including, `bound`. */
+  /** Returns an integer from 0 up to, but not including, `bound`. */
   below(bound: number): number;
 }
 
-/** Waits, in ticks of the caller's choice (10 ms is a good one); the same on all nodes. */
+/** Timeouts in ticks, whose length the caller chooses. They must be equal on all nodes. */
 export interface RaftTimeouts {
-  /** A follower's silence before an election is this to twice this: option `raft_heartbeat_timeout`. At least 10. */
+  /** A follower campaigns after one to two times this silence: option `raft_heartbeat_timeout`. At least 10. */
   readonly heartbeatTimeout: number;
   /** A candidate's wait before it tries again: option `raft_election_timeout`, not below `heartbeatTimeout`. */
   readonly electionTimeout: number;
-  /** A leader without a majority for so long steps down: option `raft_lease_timeout`, not above `heartbeatTimeout`. */
+  /** A leader steps down after this long without a quorum: option `raft_lease_timeout`, at most `heartbeatTimeout`. */
   readonly leaseTimeout: number;
-  /** Between heartbeats: at most `heartbeatTimeout / 10`. */
+  /** The interval between heartbeats, at most `heartbeatTimeout / 10`. */
   readonly heartbeatInterval: number;
-  /** An idle leader tells followers of a new commit after this: option `raft_commit_timeout`. */
+  /** An idle leader announces a new commit index after this long: option `raft_commit_timeout`. */
   readonly commitInterval: number;
-  /** While little is under way, followers that no majority needs may get entries so much later; 0: never. */
+  /**
+   * Under light load, followers outside the fastest quorum may receive entries this much later. 0 disables the delay.
+   */
   readonly appendDelay: number;
 }
 
 /** Bounds on everything that grows. */
 export interface RaftLimits {
-  /** Entries in one append message, in bytes; one larger entry travels alone. */
+  /** The size limit of one append message. A larger entry is sent alone. */
   readonly appendBytes: number;
-  /** Window to one follower: messages under way (256) and bytes under way (4 MiB). */
+  /** The replication window of one follower, in messages and in bytes. */
   readonly windowMessages: number;
   readonly windowBytes: number;
-  /** Proposals are refused beyond this (64 MiB). */
+  /** Proposals are refused while more than this is uncommitted. */
   readonly uncommittedBytes: number;
-  /** Entries handed out to be applied and not yet reported as applied. */
+  /** Limits the entries that were released for application and are not yet applied. */
   readonly applyBytes: number;
-  /** Recent entries kept in memory for followers; those not durable or not applied are kept in any case. */
+  /** Limits the cache of recent entries. Entries that are not yet durable or applied stay cached regardless. */
   readonly cacheBytes: number;
-  /** Entries kept behind a snapshot for followers that are a little late: option `trailing_logs`. */
+  /** The entries retained after a snapshot for slightly lagging followers: option `trailing_logs`. */
   readonly trailingEntries: number;
 }
 
@@ -49,11 +51,11 @@ export interface TermRun {
 }
 
 /**
- * What the write-ahead log holds after recovery; entries themselves are fetched when needed. A log that does not hold
- * the newest snapshot's last entry is to be emptied first, so that it starts at the snapshot.
+ * The metadata of the write-ahead log after recovery; the core fetches entries on demand. The caller must first restart
+ * a log that does not contain the newest snapshot's last entry.
  */
 export interface LogSummary {
-  /** Everything up to here is covered by the snapshot or cut off; 0 and 0 for a log from the beginning. */
+  /** The last compacted entry. Index and term are 0 if the log was never compacted. */
   readonly baseIndex: number;
   readonly baseTerm: number;
   readonly lastIndex: number;
@@ -63,41 +65,41 @@ export interface LogSummary {
   readonly memberships: readonly MembershipAt[];
   /** The newest durable snapshot; its index is at least `baseIndex`. */
   readonly snapshot: SnapshotMark | undefined;
-  /** The index of the identity entry, when it is in this log above `baseIndex`; else 0. */
+  /** The index of the identity entry, or 0 if this log does not contain it. */
   readonly identityIndex: number;
-  /** The identity in that entry; else empty. */
+  /** The identity in that entry, or empty. */
   readonly identityInLog: string;
-  /** The highest commit index that was noted on disk. */
+  /** The highest commit index recorded on disk. */
   readonly commit: number;
 }
 
 export interface CoreOptions {
   readonly id: NodeId;
   readonly incarnation: string;
-  /** The committed cluster identity from the disk; empty when there was none. */
+  /** The committed cluster identity from disk, or empty. */
   readonly identity: string;
   /** 32 hexadecimal digits to become the cluster's identity if this node is its first leader. */
   readonly newIdentity: string;
-  /** The initial voters (this node among them) of a cluster that is to be formed; empty for a node that joins. */
+  /** The initial voters of a new cluster, including this node. Empty for a node that joins. */
   readonly founders: readonly NodeId[];
   readonly timeouts: RaftTimeouts;
   readonly limits: RaftLimits;
-  /** Its term may be below the log's last, when a crash cut a write short. */
+  /** The term may be lower than the log's last term if a crash interrupted a write. */
   readonly hardState: HardState;
   readonly log: LogSummary;
-  /** How far the state machine is: entries above are applied again. At least the snapshot's index, at most the log's last. */
+  /** The applied index of the state machine, between the snapshot's index and the log's last index. */
   readonly applied: number;
   /**
-   * The log may lack entries that were acknowledged: this node neither votes nor campaigns until
-   * a leader has brought it to that leader's commit.
+   * The log may lack acknowledged entries. The node neither votes nor campaigns until it has reached a leader's commit
+   * index.
    */
   readonly distrustLog: boolean;
   readonly random: Chance;
-  /** The tick at which this core starts to live. */
+  /** The current tick. */
   readonly now: number;
 }
 
-/** The limits of the specification. */
+/** The limits that apply unless the options override them. */
 export const DEFAULT_LIMITS: RaftLimits = {
   appendBytes: 512 * 1024,
   windowMessages: 256,
@@ -108,7 +110,7 @@ export const DEFAULT_LIMITS: RaftLimits = {
   trailingEntries: 10_240,
 };
 
-/** The membership of founders who have not met yet. */
+/** Returns the initial membership, whose incarnations are not yet bound. */
 export function foundersMembership(founders: readonly NodeId[]): Membership {
   const ids = [...new Set(founders)].sort();
   return { members: ids.map((id) => ({ id, incarnation: "", voter: true })) };

@@ -1,9 +1,9 @@
-/** How a node of any role answers pre-votes and votes. */
+/** Handles pre-vote and vote requests, in every role. */
 import { memberOf } from "./membership.ts";
 import type { PreVote, PreVoteReply, Vote, VoteReason, VoteReply } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 
-/** Answers a pre-vote; changes neither term nor vote. */
+/** Replies to a pre-vote without changing the term or the vote. */
 export function handlePreVote(state: NodeState, message: PreVote): void {
   const reason = preVoteReason(state, message);
   if (reason === "leader known" && message.hint && state.leader !== state.id) {
@@ -11,7 +11,7 @@ export function handlePreVote(state: NodeState, message: PreVote): void {
   }
   answer(state, message, "pre-vote reply", message.term + 1, reason);
   if (reason === "granted") state.transitions.giveWay(message.from);
-  // Whoever asked cannot win this vote, so that this node may as well ask for it.
+  // The sender cannot win this node's vote, so this node campaigns itself.
   if (reason === "log older") state.transitions.campaignSoon(message.from);
 }
 
@@ -25,7 +25,7 @@ function preVoteReason(state: NodeState, message: PreVote): VoteReason {
   return hasUpToDateLog(state, message) ? "granted" : "log older";
 }
 
-/** Answers a vote; a granted one is saved before the answer leaves. */
+/** Replies to a vote request. A granted vote is durable before the reply is sent. */
 export function handleVote(state: NodeState, message: Vote): void {
   answer(state, message, "vote reply", message.term, voteReason(state, message));
 }
@@ -43,7 +43,7 @@ function voteReason(state: NodeState, message: Vote): VoteReason {
   return "granted";
 }
 
-/** Answers the process that asked, and no other of its name. */
+/** Addresses the reply to the incarnation that sent the request. */
 function answer(
   state: NodeState,
   question: PreVote | Vote,
@@ -61,8 +61,8 @@ function hasUpToDateLog(state: NodeState, { lastIndex, lastTerm }: PreVote | Vot
 }
 
 /**
- * Why a vote is out of the question. A node that knows the cluster's identity votes only for those that have it in their
- * logs. One that was wiped is not even asked: questions are for the incarnation that is the member.
+ * Returns why this node must not vote at all. A node that knows the cluster's identity votes only for candidates whose
+ * logs contain it. A wiped node receives no requests, because they are addressed to the member's incarnation.
  */
 function ineligibleReason(state: NodeState, message: PreVote | Vote): VoteReason | undefined {
   if (state.distrustLog) return "distrusted";
@@ -71,9 +71,9 @@ function ineligibleReason(state: NodeState, message: PreVote | Vote): VoteReason
 }
 
 /**
- * Whether this node is surely the member that the question is meant for. Where the candidate does not know which
- * incarnation that is, only the voter's own log can tell; a node that forms the cluster with others trusts them, but
- * not a node from a cluster that was formed without it. A late founder therefore votes only after a leader's first word.
+ * Whether this node is certainly the member that the request is meant for. If the candidate does not know that member's
+ * incarnation, only the voter's own log can tell. Founders trust each other while the cluster forms, but not a cluster
+ * that formed without them, so a late founder votes only after a leader has contacted it.
  */
 function isMemberAsked(state: NodeState, message: PreVote | Vote): boolean {
   if (message.expected === state.incarnation || state.log.hasBound(state.id, state.incarnation)) return true;
@@ -84,8 +84,8 @@ function isMemberAsked(state: NodeState, message: PreVote | Vote): boolean {
 }
 
 /**
- * Tells a node that a committed entry, which it lacks, took it out of the membership. One whose place another
- * incarnation took is not told: its name is wanted, and it may ask to be taken in again.
+ * Notifies a node that a committed entry which it lacks has removed it. A node that was replaced by another incarnation
+ * is not notified, because it may ask to join again.
  */
 function notifyIfRemoved(state: NodeState, message: PreVote | Vote): void {
   const { index, membership } = state.log.committedMembership;

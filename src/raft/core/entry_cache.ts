@@ -1,16 +1,16 @@
-/** The recent end of the log in memory: consecutive entries, taken from both ends. */
+/** Caches consecutive entries at the end of the log. Entries can be dropped from both ends. */
 import { assert } from "./assert.ts";
 import { type Entry, entryBytes } from "./messages.ts";
 
 export class EntryCache {
-  /** Those before {@link #head} are gone. */
+  /** The slots before {@link #head} are empty. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
-  /** The index of the first entry held, or of the next to come. */
+  /** The index of the first cached entry, or of the next one if the cache is empty. */
   #first: number;
   #bytes = 0;
 
-  /** Empty; `first` is the index of the entry that comes next. */
+  /** Creates an empty cache whose next entry has the index `first`. */
   constructor(first: number) {
     this.#first = first;
   }
@@ -19,7 +19,7 @@ export class EntryCache {
     return this.#first;
   }
 
-  /** One above the last entry held. */
+  /** The index after the last cached entry. */
   get end(): number {
     return this.#first + this.#entries.length - this.#head;
   }
@@ -58,7 +58,7 @@ export class EntryCache {
     }
   }
 
-  /** Forgets everything; `first` comes next. */
+  /** Empties the cache. The next entry has the index `first`. */
   clear(first: number): void {
     this.#entries = [];
     this.#head = 0;
@@ -67,8 +67,8 @@ export class EntryCache {
   }
 
   /**
-   * The entries from `from` to `to` as far as `maxBytes` allow, at least one; `undefined` when `from` is not held.
-   * Ends early where the cache ends.
+   * Returns the cached entries from `from` to `to` that fit into `maxBytes`, but at least one. Returns `undefined` if
+   * `from` is not cached.
    */
   slice(from: number, to: number, maxBytes: number): Entry[] | undefined {
     if (from < this.#first || from >= this.end) return undefined;

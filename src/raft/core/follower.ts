@@ -1,4 +1,4 @@
-/** The follower: takes what the leader sends, acknowledges what is durable, and stands for election after silence. */
+/** The follower appends the leader's entries, acknowledges durable ones, and campaigns when the leader is silent. */
 import { assert } from "./assert.ts";
 import type { Append, Heartbeat, Message, SnapshotAnnounce } from "./messages.ts";
 import type { NodeId } from "./membership.ts";
@@ -8,18 +8,18 @@ import type { Role } from "./role.ts";
 export class Follower implements Role {
   readonly name = "follower";
   readonly #state: NodeState;
-  /** Ticks of silence before it campaigns. */
+  /** The ticks of silence after which the follower campaigns. */
   readonly #electionTimeout: number;
-  /** When it campaigns although it heard from no node since it became a follower. */
+  /** The follower does not campaign before this tick. */
   #earliest: number;
-  /** Everything up to here is known to equal the log of the present leader. */
+  /** The log is known to match the current leader's up to this index. */
   #verified: number;
-  /** The last match reported. */
+  /** The last match index reported to the leader. */
   #acknowledged = 0;
-  /** The highest commit that the present leader told since it was asked; -1 while it has not answered. */
+  /** The leader's highest commit index since the comparison was requested, or -1 before its first reply. */
   #leaderCommit = -1;
 
-  /** Campaigns no sooner than after `electionTimeout` ticks without a word from a leader, counted anew with each word. */
+  /** The follower campaigns after `electionTimeout` ticks without a message from a leader. */
   constructor(state: NodeState, electionTimeout: number) {
     this.#state = state;
     this.#electionTimeout = electionTimeout;
@@ -35,14 +35,14 @@ export class Follower implements Role {
     if (state.role === this) this.#forgetLeader();
   }
 
-  /** One that may not campaign knows of no leader any more: the watch over its membership has to look around. */
+  /** A node that may not campaign forgets the silent leader, so that the membership watch surveys the cluster. */
   #forgetLeader(): void {
     if (this.#state.leader === "") return;
     this.#state.leader = "";
     this.#state.reportRole();
   }
 
-  /** Campaigns after `ticks` at the latest, whatever was heard before. */
+  /** Campaigns within `ticks`, regardless of earlier contact with a leader. */
   campaignWithin(ticks: number): void {
     const { now, contact } = this.#state;
     const due = Math.max(this.#earliest, contact + this.#electionTimeout);
@@ -50,12 +50,12 @@ export class Follower implements Role {
     this.#earliest = due > now ? Math.min(due, now + ticks) : now + ticks;
   }
 
-  /** Waits at least `ticks` more, so that messages which came during a stall are read first. */
+  /** Postpones the campaign by at least `ticks`, so that messages which arrived during a stall are read first. */
   delay(ticks: number): void {
     this.#earliest = Math.max(this.#earliest, this.#state.now + ticks);
   }
 
-  /** Forgets which entries were found equal to a leader's: there is a new one, or a new log. */
+  /** Forgets which entries matched the leader's, because the leader or the log has changed. */
   restart(): void {
     this.#verified = this.#state.log.commit;
   }
@@ -73,10 +73,10 @@ export class Follower implements Role {
         return this.#announce(message);
       case "timeout now":
         if (message.from !== this.#state.leader) return;
-        // No contact to wait for: who sends this has given up its lease.
+        // The sender has given up its lease, so there is nothing to wait for.
         return this.#state.campaign(message.unfinished ? "yield" : "transfer");
       default:
-        // Late answers to what this node asked in an earlier role.
+        // These are late replies to requests from an earlier role.
     }
   }
 
@@ -106,7 +106,7 @@ export class Follower implements Role {
       written = true;
     }
     this.#verified = Math.max(this.#verified, last);
-    // Not beyond what this message proved to be equal: an older tail of this log may be longer.
+    // The message proves a match only up to `last`; entries after it may be stale.
     this.#state.commitThrough(Math.min(message.commit, last));
     if (message.comparison === this.#state.comparison) {
       this.#leaderCommit = Math.max(this.#leaderCommit, message.commit);
@@ -123,7 +123,7 @@ export class Follower implements Role {
     if (log.membership !== before) outbox.changeMembership(log.membership);
   }
 
-  /** The entry at `prevIndex` is missing or of another term: says where the leader can go back to. */
+  /** Refuses an append whose previous entry is missing or has another term, and tells the leader where to retry. */
   #refuse(leader: NodeId, prevIndex: number, sequence: number): void {
     const { log, disk, comparison } = this.#state;
     const conflictTerm = log.termAt(prevIndex) ?? 0;
@@ -134,7 +134,7 @@ export class Follower implements Role {
       prevIndex,
       conflictTerm,
       conflictIndex: conflictTerm === 0 ? log.lastIndex + 1 : log.firstOfRun(prevIndex),
-      // What the leader may go on counting on is what is durable and known to be equal.
+      // The leader may count only on entries that are durable and known to match.
       lastIndex: sequence === 0 ? this.#durableMatch() : log.lastIndex,
       disk,
     });
@@ -148,23 +148,23 @@ export class Follower implements Role {
     const held = log.termAt(commit);
     const differs = held !== undefined && commitTerm !== 0 && held !== commitTerm;
     if ((commit > log.lastIndex || differs) && message.expected === state.incarnation) {
-      // The leader commits no more than this node had acknowledged: the disk has lost it.
+      // A heartbeat commits only what this node has acknowledged, so the disk has lost entries.
       state.distrust();
       this.#leaderCommit = -1;
       const last = differs ? Math.min(log.firstOfRun(commit) - 1, log.lastIndex) : log.lastIndex;
       outbox.noticeOnce("log lost", { kind: "log lost", peer: state.id, last, acknowledged: commit });
     }
-    // Equal terms mean equal entries; without that the leader may be wrong about what a disk that went back in time holds.
+    // Equal terms imply equal entries. Without that check, the leader could be wrong about a disk that was rolled back.
     if (held === commitTerm) state.commitThrough(commit);
-    // A log that is not trusted asks to be compared: what the leader knows of it may be from before.
+    // A node with a distrusted log requests a comparison, because the leader's match index may predate the loss.
     if (state.distrustLog && this.#leaderCommit < 0) this.#refuse(message.from, log.lastIndex + 1, 0);
     state.answer(message.from, state.heartbeatReply(message.round, message.sentAt));
   }
 
   /**
-   * A log that was not trusted is again, once it holds durably all that the leader knew to be committed after it was
-   * asked. The leader has to have committed something in its own term by then: before that it may not know how far
-   * its forerunners were.
+   * Trusts the log again once it durably holds everything that the leader had committed after the comparison was
+   * requested. The leader must have committed an entry of its own term, because until then its commit index may be
+   * behind its predecessors'.
    */
   #trustAgain(): void {
     const { log, distrustLog, term } = this.#state;
@@ -176,7 +176,7 @@ export class Follower implements Role {
     const state = this.#state;
     const { log } = state;
     const { snapshot } = message;
-    // A snapshot holds committed entries only: those that are here already are committed as well.
+    // A snapshot covers only committed entries, so matching entries in this log are committed too.
     if (log.termAt(snapshot.index) === snapshot.term) state.commitThrough(snapshot.index);
     if (snapshot.index <= log.commit) return state.replyToAnnounce(message.from, false);
     if (state.installing !== undefined) return;
@@ -198,7 +198,7 @@ export class Follower implements Role {
   }
 }
 
-/** Whether the entries follow one another, in index and term; others were not made by a leader. */
+/** Whether the entries have consecutive indexes and non-decreasing terms, as a leader's always do. */
 function isWellFormed({ prevIndex, prevTerm, term, entries }: Append): boolean {
   let before = prevTerm;
   for (let i = 0; i < entries.length; i++) {

@@ -1,4 +1,4 @@
-/** The leader: appends, replicates, commits by counting, and proves that it still leads. */
+/** The leader appends and replicates entries, advances the commit index, and maintains its lease. */
 import { AppendOrder } from "./append_order.ts";
 import { assert } from "./assert.ts";
 import { PreferredSuccessor } from "./preferred_successor.ts";
@@ -21,14 +21,14 @@ import { announce, goBack, replicate, sendEmpty } from "./replication.ts";
 import type { Grant, Role } from "./role.ts";
 import { Transfer } from "./transfer.ts";
 
-/** A successor that is alive takes over within so many ticks. */
+/** A live preferred successor takes over within this many ticks. */
 export const YIELD_TICKS = 20;
 
 export class Leader implements Role {
   readonly name = "leader";
   readonly peers = new Map<NodeId, Progress>();
   readonly lease: Lease;
-  /** The first entry of its term: nothing is served before it is committed and applied. */
+  /** The index of the term's first entry. The leader serves nothing until that entry is applied. */
   readonly termStart: number;
   readonly #state: NodeState;
   readonly #changes: MembershipChanges;
@@ -39,9 +39,9 @@ export class Leader implements Role {
   #established = false;
   #heartbeatAt: number;
   #commitPushAt: number;
-  /** A full disk hands over; when that fails, it tries again at this tick. */
+  /** A leader with a full disk retries the leadership transfer at this tick. */
   #handOverAt = 0;
-  /** Members that the membership in effect leaves out, to be told once that is committed. */
+  /** The members that the current membership removes. They are notified once it is committed. */
   #leaving: { readonly id: NodeId; readonly incarnation: string }[] = [];
 
   constructor(state: NodeState, grants: readonly Grant[]) {
@@ -57,7 +57,7 @@ export class Leader implements Role {
     this.#followMembership();
   }
 
-  /** Appends the first entry of the term; the very first leader's names the cluster. */
+  /** Appends the term's first entry. The cluster's first leader writes the identity into it. */
   start(): void {
     const { log, term, identity, newIdentity } = this.#state;
     const index = log.lastIndex + 1;
@@ -71,9 +71,8 @@ export class Leader implements Role {
   }
 
   /**
-   * Whether a majority is sure to know which cluster this is, and its members are bound to their incarnations. Before that
-   * a founder that is wiped could found another cluster together with one that was never there: nothing may be
-   * served.
+   * Whether a quorum durably knows the cluster's identity and is bound to its incarnations. Until then, a wiped founder
+   * and an absent one could found another cluster, so nothing may be served.
    */
   get isEstablished(): boolean {
     return this.#established ||= this.#isEstablished();
@@ -83,7 +82,7 @@ export class Leader implements Role {
     return this.#uncommittedBytes;
   }
 
-  /** Whether little is under way: nothing is gained by gathering more. */
+  /** Whether the load is so light that batching gains nothing. */
   get isCalm(): boolean {
     return this.#order.isLittle(this.#uncommittedBytes);
   }
@@ -117,7 +116,10 @@ export class Leader implements Role {
     return result;
   }
 
-  /** Hands over to `successor` before anybody was served; `unfinished`: the leader before did not hand over. */
+  /**
+   * Transfers the leadership to `successor` before serving any client. `unfinished` is true if the previous leader
+   * failed.
+   */
   yieldTo(successor: NodeId, unfinished: boolean): TransferResult {
     this.lease.break();
     return this.#transfer.start(successor, { unfinished, within: YIELD_TICKS });
@@ -155,20 +157,20 @@ export class Leader implements Role {
     this.lease.update();
   }
 
-  /** Looks for a voter whose disk is better. */
+  /** Transfers the leadership to a voter with a healthier disk. */
   handOver(): void {
     this.#handOverAt = this.#state.now + this.#state.timeouts.electionTimeout;
     this.transfer(undefined);
   }
 
-  /** The process stood still: the lease is lost, and no follower's silence meanwhile means anything. */
+  /** The process was paused. The lease is void, and the followers' silence during the pause proves nothing. */
   stalled(): void {
     this.lease.break();
     for (const peer of this.peers.values()) peer.contact = this.#state.now;
     this.#heartbeatAt = this.#state.now;
   }
 
-  /** Tells all members that this leader's lease is over. */
+  /** Tells all members that this leader's lease has ended. */
   goodbye(): void {
     const guardTicks = Math.max(0, this.lease.quietUntil - this.#state.now);
     for (const to of this.#state.peers()) this.#state.tell(to, { kind: "goodbye", guardTicks });
@@ -217,7 +219,10 @@ export class Leader implements Role {
     }
   }
 
-  /** The lowest index that a live follower which is not far behind still needs from the log. */
+  /**
+   * Returns the highest index up to `target` that can be compacted without cutting off a live, slightly lagging
+   * follower.
+   */
   neededFrom(target: number): number {
     const { log, limits, now, timeouts } = this.#state;
     let needed = target;
@@ -241,7 +246,7 @@ export class Leader implements Role {
     const round = this.lease.startRound(this.termCommitted);
     const successor = this.#successor.choose();
     for (const peer of this.peers.values()) {
-      // Who has lost what it acknowledged is told by what it does not have.
+      // A follower learns that it lost acknowledged entries from a commit index beyond its log.
       const commit = Math.min(state.log.commit, Math.max(peer.match, peer.lost));
       const commitTerm = state.log.termAt(commit) ?? 0;
       peer.sentRound = round;
@@ -258,7 +263,7 @@ export class Leader implements Role {
       return;
     }
     if (peer.state === "replicate" && !peer.isLive(now, timeouts.leaseTimeout)) {
-      // It will be sent something again as soon as it answers a heartbeat.
+      // Replication resumes when the follower replies to a heartbeat.
       peer.probe(peer.match + 1);
       peer.probing = true;
     }
@@ -285,7 +290,7 @@ export class Leader implements Role {
 
   #accepted(peer: Progress, match: number): void {
     const state = this.#state;
-    // Nobody can have what was never sent: no node of this cluster says that.
+    // No correct member acknowledges an entry that does not exist.
     if (match > state.log.lastIndex) return;
     const news = peer.accepted(match);
     if (peer.state === "snapshot" && state.log.baseIndex <= peer.match) peer.probe(peer.match + 1);
@@ -309,7 +314,7 @@ export class Leader implements Role {
     if (!peer.voter) this.#changes.learnerAdvanced(peer);
   }
 
-  /** What a follower has applied is durable there, and it notes of which cluster that is. */
+  /** A follower that has applied the identity entry has also persisted the identity. */
   #isEstablished(): boolean {
     const { identity, log, id } = this.#state;
     if (identity === "") return false;
@@ -326,14 +331,14 @@ export class Leader implements Role {
     return Math.min(knowing, bound) >= quorumOf(voters);
   }
 
-  /** Whether a majority of voters was heard within the lease. */
+  /** Whether a quorum has responded within the lease timeout. */
   #hasQuorum(): boolean {
     const { now, timeouts } = this.#state;
     const contact = majorityOf(this.#state, this.peers, now, (peer) => peer.contact);
     return contact !== undefined && contact + timeouts.leaseTimeout > now;
   }
 
-  /** Commits what a majority holds durably, if the last of it is of this term. Learners do not count. */
+  /** Commits the entries that are durable on a quorum, if the last of them is from this term. Learners do not count. */
   #advanceCommit(): void {
     const state = this.#state;
     const { log } = state;
@@ -343,8 +348,8 @@ export class Leader implements Role {
   }
 
   /**
-   * A snapshot holds committed entries only. Who installs one may wait for messages that are here, in entries which no
-   * majority can acknowledge again before it is done.
+   * A snapshot covers only committed entries. A follower that installs one may be waiting for the messages in those
+   * entries, and cannot acknowledge them again until it is done.
    */
   #learnCommit({ installing, installingTerm }: HeartbeatReply): void {
     const { log } = this.#state;
@@ -370,7 +375,7 @@ export class Leader implements Role {
     }
     this.#leaving = [];
     if (memberOf(state.membership, state.id) !== undefined) return;
-    // It led without counting itself; now the others go on.
+    // The leader has removed itself, so the remaining members elect a new one.
     for (const peer of this.peers.values()) {
       if (peer.state === "replicate") sendEmpty(state, peer);
     }
@@ -380,7 +385,7 @@ export class Leader implements Role {
     state.transitions.follow(state.term, "");
   }
 
-  /** Brings the list of peers in line with the membership in effect. */
+  /** Updates the peers to match the current membership. */
   #followMembership(): void {
     const { membership, id, log, now, limits } = this.#state;
     for (const known of [...this.peers.keys()]) {

@@ -1,12 +1,12 @@
-/** A leader's right to speak: rounds of heartbeats, the lease they give, and the reads they confirm. */
+/** Tracks heartbeat rounds, which extend the leader's lease and confirm linearizable reads. */
 import type { NodeState } from "./node_state.ts";
 import { majorityOf, type Progress } from "./progress.ts";
 import { type Grant, quietUntil } from "./role.ts";
 
-/** Reads that may wait at once; further ones are answered as if leadership were lost. */
+/** Reads beyond this many pending ones fail as if the leadership were lost. */
 const MAX_READS = 10_000;
 
-/** A read and the round that has to be answered by a majority for it. */
+/** A read, and the round that a quorum must acknowledge to confirm it. */
 interface PendingRead {
   readonly read: number;
   readonly index: number;
@@ -19,7 +19,7 @@ export class Lease {
   readonly #grants: Grant[];
   #quietUntil: number;
   #round = 0;
-  /** Answers to rounds sent before this tick do not count any more. */
+  /** Replies to rounds that were sent before this tick are ignored. */
   #floor: number;
   #until = 0;
   /** Reads that wait for the next round. */
@@ -34,24 +34,24 @@ export class Lease {
     this.#floor = state.now;
   }
 
-  /** Before this tick the lease of an earlier leader may run. */
+  /** An earlier leader's lease may last until this tick. */
   get quietUntil(): number {
     return this.#quietUntil;
   }
 
-  /** A vote that came after a majority's: perhaps the earlier leader's own. */
+  /** Records a vote that arrived after the election. It may be the earlier leader's, which ends that leader's lease. */
   granted(grant: Grant): void {
     this.#grants.push(grant);
     this.#quietUntil = Math.min(this.#quietUntil, quietUntil(this.#grants));
   }
 
-  /** The lease is over and starts anew with the next round. */
+  /** Voids the lease. The next round starts a new one. */
   break(): void {
     this.#floor = this.#state.now;
     this.#until = 0;
   }
 
-  /** The tick at which the lease ends; 0 when there is none. */
+  /** The tick at which the lease expires, or 0 if there is none. */
   get until(): number {
     return this.#state.now < this.quietUntil ? 0 : this.#until;
   }
@@ -61,12 +61,12 @@ export class Lease {
     else this.#state.outbox.resolveRead({ read, index: undefined });
   }
 
-  /** Whether reads wait for a round and none is under way for others. */
+  /** Whether reads are waiting and no round is in flight for earlier reads. */
   get wantsRound(): boolean {
     return this.#waiting.length > 0 && this.#pending.length === 0;
   }
 
-  /** The number of the round that is sent now. Reads wait for it from `termCommitted` on. */
+  /** Returns the number of a new round. Waiting reads join it once `termCommitted` is true. */
   startRound(termCommitted: boolean): number {
     this.#round++;
     if (termCommitted && this.#waiting.length > 0) {
@@ -77,14 +77,14 @@ export class Lease {
     return this.#round;
   }
 
-  /** `progress` answered a round. */
+  /** Records a follower's reply to a round. */
   answered(progress: Progress, round: number, sentAt: number): void {
     if (round > this.#round || sentAt > this.#state.now) return;
     progress.round = Math.max(progress.round, round);
     if (sentAt >= this.#floor) progress.answeredSentAt = Math.max(progress.answeredSentAt, sentAt);
   }
 
-  /** Draws the consequences of answers and of changes of the membership. */
+  /** Extends the lease and confirms reads after a reply or a membership change. */
   update(): void {
     const { leaseTimeout } = this.#state.timeouts;
     const since = majorityOf(this.#state, this.#peers, this.#state.now, (peer) => peer.answeredSentAt);
@@ -99,7 +99,7 @@ export class Lease {
     }
   }
 
-  /** Reads that cannot be answered any more. */
+  /** Fails all pending reads. */
   end(): void {
     for (const read of this.#waiting) this.#state.outbox.resolveRead({ read, index: undefined });
     for (const { read } of this.#pending) this.#state.outbox.resolveRead({ read, index: undefined });

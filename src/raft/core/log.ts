@@ -1,10 +1,10 @@
 /**
- * The log as the core sees it: terms of all entries, the recent entries themselves, and how far things are.
+ * The core's view of the log: the terms of all entries, the recent entries themselves, and these indexes.
  *
  *     base ≤ applied ≤ handedOut ≤ commit ≤ last, base ≤ durable ≤ written ≤ last
  *
- * `base` is the last entry that was cut away. What is durable is told in tickets: a write that was overtaken by a
- * truncation counts only for the part that was left.
+ * `base` is the last compacted entry. Durability is reported by ticket. A write that was followed by a truncation
+ * counts only for the entries that remain.
  */
 import { assert } from "./assert.ts";
 import { EntryCache } from "./entry_cache.ts";
@@ -21,16 +21,16 @@ export class RaftLog {
   commit: number;
   handedOut: number;
   applied: number;
-  /** Handed out to be written. */
+  /** The last index that was passed to the caller for writing. */
   written: number;
   durable: number;
-  /** The index of the identity entry in this log, 0 when there is none or it is cut away. */
+  /** The index of the identity entry, or 0 if this log does not contain it. */
   identityIndex: number;
   identityInLog: string;
   snapshot: SnapshotMark | undefined;
   readonly cache: EntryCache;
   #runs: TermRun[];
-  /** Ascending; the last is in effect. */
+  /** In ascending index order. The last one is in effect. */
   #memberships: MembershipAt[];
   #writes: { readonly ticket: Ticket; last: number }[] = [];
 
@@ -78,36 +78,36 @@ export class RaftLog {
     return this.#memberships[0]!;
   }
 
-  /** The last membership before the one in effect that is known. */
+  /** The membership before the one in effect, if it is known. */
   get previousMembership(): MembershipAt | undefined {
     return this.#memberships.at(-2);
   }
 
-  /** Whether a membership in this log, perhaps an older one, has the member `id` in this incarnation. */
+  /** Whether any membership in this log binds the member `id` to this incarnation. */
   hasBound(id: NodeId, incarnation: string): boolean {
     return this.#memberships.some((each) => memberOf(each.membership, id)?.incarnation === incarnation);
   }
 
-  /** The term of the entry at `index`; `undefined` below the base and above the end. */
+  /** Returns the term of the entry at `index`, or `undefined` below the base and after the end. */
   termAt(index: number): number | undefined {
     if (index === this.baseIndex) return this.baseTerm;
     if (index < this.baseIndex || index > this.lastIndex) return undefined;
     return this.#runs[this.#runAt(index)]!.term;
   }
 
-  /** The first index, above the base, of the run of equal terms that `index` is in. `index` is above the base. */
+  /** Returns the first index above the base that has the same term as `index`, which must be above the base. */
   firstOfRun(index: number): number {
     return this.#runs[this.#runAt(index)]!.from;
   }
 
-  /** The last index up to `limit` whose entry has at most `term`: at least the base. */
+  /** Returns the last index up to `limit` whose term is at most `term`, but not less than the base. */
   lastWithTermAtMost(term: number, limit: number): number {
     let index = Math.min(limit, this.lastIndex);
     while (index > this.baseIndex && this.termAt(index)! > term) index = this.firstOfRun(index) - 1;
     return index;
   }
 
-  /** Whether a log that ends with (`index`, `term`) is at least as complete as this one. */
+  /** Whether a log that ends with (`index`, `term`) is at least as up to date as this one. */
   isUpToDate(index: number, term: number): boolean {
     return isUpToDate({ index, term }, { index: this.lastIndex, term: this.lastTerm });
   }
@@ -127,7 +127,7 @@ export class RaftLog {
     }
   }
 
-  /** Takes back the entries from `index` on: they conflict with the leader's. */
+  /** Removes the entries from `index` on, which conflict with the leader's. */
   truncateFrom(index: number): void {
     assert(index > this.commit, `entry ${index} is committed and cannot be taken back`);
     this.cache.dropFrom(index);
@@ -143,7 +143,7 @@ export class RaftLog {
     for (const write of this.#writes) write.last = Math.min(write.last, index - 1);
   }
 
-  /** Entries that are still to be written, and notes that the write with `ticket` takes them. */
+  /** Returns the unwritten entries and assigns them to the write `ticket`. */
   takeUnwritten(ticket: Ticket): readonly Entry[] {
     const entries = this.written < this.lastIndex ? this.cache.slice(this.written + 1, this.lastIndex, Infinity) : [];
     assert(entries !== undefined, `entry ${this.written + 1} is to be written but not in memory`);
@@ -152,7 +152,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Writes up to `ticket` are durable; of entries that are, no more than `keepBytes` stay in memory. */
+  /** The writes up to `ticket` are durable. At most `keepBytes` of durable entries stay cached. */
   stored(ticket: Ticket, keepBytes = Infinity): void {
     while (this.#writes.length > 0 && this.#writes[0]!.ticket <= ticket) {
       this.durable = Math.max(this.durable, this.#writes.shift()!.last);
@@ -160,7 +160,7 @@ export class RaftLog {
     this.shrinkCache(keepBytes);
   }
 
-  /** Cuts away entries up to `index`, which a durable snapshot covers. */
+  /** Compacts the entries up to `index`, which a durable snapshot covers. */
   cutThrough(index: number): void {
     assert(index <= this.applied, `entry ${index} is not applied and cannot be cut away`);
     if (index <= this.baseIndex) return;
@@ -175,7 +175,7 @@ export class RaftLog {
     this.cache.dropThrough(Math.max(index, this.cache.first - 1));
   }
 
-  /** Starts afresh behind `snapshot`. */
+  /** Discards all entries. The log continues after `snapshot`. */
   restartAt(snapshot: SnapshotMark): void {
     this.snapshot = snapshot;
     this.baseIndex = this.lastIndex = snapshot.index;
@@ -190,7 +190,7 @@ export class RaftLog {
     for (const write of this.#writes) write.last = snapshot.index;
   }
 
-  /** Forgets recent entries beyond `bytes`, as far as they are durable and handed out. */
+  /** Shrinks the cache to `bytes` by dropping entries that are durable and released for application. */
   shrinkCache(bytes: number): void {
     const droppable = Math.min(this.durable, this.handedOut);
     while (this.cache.bytes > bytes && this.cache.first <= droppable) this.cache.dropThrough(this.cache.first);

@@ -1,11 +1,11 @@
-/** How a log ends, by which it is told whose log holds more. */
+/** The end of a log, by which Raft compares logs. */
 export interface LogEnd {
-  /** Of its last entry. */
+  /** The index of the last entry. */
   readonly index: number;
   readonly term: number;
 }
 
-/** Whether a log that ends like `one` holds all that may be committed in one that ends like `other`. */
+/** Whether a log that ends with `one` contains every entry that may be committed in a log that ends with `other`. */
 export function isUpToDate(one: LogEnd, other: LogEnd): boolean {
   return one.term > other.term || (one.term === other.term && one.index >= other.index);
 }

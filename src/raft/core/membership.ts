@@ -1,76 +1,72 @@
-/** Who belongs to the cluster: voters and learners, as it stands in the log. */
+/** The cluster's voters and learners, as recorded in the log. */
 
-/** A node's name for ever. */
+/** A node's permanent name. */
 export type NodeId = string;
 
 /**
- * One member. `incarnation` is drawn at random when a node's disk is first written: a node whose disk was wiped comes
- * back with another one and is not the old member. Empty while the founders have not met yet; the first leader
- * binds it.
+ * A node draws its `incarnation` at random when it first writes its disk, so a wiped node does not pass for the old
+ * member. The founders' incarnations are empty until the first leader binds them.
  */
 export interface Member {
   readonly id: NodeId;
   readonly incarnation: string;
-  /** A learner receives everything and counts for nothing. */
+  /** A learner receives all entries but is not part of any quorum. */
   readonly voter: boolean;
 }
 
-/** All members, sorted by id; an id occurs once. */
+/** All members, sorted by their unique ids. */
 export interface Membership {
   readonly members: readonly Member[];
 }
 
-/** A membership and the log index it took effect at; 0 for the founders' list, which stands in no entry. */
+/** A membership and the index of its entry. The founders' list has no entry, and its index is 0. */
 export interface MembershipAt {
   readonly index: number;
   readonly membership: Membership;
 }
 
-/** What an operator, a joining node or the leader itself asks for. */
+/** A change that an operator, a joining node or the leader requests. */
 export type MembershipChange =
   /**
-   * Adds `id` as a learner; it is promoted to voter when it has caught up. Where `id` is a member under another
-   * incarnation, that one is taken out in the same step.
+   * Adds `id` as a learner, which is promoted when it has caught up. It replaces another incarnation of `id` in the
+   * same step.
    */
   | { readonly kind: "add"; readonly id: NodeId; readonly incarnation: string }
   /** `force` skips the check that enough live voters remain. */
   | { readonly kind: "remove"; readonly id: NodeId; readonly force: boolean };
 
-/** What became of a request to change the membership. */
+/** The result of a requested membership change. */
 export type ChangeResult =
-  /** In the log at `index`, in effect, not yet committed. */
+  /** The change is in the log at `index` and in effect, but not yet committed. */
   | { readonly kind: "appended"; readonly index: number; readonly term: number }
-  /** Nothing to do. */
+  /** The membership is already as requested. */
   | { readonly kind: "unchanged" }
   | { readonly kind: "refused"; readonly reason: ChangeRefusal };
 
 export type ChangeRefusal =
   | "not leader"
-  /** Leadership is being handed over. */
+  /** A leadership transfer is in progress. */
   | "transferring"
   /** Another change is not committed yet: retry. */
   | "change pending"
   /** This leader has not committed an entry of its own term yet: retry. */
   | "term not committed"
-  /** It would remove the last voter. */
+  /** The change would remove the last voter. */
   | "last voter"
   /** Fewer live voters than the new quorum would remain. */
   | "quorum at risk"
   | "invalid node ID";
 
-/** A membership without members: a node that has yet to join. */
+/** The membership of a node that has not joined yet. */
 export const NO_MEMBERS: Membership = { members: [] };
 
-/** The member of this name, whatever its incarnation. */
+/** Returns the member with this id, whatever its incarnation. */
 export function memberOf(membership: Membership, id: NodeId): Member | undefined {
   for (const member of membership.members) if (member.id === id) return member;
   return undefined;
 }
 
-/**
- * Whether the node `id` in this `incarnation` is the member of that name; an unbound member becomes the first process of
- * its name that comes.
- */
+/** Whether `incarnation` is this member's. An unbound member matches any incarnation. */
 export function isSameNode(member: Member, incarnation: string): boolean {
   return member.incarnation === "" || member.incarnation === incarnation;
 }
@@ -94,28 +90,28 @@ export function quorumOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** The largest number that a majority of `values` (one a voter) reaches; `undefined` without voters. Sorts `values`. */
+/** Returns the largest number that a majority of `values` reaches, or `undefined` if there are none. Sorts `values`. */
 export function majorityValue(values: number[]): number | undefined {
   if (values.length === 0) return undefined;
   values.sort((a, b) => b - a);
   return values[quorumOf(values.length) - 1];
 }
 
-/** `membership` with `member` added, or put in the place of the one with its id. */
+/** Returns `membership` with `member` added, or replacing the member with the same id. */
 export function withMember(membership: Membership, member: Member): Membership {
   const others = membership.members.filter((each) => each.id !== member.id);
   return { members: [...others, member].sort((a, b) => (a.id < b.id ? -1 : 1)) };
 }
 
-/** `membership` without the member `id`. */
+/** Returns `membership` without the member `id`. */
 export function withoutMember(membership: Membership, id: NodeId): Membership {
   return { members: membership.members.filter((each) => each.id !== id) };
 }
 
-/** Bytes of a node's name at most: it is part of subjects, where each may take three. */
+/** A node id is part of subjects, where escaping may triple its length. */
 export const MAX_ID_BYTES = 1_000;
 
-/** Whether a name can be a node's: any text, if it is not too long. */
+/** Any text that is not too long is a valid node id. */
 export function isNodeId(id: string): boolean {
   return id !== "" && new TextEncoder().encode(id).length <= MAX_ID_BYTES;
 }

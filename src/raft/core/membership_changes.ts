@@ -1,4 +1,4 @@
-/** What a leader decides about the membership: one change at a time, each in an entry. */
+/** The leader's handling of membership changes. Each change is one entry, and only one is uncommitted at a time. */
 import {
   type ChangeRefusal,
   type ChangeResult,
@@ -16,16 +16,16 @@ import {
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** Rounds after which a learner is too slow. */
+/** A learner that has not caught up after this many rounds is too slow. */
 const LEARNER_ROUNDS = 10;
 
-/** The part of a leader that changes of membership need. */
+/** The part of the leader that membership changes need. */
 export interface LeaderView {
   readonly peers: ReadonlyMap<NodeId, Progress>;
   /** An entry of this leader's own term is committed. */
   readonly termCommitted: boolean;
   readonly transferring: boolean;
-  /** Appends the entry and takes the new membership into effect. */
+  /** Appends the entry and puts the new membership into effect. */
   changeMembership(membership: Membership): ChangeResult;
 }
 
@@ -52,7 +52,7 @@ export class MembershipChanges {
     return this.#leader.changeMembership(wanted);
   }
 
-  /** Binds founders that were heard, and promotes learners that have caught up. */
+  /** Binds the incarnations of founders that have responded, and promotes learners that have caught up. */
   tick(): void {
     if (this.#obstacle() !== undefined) return;
     const bound = this.#bindHeard();
@@ -68,7 +68,7 @@ export class MembershipChanges {
     }
   }
 
-  /** A learner acknowledged more: the round may be over. */
+  /** A learner has acknowledged more entries, which may complete its round. */
   learnerAdvanced(peer: Progress): void {
     const { now, timeouts, log, outbox } = this.#state;
     if (peer.voter) return;
@@ -136,7 +136,7 @@ export class MembershipChanges {
     return remaining;
   }
 
-  /** How many of `voters` were heard lately, and are bound: one that is not may never have been there. */
+  /** Counts the `voters` that responded recently and are bound. An unbound voter may never have existed. */
   #live(voters: readonly NodeId[]): number {
     const { id, now, timeouts, membership } = this.#state;
     return voters.filter((voter) => {

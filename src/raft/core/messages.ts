@@ -1,13 +1,13 @@
 /**
- * What Raft nodes say to one another, and the entries they agree on. The core neither copies nor parses the bytes of
- * entries; how all this looks on the wire is the transport's affair.
+ * Raft's messages and log entries. The core neither copies nor parses payloads, and the transport defines the wire
+ * format.
  */
 import type { Membership, MembershipAt, NodeId } from "./membership.ts";
 
-/** Opaque entries: batches of operations, reports of deliveries, and a state taken over from another make of servers. */
+/** The kinds of opaque entries: batches of operations, delivery reports, and the state imported from a Go cluster. */
 export type DataKind = "operations" | "facts" | "inheritance";
 
-/** What the log holds at one index. Indexes start at 1. */
+/** A log entry. Indexes start at 1. */
 export type Entry =
   | { readonly kind: DataKind; readonly index: number; readonly term: number; readonly payload: Uint8Array }
   /** A new leader's first entry. */
@@ -23,13 +23,13 @@ export interface Header {
   readonly incarnation: string;
   readonly to: NodeId;
   /**
-   * The receiver's incarnation as the sender's membership has it, empty while unbound and in answers: what is meant for
-   * another incarnation is dropped.
+   * The receiver's incarnation according to the sender's membership. It is empty in replies and for unbound members. A
+   * node drops messages that are meant for another incarnation.
    */
   readonly expected: string;
   /** The sender's current term. */
   readonly term: number;
-  /** The cluster's identity as the sender's log has it, committed or (while `founders` is given) not yet; or empty. */
+  /** The cluster identity in the sender's log, or empty. It is uncommitted while `founders` is set. */
   readonly identity: string;
   /**
    * The sender's sorted initial list, joined with commas; empty for a node that joins, and once the identity is committed.
@@ -37,12 +37,12 @@ export interface Header {
   readonly founders: string;
 }
 
-/** Asks who would vote for the sender in the term after its own; raises no term. */
+/** Asks whether the receiver would vote for the sender in the next term. It raises no term. */
 export interface PreVote extends Header {
   readonly kind: "pre-vote";
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The sender has reason to think that the leader is gone. */
+  /** The sender suspects that the leader is gone. */
   readonly hint: boolean;
 }
 
@@ -52,34 +52,34 @@ export interface Vote extends Header {
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly hint: boolean;
-  /** The leader asked the sender to take over: that a leader is alive is no reason to refuse. */
+  /** The leader asked the sender to take over, so a live leader is no reason to refuse. */
   readonly transfer: boolean;
 }
 
 export type VoteReason =
   | "granted"
-  /** The voter hears a live leader. */
+  /** The voter is in contact with a leader. */
   | "leader known"
   | "log older"
-  /** It voted for another in this term, or its term is higher. */
+  /** The voter has voted for another candidate in this term, or has a higher term. */
   | "voted"
-  /** Other identity or other initial list. */
+  /** The cluster identities or the founder lists differ. */
   | "not same cluster"
   /** The voter's log is not trusted yet. */
   | "distrusted"
-  /** The voter cannot tell that it is the member that is asked: it may have been wiped. */
+  /** The voter may have been wiped, so it cannot be sure that it is the member that is asked. */
   | "blank";
 
 interface VoteResponse extends Header {
   readonly reason: VoteReason;
-  /** The term that was asked about. */
+  /** The term of the request. */
   readonly forTerm: number;
   /**
-   * How many ticks an earlier leader's lease may still run as far as the voter knows: lease × 1.1 less the time since
-   * the last contact; 0 when none.
+   * The ticks for which an earlier leader's lease may still last, as far as the voter knows: 1.1 times the lease
+   * timeout minus the time since the last contact, and at least 0.
    */
   readonly guardTicks: number;
-  /** The leader whose lease that is; empty when `guardTicks` does not end with one node's word. */
+  /** The leader that holds that lease. Empty if no single node's vote ends the lease. */
   readonly guardLeader: NodeId;
 }
 
@@ -94,17 +94,20 @@ export interface VoteReply extends VoteResponse {
 /** Entries that follow `prevIndex`, which holds an entry of `prevTerm`. May be empty. */
 export interface Append extends Header {
   readonly kind: "append";
-  /** Counts the appends of this leader. */
+  /** Numbers the appends of this leader. */
   readonly sequence: number;
   readonly prevIndex: number;
   readonly prevTerm: number;
   readonly commit: number;
-  /** Echo of the last {@link AppendRefusal.comparison} that the receiver asked for: this was sent after it; 0 for none. */
+  /**
+   * Echoes the receiver's last {@link AppendRefusal.comparison}, to prove that this append was sent later. 0 if there
+   * was none.
+   */
   readonly comparison: number;
   readonly entries: readonly Entry[];
 }
 
-/** How the sender's disk does. */
+/** The health of the sender's disk. */
 export type DiskState = "ok" | "slow" | "full";
 
 /** Everything up to `match` is durable at the sender and equal to the leader's log. */
@@ -117,9 +120,9 @@ export interface AppendReply extends Header {
 /** The sender's log does not hold the append's previous entry. */
 export interface AppendRefusal extends Header {
   readonly kind: "append refusal";
-  /** Echo of the append's `sequence`; 0 when no append was refused, but one is asked for. */
+  /** Echoes the append's `sequence`. It is 0 if the sender requests an append instead of refusing one. */
   readonly sequence: number;
-  /** A number drawn by chance, when the sender does not trust its log and wants to be compared; else 0. */
+  /** A random number if the sender distrusts its log and requests a comparison, otherwise 0. */
   readonly comparison: number;
   /** Echo of the append's `prevIndex`. */
   readonly prevIndex: number;
@@ -131,18 +134,18 @@ export interface AppendRefusal extends Header {
   readonly disk: DiskState;
 }
 
-/** The leader lives. Travels on its own subject and connection. */
+/** Heartbeats use their own subject and connection. */
 export interface Heartbeat extends Header {
   readonly kind: "heartbeat";
-  /** The leader's commit, at most what the receiver is known to hold. */
+  /** The leader's commit index, but at most the receiver's match index. */
   readonly commit: number;
-  /** The term of the leader's entry there; 0 when it is not known: then nothing is committed by this message. */
+  /** The term of the entry at `commit`. If it is unknown, it is 0 and the heartbeat commits nothing. */
   readonly commitTerm: number;
-  /** Counts the leader's rounds of heartbeats in this term: confirms reads. */
+  /** Numbers the heartbeat rounds of this term. The echo confirms reads. */
   readonly round: number;
-  /** The leader's tick when it was sent, echoed: extends the lease. */
+  /** The leader's tick at sending. The echo extends the lease. */
   readonly sentAt: number;
-  /** Who hears for all what clients publish; empty: everybody has to. */
+  /** The only follower that has to buffer publishes. If it is empty, all followers have to. */
   readonly successor: NodeId;
 }
 
@@ -152,10 +155,11 @@ export interface HeartbeatReply extends Header {
   readonly sentAt: number;
   readonly applied: number;
   /**
-   * The snapshot that the sender installs: what it holds is committed, also where the leader cannot tell yet. 0 for none.
+   * The index of the snapshot that the sender is installing, or 0. The leader learns from it that these entries are
+   * committed.
    */
   readonly installing: number;
-  /** The term of the last entry in it. */
+  /** The term of that snapshot's last entry. */
   readonly installingTerm: number;
   readonly disk: DiskState;
 }
@@ -163,24 +167,24 @@ export interface HeartbeatReply extends Header {
 /** The leader asks a caught-up voter to campaign at once. */
 export interface TimeoutNow extends Header {
   readonly kind: "timeout now";
-  /** The sender has served nobody, and the leader before it did not hand over. */
+  /** The sender has served no client, and its predecessor did not transfer the leadership. */
   readonly unfinished: boolean;
 }
 
-/** The sender stops, or stops leading, by itself. */
+/** The sender steps down voluntarily. */
 export interface Goodbye extends Header {
   readonly kind: "goodbye";
   /** How many ticks a lease older than the sender's own may still run. */
   readonly guardTicks: number;
 }
 
-/** The receiver is no member any more, by the entry at `index`. */
+/** The entry at `index` has removed the receiver from the cluster. */
 export interface Removed extends Header {
   readonly kind: "removed";
   readonly index: number;
 }
 
-/** Where a snapshot stands. Index and term name it; sizes and checksums are between the drivers. */
+/** Identifies a snapshot by index and term. Sizes and checksums are the caller's concern. */
 export interface SnapshotMark {
   readonly index: number;
   readonly term: number;
@@ -189,13 +193,13 @@ export interface SnapshotMark {
   readonly identity: string;
 }
 
-/** The receiver is too far behind for the leader's log: it should fetch this snapshot, from the sender or elsewhere. */
+/** The receiver is too far behind for the leader's log, and should fetch this snapshot from any node. */
 export interface SnapshotAnnounce extends Header {
   readonly kind: "snapshot announce";
   readonly snapshot: SnapshotMark;
 }
 
-/** An announced snapshot was installed, or was not needed: everything up to `match` is durable here and committed. */
+/** The announced snapshot was installed or is not needed. The entries up to `match` are durable and committed. */
 export interface SnapshotReply extends Header {
   readonly kind: "snapshot reply";
   readonly match: number;
@@ -219,18 +223,18 @@ export type Message =
   | SnapshotAnnounce
   | SnapshotReply;
 
-/** Whether only a leader says that. */
+/** Whether only a leader sends this kind of message. */
 export function isFromLeader({ kind }: Message): boolean {
   return kind === "append" || kind === "heartbeat" || kind === "snapshot announce" || kind === "timeout now";
 }
 
-/** A message without what every message of one sender has in common. */
+/** A message without the header fields. */
 export type Body = Message extends infer M ? M extends Message ? Omit<M, keyof Header> : never : never;
 
-/** What an entry without a payload counts for in windows and limits. */
+/** The size that an entry without a payload counts for in windows and limits. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
-/** What `entry` counts for in windows and limits, in bytes. */
+/** Returns the size that `entry` counts for in windows and limits. */
 export function entryBytes(entry: Entry): number {
   return "payload" in entry ? entry.payload.length + ENTRY_OVERHEAD_BYTES : ENTRY_OVERHEAD_BYTES;
 }

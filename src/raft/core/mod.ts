@@ -1,7 +1,6 @@
 /**
- * The Raft algorithm as a state machine: inputs in, obligations out.
- * Knows terms, logs, votes, membership; time is a count of ticks and chance an argument.
- * Must not know: clocks, sockets, files, promises, or what entries mean.
+ * The Raft algorithm as a pure state machine. It depends on no clock, socket, file or promise and does not interpret
+ * entries. Time is a count of ticks, and randomness is passed in.
  */
 export * from "./log_end.ts";
 export * from "./membership.ts";

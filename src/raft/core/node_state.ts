@@ -1,4 +1,4 @@
-/** What a node is and knows whatever its role: who it is, its term and vote, its log, its leader, the time. */
+/** The state that all roles share: identity, term, vote, log, leader and time. */
 import type { CampaignKind, Role, Transitions } from "./role.ts";
 import { RaftLog } from "./log.ts";
 import { isUpToDate, type LogEnd } from "./log_end.ts";
@@ -30,46 +30,50 @@ export class NodeState {
   now: number;
   term: number;
   vote: NodeId;
-  /** Empty when unknown; itself when it leads. */
+  /** The current leader, which may be this node. Empty if unknown. */
   leader: NodeId = "";
   /** Empty until committed. */
   identity: string;
-  /** Once the constructor of {@link Raft} is done, always set. */
+  /** The constructor of {@link Raft} sets it. */
   role!: Role;
 
-  /** The tick of the last word from a valid leader. */
+  /** The tick of the last message from a valid leader. */
   contact = -Infinity;
-  /** Until this tick the lease of an earlier leader may run... */
+  /** An earlier leader's lease may last until this tick. */
   guardUntil: number;
-  /** ...which is this one's, and ends when it votes for a node; empty: no node's word ends it. */
+  /** The holder of that lease, whose own vote ends it. Empty if no single vote does. */
   guardLeader: NodeId = "";
-  /** A leader of whom this node has reason to think that it is gone. */
+  /** A leader that this node suspects to be gone. */
   suspectedLeader: NodeId = "";
-  /** Who hears for all others what clients publish, as the last leader said last; empty: everybody has to. */
+  /**
+   * The only follower that has to buffer publishes, as last named by the leader. If it is empty, all followers have to.
+   */
   successor: NodeId = "";
   successorNamedAt = -Infinity;
-  /** This node let another one stand for election since it heard a leader. */
+  /** This node has deferred to another candidate since its last contact with a leader. */
   gaveWay = false;
-  /** Somebody answers under the name of the leader that is thought to be gone: it was started again. */
+  /** The suspected leader has restarted and responds again. */
   suspectAnswers = false;
 
-  /** Of the last append sent, to whomever: a member that left and came back must not take an old answer for a new one. */
+  /**
+   * The number of the last append to any member. It never restarts, so a member that rejoins cannot match an old reply.
+   */
   lastSequence = 0;
   electable = true;
-  /** The log may lack entries that were acknowledged: no votes, no campaigns. */
+  /** The log may lack acknowledged entries, so this node neither votes nor campaigns. */
   distrustLog = false;
-  /** Where most had lost something: how the longest log of all members ends. Nobody with a shorter one is to lead. */
+  /** The end of the longest log, after a majority has lost entries. No node with a shorter log may lead. */
   requiredEnd: LogEnd | undefined;
-  /** Names the comparison that this node asks for while its log is not trusted: what leaders sent before does not count. */
+  /** Identifies the comparison that a distrusted node requests. Appends that do not echo it prove nothing. */
   comparison = 0;
-  /** This node said goodbye. */
+  /** This node is shutting down. */
   left = false;
   disk: DiskState = "ok";
   /** The snapshot that the caller is fetching, or switching to. */
   installing: SnapshotMark | undefined;
-  /** Nothing may be handed out to be applied: the state is being replaced. */
+  /** The state is being replaced, so no entries may be released for application. */
   switching = false;
-  /** Entries to apply were asked back from disk. */
+  /** Entries to apply have been requested from disk. */
   fetchingToApply = false;
 
   constructor(options: CoreOptions, transitions: Transitions) {
@@ -89,13 +93,13 @@ export class NodeState {
     this.vote = options.hardState.vote;
     this.identity = options.identity;
     if (options.distrustLog) this.distrust();
-    // Of a write that was cut short the log may have reached the disk and the term not: no vote was given in it yet.
+    // After an interrupted write, the log may be durable while the term is not. No vote was given in that term.
     if (this.log.lastTerm > this.term) this.saveTerm(this.log.lastTerm, "");
-    // Before its restart this node may have promised a leader its lease, and forgotten it.
+    // This node may have extended a leader's lease just before it restarted.
     this.guardUntil = this.term > 0 ? this.now + this.leaseGuard : -Infinity;
   }
 
-  /** From now on the log is not trusted. */
+  /** Marks the log as distrusted. */
   distrust(): void {
     this.distrustLog = true;
     this.comparison = 1 + this.random.below(2 ** 31);
@@ -106,29 +110,29 @@ export class NodeState {
   }
 
   /**
-   * For how long a leader's lease may run after a contact with it. Clocks may drift by a tenth; and the tick that is
-   * known may be almost over twice: when the contact is noted, and when what is left of it is told to a candidate.
+   * How long a leader's lease may last after a contact with it. Clocks may drift by a tenth. Up to one tick is lost to
+   * rounding when the contact is recorded, and another when the remainder is reported to a candidate.
    */
   get leaseGuard(): number {
     return Math.ceil(this.timeouts.leaseTimeout * 1.1) + 2;
   }
 
-  /** How long a lease may still run that this node knows of. */
+  /** The remaining ticks of any lease that this node knows of. */
   get guardTicks(): number {
     return Math.max(0, this.guardUntil - this.now);
   }
 
-  /** A live leader was heard within the minimum election timeout. */
+  /** Whether a leader was in contact within the minimum election timeout. */
   get leaderIsAlive(): boolean {
     return this.role.name === "leader" || this.contact + this.timeouts.heartbeatTimeout > this.now;
   }
 
-  /** It is hinted that the leader this node heard is gone. */
+  /** Whether this node suspects that its last leader is gone. */
   get leaderIsSuspected(): boolean {
     return this.suspectedLeader !== "" && (this.suspectedLeader === this.leader || this.leader === "");
   }
 
-  /** It is hinted that `leader`, which this node heard, is gone. */
+  /** Records the suspicion that `leader` is gone. */
   suspect(leader: NodeId): void {
     this.suspectedLeader = leader;
     this.suspectAnswers = false;
@@ -141,7 +145,7 @@ export class NodeState {
     return this.outbox.save({ term, vote });
   }
 
-  /** A word from `leader`, valid in the present term. */
+  /** Records a message from the leader of the current term. */
   recordLeaderContact(leader: NodeId): void {
     this.contact = this.now;
     this.gaveWay = false;
@@ -154,7 +158,7 @@ export class NodeState {
     this.reportRole();
   }
 
-  /** The leader says who hears what clients publish. */
+  /** Records the preferred successor that the leader has named. */
   learnSuccessor(successor: NodeId): void {
     this.successor = successor;
     this.successorNamedAt = this.now;
@@ -173,18 +177,18 @@ export class NodeState {
     };
   }
 
-  /** Tells the leader that `to` is how an announced snapshot was dealt with. */
+  /** Reports the result of an announced snapshot to the leader `to`. */
   replyToAnnounce(to: NodeId, failed: boolean): void {
     const { commit, durable } = this.log;
     this.answer(to, { kind: "snapshot reply", match: Math.min(commit, durable), failed });
   }
 
-  /** Tells a member something, of its own accord. */
+  /** Sends a request to a member's bound incarnation. */
   tell(to: NodeId, body: Body): void {
     this.#send(to, memberOf(this.membership, to)?.incarnation ?? "", body);
   }
 
-  /** Answers the process that asked, or tells one that is no member. */
+  /** Sends a reply, or a message to a node that is not a member. */
   answer(to: NodeId, body: Body, expected = ""): void {
     this.#send(to, expected, body);
   }
@@ -203,7 +207,7 @@ export class NodeState {
     } as Message);
   }
 
-  /** The other members, learners too. */
+  /** Returns the other members, including learners. */
   peers(): NodeId[] {
     return this.membership.members.filter((member) => member.id !== this.id).map((member) => member.id);
   }
@@ -214,8 +218,7 @@ export class NodeState {
   }
 
   /**
-   * Whether it may stand for election. A voter whose removal is not committed yet still may: the others may be
-   * unable to elect another node.
+   * A voter may still campaign while its removal is uncommitted, because the others may be unable to elect anyone else.
    */
   get canCampaign(): boolean {
     if (!this.electable || this.distrustLog || this.left || this.installing !== undefined) return false;
@@ -226,17 +229,17 @@ export class NodeState {
     return before !== undefined && this.#isVoterIn(before.membership);
   }
 
-  /** Whether a node whose log ends with this entry may lead as far as this node knows of other logs than its own. */
+  /** Whether a log that ends with this entry reaches {@link requiredEnd}. */
   reachesRequiredEnd(index: number, term: number): boolean {
     return this.requiredEnd === undefined || isUpToDate({ index, term }, this.requiredEnd);
   }
 
-  /** Raises the commit index, which never sinks, and draws the consequences. */
+  /** Advances the commit index, which never decreases. */
   commitThrough(index: number): void {
     const { log } = this;
     if (index <= log.commit) return;
     log.commit = index;
-    // A leader that commits has been elected: this log goes by that one's from now on.
+    // A leader has committed in this term, so its log supersedes the result of the comparison.
     if (log.termAt(index) === this.term) this.requiredEnd = undefined;
     if (this.identity === "" && log.identityIndex > 0 && log.identityIndex <= index) {
       this.learnIdentity(log.identityInLog);
@@ -249,7 +252,7 @@ export class NodeState {
     this.outbox.learnIdentity(identity);
   }
 
-  /** Campaigns if it may. */
+  /** Campaigns if this node is eligible. */
   campaign(kind: CampaignKind): void {
     if (this.canCampaign) this.transitions.campaign(kind);
   }

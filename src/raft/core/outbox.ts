@@ -1,14 +1,14 @@
-/** Collects what the caller will owe until the next `Ready` is taken, and counts the tickets of writes. */
+/** Collects the contents of the next `Ready`, and assigns tickets to writes. */
 import type { MembershipAt, NodeId } from "./membership.ts";
 import type { Message, SnapshotMark } from "./messages.ts";
 import type { Fetch, HardState, Notice, Outgoing, ReadResult, Ready, RoleChange, Ticket } from "./ready.ts";
 import type { RaftLog } from "./log.ts";
 
-/** Notices that say the same thing again and again are said once a subject; so many subjects are remembered. */
+/** A recurring notice is raised once per subject. This many subjects are remembered. */
 const REMEMBERED_NOTICES = 1_000;
 
 export class Outbox {
-  /** Of the last write handed out. */
+  /** The ticket of the last write that was passed to the caller. */
   #lastTicket: Ticket = 0;
   #storedTicket: Ticket = 0;
   /** The write that holds the newest hard state. */
@@ -31,7 +31,7 @@ export class Outbox {
     this.#reportedCommit = commit;
   }
 
-  /** Asks for `hardState` to be saved; returns the ticket of that write. */
+  /** Schedules a write of `hardState`, and returns its ticket. */
   save(hardState: HardState): Ticket {
     this.#hardState = hardState;
     this.#hardStateTicket = this.#lastTicket + 1;
@@ -52,7 +52,7 @@ export class Outbox {
     this.#cutThrough = Math.max(this.#cutThrough, through);
   }
 
-  /** No message leaves before the term it speaks for is durable. */
+  /** A message is sent only after its term is durable. */
   send(message: Message): void {
     this.#messages.push({ message, after: this.unsavedHardState });
   }
@@ -65,7 +65,7 @@ export class Outbox {
     this.#install = { from, snapshot };
   }
 
-  /** Of several changes in one turn only the last is told. */
+  /** Only the last role change of a turn is reported. */
   changeRole(change: RoleChange): void {
     this.#roleChange = change;
   }
@@ -86,14 +86,14 @@ export class Outbox {
     this.#notices.push(notice);
   }
 
-  /** A notice that is not repeated for the same `subject`. */
+  /** Raises a notice once per `subject`. */
   noticeOnce(subject: string, notice: Notice): void {
     if (this.#said.has(subject) || this.#said.size >= REMEMBERED_NOTICES) return;
     this.#said.add(subject);
     this.#notices.push(notice);
   }
 
-  /** Notes that writes up to `ticket` are durable. */
+  /** The writes up to `ticket` are durable. */
   stored(ticket: Ticket): void {
     if (ticket > this.#storedTicket) this.#storedTicket = ticket;
   }
@@ -110,7 +110,7 @@ export class Outbox {
       log.commit > this.#reportedCommit;
   }
 
-  /** Hands everything over and starts afresh. `committed` is what is to be applied now. */
+  /** Returns the `Ready` and resets the outbox. `committed` holds the entries to apply. */
   take(log: RaftLog, committed: Ready["committed"]): Ready {
     const writes = this.#hardState !== undefined || this.#restartLogAt !== undefined || this.#cutThrough > 0 ||
       log.written < log.lastIndex;

@@ -1,12 +1,12 @@
 /**
- * Which follower a leader expects to lead next: the one that campaigns first when it is gone. It hears all that clients
- * publish, to carry out what its predecessor did not; the other followers need not.
+ * Chooses the follower that should lead next. It campaigns first when the leader fails, and it buffers all publishes so
+ * that it can replay the undecided ones. The other followers need not buffer them.
  */
 import { type NodeId, votersOf } from "./membership.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** Ticks for which a successor has heard everything before others are told of it: publishers wait no longer for an answer. */
+/** The successor must have buffered for this long, a publisher's timeout, before the other followers stop. */
 export const BUFFERING_TICKS = 500;
 
 export class PreferredSuccessor {
@@ -20,12 +20,12 @@ export class PreferredSuccessor {
     this.#peers = peers;
   }
 
-  /** `undefined`: nobody is fit, or can be sure to have heard everything. */
+  /** `undefined` if no follower is healthy, or if the chosen one has not buffered for long enough. */
   get present(): NodeId | undefined {
     return this.#state.now - this.#since >= BUFFERING_TICKS ? this.#id : undefined;
   }
 
-  /** Looks anew who it is; answers whom to name to others. */
+  /** Updates the choice. Returns the id to announce, which may be empty. */
   choose(): NodeId {
     const id = votersOf(this.#state.membership).find((voter) => this.#isFit(this.#peers.get(voter)));
     if (id !== this.#id) {

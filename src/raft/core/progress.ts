@@ -1,11 +1,11 @@
 /**
- * What a leader knows of one other member.
+ * The leader's replication state for one member.
  *
- *     probe      one append under way at a time, until one is accepted
- *     replicate  appends follow one another, within a window of messages and bytes
- *     snapshot   nothing is sent until the snapshot that was announced is installed
+ *     probe      one append is in flight at a time, until one is accepted
+ *     replicate  appends are pipelined within a window of messages and bytes
+ *     snapshot   nothing is sent until the announced snapshot is installed
  *
- * Always `0 ≤ match < next`.
+ * Invariant: `0 ≤ match < next`.
  */
 import { assert } from "./assert.ts";
 import { isSameNode, majorityValue, type Member, type NodeId } from "./membership.ts";
@@ -13,7 +13,7 @@ import { type DiskState, type Entry, entryBytes, type SnapshotMark } from "./mes
 import type { NodeState } from "./node_state.ts";
 import type { RaftLimits } from "./core_options.ts";
 
-/** Catching up in rounds: each ends when the learner holds what the leader held when the round began. */
+/** A learner catches up in rounds. A round ends when the learner holds what the leader held at its start. */
 export interface Round {
   readonly count: number;
   readonly target: number;
@@ -21,64 +21,66 @@ export interface Round {
 }
 
 /**
- * A tick before all others, and below every index. With `-Infinity` among them the engine takes all numbers that are compared
- * for floating ones, and with them the commit index, wherever it goes.
+ * Lower than every tick and index. `-Infinity` would make V8 represent all compared numbers as doubles, including the
+ * commit index.
  */
 const NEVER = -1_000_000_000;
 
 export class Progress {
   readonly id: NodeId;
-  /** As the membership has it; empty while unbound. */
+  /** The incarnation in the membership; empty while unbound. */
   incarnation: string;
   voter: boolean;
   match = 0;
-  /** What it had acknowledged and has lost, until it knows that itself; else 0. */
+  /**
+   * The index that the member had acknowledged before it lost entries. It is 0 again once the member knows of the loss.
+   */
   lost = 0;
   next: number;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** An append is under way in state probe... */
+  /** Whether a probe is in flight. */
   probing = false;
-  /** ...since this round of heartbeats. */
+  /** The heartbeat round in which the probe was sent. */
   #probedIn = 0;
-  /** The last round of heartbeats that was sent to it. */
+  /** The last heartbeat round that was sent to the member. */
   sentRound = 0;
-  /** Entries for it are held back since this tick. */
+  /** The tick since which the member's entries are delayed. */
   waitsSince: number | undefined;
-  /** Entries for it were asked back from disk. */
+  /** Entries for the member have been requested from disk. */
   fetching = false;
   announced: SnapshotMark | undefined;
   announcedAt = 0;
-  /** It could not install what was announced: something newer is next. */
+  /** The member failed to install the announced snapshot, so the newest one is announced next. */
   installFailed = false;
 
-  /** The tick at which it was last heard, or at which this leader began. */
+  /** The tick of the member's last message, or of this leader's election. */
   contact: number;
-  /** It was heard since this leader began. */
+  /** Whether the member has responded to this leader. */
   heard = false;
-  /** The newest heartbeat round it answered, and the tick at which that round was sent. */
+  /** The newest heartbeat round that the member acknowledged. */
   round = 0;
   answeredSentAt = NEVER;
   disk: DiskState = "ok";
-  /** What it has applied as far as it told; -1 before that. */
+  /** The member's reported applied index, or -1 before its first report. */
   applied = -1;
-  /** The append with which it last began to follow without interruption: the lower, the longer it has been there. */
+  /** The append since which the member has replicated without interruption. */
   steadySince = 0;
-  /** Whoever last spoke under its name while it was unbound. */
+  /** The first incarnation that responded while the member was unbound. */
   heardIncarnation = "";
-  /** The commit index that was last sent to it. */
+  /** The commit index that was last sent to the member. */
   sentCommit = 0;
-  /** `match` at its previous heartbeat reply: no progress since then means that something was lost. */
+  /** The match index at the previous heartbeat reply. No progress since then means that a message was lost. */
   matchAtHeartbeat = -1;
-  /** Only of a learner. */
+  /** Set only for a learner. */
   learning: Round | undefined;
-  /** A learner's last round was a quick one. */
+  /** The learner's last round was short enough for a promotion. */
   caughtUp = false;
-  /** It must not be promoted before this tick: it was too slow. */
+  /** A learner that was too slow is not promoted before this tick. */
   promotableFrom = 0;
 
-  /** What it asked last, as long as it did not trust its log. */
+  /** The last comparison that the member requested for its distrusted log. */
   comparison = 0;
-  /** Of the last append sent, and of the last one sent before `match` was learned. */
+  /** The number of the last append sent. */
   sequence = 0;
   #sequenceAtMatch = 0;
   readonly #limits: RaftLimits;
@@ -95,7 +97,7 @@ export class Progress {
     this.#limits = limits;
   }
 
-  /** Bytes and messages that were sent and not acknowledged. */
+  /** The bytes that were sent and not yet acknowledged. */
   get bytesUnderWay(): number {
     return this.#bytes;
   }
@@ -104,19 +106,19 @@ export class Progress {
     return this.#lastOf.length;
   }
 
-  /** It was heard within the last `ticks`. */
+  /** Whether the member has responded within the last `ticks`. */
   isLive(now: number, ticks: number): boolean {
     return this.contact + ticks > now;
   }
 
-  /** Nothing may be sent now. */
+  /** Whether nothing may be sent now. */
   get paused(): boolean {
     if (this.state === "snapshot" || this.fetching) return true;
     if (this.state === "probe") return this.probing;
     return this.#lastOf.length >= this.#limits.windowMessages || this.#bytes >= this.#limits.windowBytes;
   }
 
-  /** Notes that `entries` (perhaps none) were sent. */
+  /** Records that `entries`, which may be empty, were sent. */
   sent(entries: readonly Entry[], commit: number): void {
     this.sentCommit = commit;
     this.waitsSince = undefined;
@@ -134,7 +136,7 @@ export class Progress {
     this.#bytes += bytes;
   }
 
-  /** It holds everything up to `match` durably. Says whether that is news. */
+  /** The member durably holds the entries up to `match`. Returns whether the match index advanced. */
   accepted(match: number): boolean {
     while (this.#lastOf.length > 0 && this.#lastOf[0]! <= match) {
       this.#lastOf.shift();
@@ -146,7 +148,7 @@ export class Progress {
       this.#sequenceAtMatch = this.sequence;
       if (match >= this.lost) this.lost = 0;
     }
-    // Who has to hear of a loss says by this what is left, not that it has heard.
+    // This reply only says what the member has left. It does not show that the member knows of its loss.
     const awaitsLossNotice = this.lost > 0 && this.probing;
     if (this.state === "probe" && !awaitsLossNotice) this.#replicate();
     else if (this.state === "snapshot" && match >= this.announced!.index) this.#replicate();
@@ -154,12 +156,12 @@ export class Progress {
     return news;
   }
 
-  /** It answered a heartbeat: an append that was sent before, and was not answered since, is lost. */
+  /** The member has replied to a heartbeat, so an earlier probe that has no reply was lost. */
   answered(round: number): void {
     if (this.state === "probe" && round > this.#probedIn) this.probing = false;
   }
 
-  /** Goes on from `next`, carefully. */
+  /** Switches to probing at `next`. */
   probe(next: number): void {
     this.state = "probe";
     this.probing = false;
@@ -170,19 +172,21 @@ export class Progress {
     this.#bytes = 0;
   }
 
-  /** Whether the refusal of the append `sequence` was given when everything up to `match` had been acknowledged before. */
+  /** Whether the append `sequence` was sent after the member had acknowledged `match`. */
   isAfterMatch(sequence: number): boolean {
     return sequence > this.#sequenceAtMatch;
   }
 
-  /** It lost entries that it had acknowledged; what is committed stays so. */
+  /** The member has lost acknowledged entries. The commit index does not change. */
   forget(match: number): void {
     assert(match < this.match, "only a lower match is forgotten");
     this.match = match;
     this.probe(match + 1);
   }
 
-  /** As {@link forget}, and it does not know that: it gets nothing before it has heard a heartbeat, which tells it. */
+  /**
+   * As {@link forget}, for a member that is unaware of its loss. It receives no entries until a heartbeat has told it.
+   */
   forgetUnnoticed(match: number): void {
     this.lost = Math.max(this.lost, this.match);
     this.forget(match);
@@ -208,7 +212,7 @@ export class Progress {
   }
 }
 
-/** The largest number that a majority of voters reaches: the leader itself by `own`, all others by what `of` says. */
+/** Returns the largest value that a quorum reaches. `own` is the leader's value, and `of` returns a follower's. */
 export function majorityOf(
   { id, incarnation, membership }: NodeState,
   peers: ReadonlyMap<NodeId, Progress>,

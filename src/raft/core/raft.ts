@@ -1,4 +1,4 @@
-/** One Raft node without I/O: inputs go in, `takeReady` says what the caller owes. */
+/** One Raft node without I/O. The caller feeds it inputs and performs the work that `takeReady` returns. */
 import { ApplyQueue } from "./apply_queue.ts";
 import { assert } from "./assert.ts";
 import { Candidate } from "./candidate.ts";
@@ -18,7 +18,7 @@ import type { CampaignKind, Grant } from "./role.ts";
 import { isOfSameCluster } from "./cluster_identity.ts";
 import { type ProposalResult, type RaftStatus, statusOf, type TransferResult } from "./status.ts";
 
-/** After any inputs, call `takeReady` once and do what it says; inputs do not have to wait for that to be done. */
+/** After any inputs, call `takeReady` and perform its work. Further inputs need not wait for that work to finish. */
 export class Raft {
   readonly #state: NodeState;
   readonly #applyQueue: ApplyQueue;
@@ -37,13 +37,13 @@ export class Raft {
       lead: (grants) => this.#lead(grants),
     });
     this.#applyQueue = new ApplyQueue(this.#state);
-    // A first pre-vote may come soon: where a leader lives it does no harm, and elsewhere it saves a silence.
+    // The first pre-vote comes early. It is harmless if a leader exists, and saves a timeout otherwise.
     this.#state.role = new Follower(this.#state, Math.ceil(heartbeatInterval / 4) + random.below(heartbeatInterval));
   }
 
   /**
-   * It is tick `now` (never less than before; the same again does nothing). To be called before a message is stepped,
-   * too: leases are counted from the tick that is known. A jump of more than half a lease counts as a stall.
+   * Advances the time to tick `now`, which must not decrease. Call it before `step` too, because leases count from the
+   * current tick. A jump of more than half a lease counts as a stall.
    */
   tick(now: number): void {
     const state = this.#state;
@@ -57,7 +57,7 @@ export class Raft {
     this.#cutLog();
   }
 
-  /** A message that passed the transport's checks. */
+  /** Handles a message that passed the transport's checks. */
   step(message: Message): void {
     const state = this.#state;
     if (message.to !== state.id || message.from === state.id) return;
@@ -69,17 +69,17 @@ export class Raft {
     if (message.kind === "removed") return this.#removed(message);
     if (message.term < state.term) {
       if (isFromLeader(message)) return this.#correct(message);
-      // A voter that refuses may be in an earlier term; what it says is about the term that was asked for.
+      // A refusing voter may be in an earlier term, but its reply concerns the requested term.
       if (message.kind === "vote reply" || message.kind === "pre-vote reply") state.role.step(message);
       return;
     }
-    // A stranger's term means nothing here.
+    // The term of another cluster is meaningless here.
     if ("reason" in message && message.reason === "not same cluster") return state.role.step(message);
     if (message.term > state.term) this.#follow(message.term, isFromLeader(message) ? message.from : "");
     state.role.step(message);
   }
 
-  /** Appends one entry for each payload, in order, all or none; entries travel together with others of the same turn. */
+  /** Appends one entry per payload, in order, or none. Entries of the same turn are replicated together. */
   propose(kind: DataKind, payloads: readonly Uint8Array[]): ProposalResult {
     return this.#leader?.propose(kind, payloads) ?? { kind: "refused", reason: "not leader" };
   }
@@ -93,7 +93,7 @@ export class Raft {
     role.stored();
   }
 
-  /** The answer to a {@link Fetch}; empty when nothing could be read. */
+  /** Delivers the result of a {@link Fetch}, which is empty if nothing could be read. */
   fetched(asked: Fetch, entries: readonly Entry[]): void {
     if (asked.purpose === "") return this.#applyQueue.fetched(entries);
     const peer = this.#leader?.peers.get(asked.purpose);
@@ -105,7 +105,7 @@ export class Raft {
     this.#applyQueue.applied(index);
   }
 
-  /** Asks for the index from which on the state is fresh; the answer comes as a `ReadResult` with this number. */
+  /** Starts a linearizable read. Returns the number of the `ReadResult` that will carry the read index. */
   read(): number {
     const read = ++this.#lastRead;
     const leader = this.#leader;
@@ -114,19 +114,20 @@ export class Raft {
     return read;
   }
 
-  /** Hands leadership to `target`, or to the voter that is best placed. A new target replaces the previous one. */
+  /** Transfers the leadership to `target`, or to the best voter. A new target replaces the previous one. */
   transfer(target?: NodeId): TransferResult {
     return this.#leader?.transfer(target) ?? { kind: "refused", reason: "not leader" };
   }
 
-  /** Whether another follower hears for this one what clients publish. */
+  /** Whether the leader has named another follower as the only one that buffers publishes. */
   get skipsPublishes(): boolean {
     const { role, leader, successor, id } = this.#state;
     return role instanceof Follower && leader !== "" && successor !== "" && successor !== id;
   }
 
   /**
-   * A new leader lets another lead that has heard for it what clients published before; `false`: it has heard that itself.
+   * A new leader that did not buffer publishes transfers its leadership to the follower that did. Returns whether it
+   * does.
    */
   yield(): boolean {
     const { now, id, successor, successorNamedAt } = this.#state;
@@ -135,18 +136,18 @@ export class Raft {
     return this.#leader?.yieldTo(successor, !this.#wasHandedOver).kind === "started";
   }
 
-  /** Asks for a change of membership; only at the leader. */
+  /** Requests a membership change, which only the leader accepts. */
   changeMembership(change: MembershipChange): ChangeResult {
     return this.#leader?.requestChange(change) ?? { kind: "refused", reason: "not leader" };
   }
 
-  /** As {@link resign}, before this node stops: it does not campaign any more. */
+  /** As {@link resign}, for a node that shuts down and must not campaign again. */
   leave(): void {
     this.#state.left = true;
     this.resign();
   }
 
-  /** Says goodbye to all members and steps down, if leading. */
+  /** If this node leads, it notifies all members and steps down. */
   resign(): void {
     const leader = this.#leader;
     if (leader === undefined) return;
@@ -171,9 +172,8 @@ export class Raft {
   }
 
   /**
-   * The snapshot asked for in `Ready.install` is here, durable and verified: may it take the place of the state now? If
-   * so, nothing is handed out to be applied until `snapshotInstalled` or `snapshotFailed`. If not, it is not needed any
-   * more.
+   * The snapshot requested in `Ready.install` is fetched and verified. Returns false if it is no longer needed.
+   * Otherwise no entries are released for application until `snapshotInstalled` or `snapshotFailed` is called.
    */
   mayInstall(snapshot: SnapshotMark): boolean {
     const may = this.#applyQueue.mayInstall(snapshot);
@@ -181,20 +181,20 @@ export class Raft {
     return may;
   }
 
-  /** The state is the snapshot's, durably. What becomes of the log is in the next `Ready`. */
+  /** The snapshot has durably replaced the state. The next `Ready` says what happens to the log. */
   snapshotInstalled(snapshot: SnapshotMark): void {
     this.#applyQueue.installed(snapshot);
     if (this.#state.role instanceof Follower) this.#state.role.restart();
     this.#replyToAnnounce(false);
   }
 
-  /** It could not be had, or is no longer of use. */
+  /** The snapshot could not be fetched or is no longer useful. */
   snapshotFailed(): void {
     this.#applyQueue.installFailed();
     this.#replyToAnnounce(true);
   }
 
-  /** Twice NATS found no listener on the subject of `leader`. */
+  /** NATS has twice reported no responders on the subject of `leader`. */
   leaderGone(leader: NodeId): void {
     const state = this.#state;
     if (leader === "" || leader !== state.leader || leader === state.id) return;
@@ -202,45 +202,44 @@ export class Raft {
     this.#campaignSoon(leader);
   }
 
-  /** The process stood still: the lease counts as lost. */
+  /** The process was paused, so the lease is void. */
   stall(): void {
     const { role, timeouts } = this.#state;
     if (role instanceof Leader) role.stalled();
     else if (role instanceof Follower) role.delay(timeouts.heartbeatInterval);
   }
 
-  /** How this node's disk does; a leader with a full disk hands over. */
+  /** Reports the health of this node's disk. A leader with a full disk transfers its leadership. */
   setDisk(disk: DiskState): void {
     this.#state.disk = disk;
     if (disk === "full") this.#leader?.handOver();
   }
 
-  /** Whether this node may campaign: not while its stores are behind its log. It may at first. */
+  /** A node must not campaign while its store is behind its log. It is electable initially. */
   setElectable(electable: boolean): void {
     this.#state.electable = electable;
   }
 
   /**
-   * Ends `distrustLog`: the caller has compared the logs of all reachable members, and the longest of them has the
-   * `requiredEnd`. Until a leader commits something this node votes for none that is shorter, and does not campaign if its
-   * own is.
+   * Trusts the log again after the caller has compared all reachable logs, the longest of which ends at `requiredEnd`.
+   * Until a leader commits an entry, this node votes for no shorter log and does not campaign with one.
    */
   trustLog(requiredEnd?: LogEnd): void {
     this.#state.distrustLog = false;
     this.#state.requiredEnd = requiredEnd;
   }
 
-  /** Whether this node keeps from voting because its log may lack what it had acknowledged. */
+  /** Whether this node abstains from elections because its log may lack acknowledged entries. */
   get distrustsLog(): boolean {
     return this.#state.distrustLog;
   }
 
-  /** To be remembered on disk: a start has to distrust the log. */
+  /** Whether a restart must distrust the log. The caller persists this. */
   get mayLackEntries(): boolean {
     return this.#state.distrustLog || this.#state.requiredEnd !== undefined;
   }
 
-  /** Whether `takeReady` has something. */
+  /** Whether `takeReady` has work. */
   get hasReady(): boolean {
     this.#state.role.gather();
     return this.#applyQueue.canHandOut || this.#state.outbox.hasReady(this.#state.log);
@@ -255,12 +254,12 @@ export class Raft {
     return ready;
   }
 
-  /** Keeps no entries in memory that are durable and handed out. */
+  /** Drops the cached entries that are durable and released for application. */
   forgetCached(): void {
     this.#state.log.shrinkCache(0);
   }
 
-  /** What is to be said already of `Ready` that is not taken yet: the same as its `messages`. */
+  /** Takes the messages of the next `Ready` early. */
   takeMessages(): readonly Outgoing[] {
     return this.#state.outbox.takeMessages();
   }
@@ -283,7 +282,7 @@ export class Raft {
     return this.#state.identity;
   }
 
-  /** A change that takes this node out stands in its log, and whether it is committed is not known here. */
+  /** Whether the log holds an entry that removes this node and is not known to be committed. */
   get isBeingRemoved(): boolean {
     const { log, id, incarnation } = this.#state;
     const member = memberOf(log.committedMembership.membership, id);
@@ -291,7 +290,7 @@ export class Raft {
     return !stays && member !== undefined && isSameNode(member, incarnation);
   }
 
-  /** A leader with little under way: the client that waits for it gains by every step that is done at once. */
+  /** Under light load, a waiting client benefits from every step that is taken at once instead of being batched. */
   get isLightlyLoadedLeader(): boolean {
     return this.#leader?.isCalm ?? false;
   }
@@ -301,20 +300,20 @@ export class Raft {
     return this.#state.log.lastIndex > this.#state.log.commit;
   }
 
-  /** This node leads and has applied the first entry of its term, and its cluster is established: it may serve. */
+  /** Whether this node may serve: it leads an established cluster and has applied its term's first entry. */
   get leading(): boolean {
     const leader = this.#leader;
     return leader !== undefined && this.#state.log.applied >= leader.termStart && leader.isEstablished;
   }
 
-  /** Whether the leader before this one handed over to it; if not, what that one said last may be lost. */
+  /** Whether the previous leader transferred the leadership. Otherwise its last messages may be lost. */
   get wasHandedOver(): boolean {
     return this.#wasHandedOver;
   }
 
   /**
-   * The tick before which this leader may speak for the cluster, provided that `leading`; compare with the
-   * clock itself, not with the last tick. 0 when there is no lease.
+   * The tick at which the lease expires, or 0 if there is none. It is valid only while `leading`. Compare it with the
+   * clock, not with the last tick.
    */
   get leaseUntil(): number {
     return this.#leader?.leaseUntil ?? 0;
@@ -336,7 +335,7 @@ export class Raft {
     if (term > state.term) state.saveTerm(term, "");
     if (led !== undefined) {
       led.lease.end();
-      // Its own lease is over with this; one before it may not be.
+      // This node's lease ends here, but an earlier leader's may last longer.
       state.guardUntil = led.lease.quietUntil;
       state.guardLeader = "";
       state.contact = -Infinity;
@@ -365,7 +364,7 @@ export class Raft {
     leader.start();
   }
 
-  /** Whoever else heard the same takes its turn, in the order of the members: no two ask for the same votes at once. */
+  /** Nodes with the same hint campaign one after another in membership order, so that they do not split the vote. */
   #campaignSoon(instead: NodeId): void {
     const { role, timeouts, membership, id } = this.#state;
     const turn = votersOf(membership).filter((voter) => voter !== instead).indexOf(id);
@@ -373,7 +372,7 @@ export class Raft {
     if (role instanceof Follower || role instanceof Candidate) role.campaignWithin(ticks);
   }
 
-  /** Two who ask for votes at the same time split them. Once a leader only: `to` may be unable to win. */
+  /** Simultaneous candidates split the vote. A node defers only once per leader, because `to` may be unable to win. */
   #giveWay(to: NodeId): void {
     const state = this.#state;
     const { role, membership, id, timeouts } = state;
@@ -386,7 +385,7 @@ export class Raft {
     state.gaveWay = true;
   }
 
-  /** A stale leader, or one that this node's higher term keeps out, learns the term and steps down. */
+  /** Sends this node's higher term to a stale leader, which then steps down. */
   #correct(message: Message): void {
     this.#state.answer(message.from, this.#state.heartbeatReply(0, -1));
   }
@@ -407,13 +406,13 @@ export class Raft {
     state.outbox.noticeOnce("removed", { kind: "removed", index: message.index });
   }
 
-  /** Tells the leader how the installation went. */
+  /** Reports the result of the installation to the leader. */
   #replyToAnnounce(failed: boolean): void {
     const { leader, id } = this.#state;
     if (leader !== "" && leader !== id) this.#state.replyToAnnounce(leader, failed);
   }
 
-  /** Cuts away what snapshot and followers can spare. */
+  /** Compacts the entries that the snapshot covers and no follower needs. */
   #cutLog(): void {
     const { log, limits, outbox, switching } = this.#state;
     if (log.snapshot === undefined || switching) return;
@@ -422,7 +421,7 @@ export class Raft {
     if (spare <= log.baseIndex) return;
     const through = this.#leader?.neededFrom(spare) ?? spare;
     if (through <= log.baseIndex) return;
-    // Each cut is a sync: where the log grows beyond the snapshot, not one a tick.
+    // Each compaction costs an fsync, so small ones are skipped.
     const isWorthIt = through === log.snapshot.index || through === this.#trailingAfter ||
       through - log.baseIndex >= limits.trailingEntries / 8;
     if (!isWorthIt) return;

@@ -1,4 +1,4 @@
-/** What the caller of the core owes it: what to store, send, apply, and what to tell the rest of the server. */
+/** The work that the core hands to its caller: what to store, send and apply, and the events to report. */
 import type { MembershipAt, NodeId } from "./membership.ts";
 import type { Entry, Message, SnapshotMark } from "./messages.ts";
 
@@ -15,96 +15,101 @@ export interface HardState {
 /** Counts storage writes from 1 in the life of one `Raft`; 0 means "nothing to wait for". */
 export type Ticket = number;
 
-/** A message and the write that must be durable before it leaves; most need none. */
+/** A message, and the write that must be durable before it is sent. */
 export interface Outgoing {
   readonly message: Message;
-  /** Send only when `stored(ticket)` could be said for this ticket or a later one; 0: at once. */
+  /** The message may be sent once this ticket is durable; 0 means at once. */
   readonly after: Ticket;
 }
 
-/** Entries that the core needs back from disk. Answered by `fetched`, with as many as were found, from `from` on. */
+/** A request to read entries from disk. The caller passes the ones it finds, starting at `from`, to `fetched`. */
 export interface Fetch {
-  /** A member to send them to, or empty: to be applied. */
+  /** The member that the entries are for, or empty if they are to be applied. */
   readonly purpose: NodeId;
   readonly from: number;
   /** Inclusive. */
   readonly to: number;
-  /** Stop after this many bytes of payload, but give at least one entry. */
+  /** Limits the payload bytes, but at least one entry is read. */
   readonly maxBytes: number;
 }
 
 /**
- * A change of role, term or known leader. Only the last of one turn is told: the leader of an earlier term has lost
- * leadership in between, also when it leads again.
+ * A change of role, term or known leader. Only the last change of a turn is reported, so a leader of an earlier term
+ * has lost its leadership in between even if it leads again.
  */
 export interface RoleChange {
   readonly role: CoreRole;
   readonly term: number;
-  /** Whom this node follows, itself when it leads; empty when unknown. */
+  /** The current leader, which may be this node. Empty if unknown. */
   readonly leader: NodeId;
 }
 
 /**
- * The answer to a read: the state is fresh enough once `index` is applied; `undefined` when this node lost
- * leadership and the read has to be asked elsewhere, or when ten thousand wait already.
+ * The result of a read, which may proceed once `index` is applied. `index` is `undefined` if this node lost its
+ * leadership or too many reads are pending.
  */
 export interface ReadResult {
   readonly read: number;
   readonly index: number | undefined;
 }
 
-/** Things that the caller should log, or act on. */
+/** Events that the caller should log or act on. */
 export type Notice =
-  /** A message of another cluster under the same name was dropped; said once a peer and identity. */
+  /** A message from another cluster with the same name was dropped. Raised once per peer and identity. */
   | { readonly kind: "other identity"; readonly peer: NodeId; readonly theirs: string; readonly ours: string }
-  /** The initial lists differ; said once a peer. */
+  /** The founder lists differ. Raised once per peer. */
   | { readonly kind: "other founders"; readonly peer: NodeId; readonly theirs: string; readonly ours: string }
-  /** A member's name is used by another incarnation: it lost its disk and has to join. Leader only. */
+  /**
+   * Another incarnation uses a member's id, so that node lost its disk and has to rejoin. Raised only on the leader.
+   */
   | { readonly kind: "other incarnation"; readonly peer: NodeId; readonly incarnation: string }
-  /** This node is no member any more, by the entry at `index`. */
+  /** The entry at `index` has removed this node from the cluster. */
   | { readonly kind: "removed"; readonly index: number }
   /** A peer pre-votes because it thinks the leader is gone: check, and call `leaderGone` if so. */
   | { readonly kind: "check leader"; readonly leader: NodeId }
   | { readonly kind: "transfer aborted"; readonly target: NodeId }
-  /** A learner did not catch up within ten rounds; it is tried again. */
+  /** A learner did not catch up within ten rounds; the leader keeps trying. */
   | { readonly kind: "learner too slow"; readonly peer: NodeId }
-  /** A peer (or this node, when `peer` is its own id) holds less than it had acknowledged: its disk went back in time. */
+  /** The log of `peer`, which may be this node, holds less than it had acknowledged. */
   | { readonly kind: "log lost"; readonly peer: NodeId; readonly last: number; readonly acknowledged: number };
 
 /**
- * What is owed, all of it, in this order:
- * 1. write `hardState`, `restartLogAt`, `entries` and `cutThrough`; when they are durable say `stored(ticket)`. Writes are
- * made in
- *    the order of tickets, several may be under way, and `stored` covers all earlier ones;
- * 2. send `messages` in order, each not before its `after` is durable; meanwhile other messages may overtake it;
- * 3. apply `committed` in order, then say `applied(index)` of the last;
- * 4. the rest, at leisure.
+ * The caller does all of this, in order:
+ * - Write `hardState`, `restartLogAt`, `entries` and `cutThrough`, and call `stored(ticket)` when they are durable.
+ * Writes are issued in ticket order and may overlap; `stored` covers all earlier tickets.
+ * - Send `messages` in order, each once its `after` is durable. Other messages may overtake one that waits.
+ * - Apply `committed` in order, and call `applied` with the last index.
+ * - Handle the remaining fields at any time.
  */
 export interface Ready {
   /**
-   * Names the write that `hardState`, `restartLogAt`, `entries` and `cutThrough` make together; 0 when there is nothing to
-   * write.
+   * Identifies the write of `hardState`, `restartLogAt`, `entries` and `cutThrough`; 0 if there is nothing to write.
    */
   readonly ticket: Ticket;
   readonly hardState: HardState | undefined;
-  /** After an installed snapshot: all entries on disk go, and the log starts afresh behind this one. Before `entries`. */
+  /**
+   * Set after a snapshot was installed: the log discards all entries and continues after this one, before `entries`.
+   */
   readonly restartLogAt: { readonly index: number; readonly term: number } | undefined;
-  /** Ascending without gap. Where the log on disk already reaches `entries[0].index`, it is cut before it first. */
+  /** Consecutive entries. They replace any entries on disk from `entries[0].index` on. */
   readonly entries: readonly Entry[];
   /** Entries up to this index may be removed from disk: a durable snapshot covers them. 0: none. */
   readonly cutThrough: number;
-  /** The highest index known to be committed: to be noted on disk now and then. */
+  /** The commit index, which the caller records on disk periodically. */
   readonly commit: number;
   readonly messages: readonly Outgoing[];
   readonly committed: readonly Entry[];
   readonly fetches: readonly Fetch[];
-  /** To be fetched; then `mayInstall`, the switch, `snapshotInstalled`; or `snapshotFailed`. At most one at a time. */
+  /**
+   * A snapshot to fetch, at most one at a time. The caller then calls `mayInstall` and `snapshotInstalled`, or
+   * `snapshotFailed`.
+   */
   readonly install: { readonly from: NodeId; readonly snapshot: SnapshotMark } | undefined;
   readonly roleChange: RoleChange | undefined;
   readonly reads: readonly ReadResult[];
-  /** The membership in effect when it changed (committed or not, also when a change was taken back). */
+  /** Set when the membership in effect has changed, including by an uncommitted or truncated entry. */
   readonly membership: MembershipAt | undefined;
-  /** The cluster's identity when it became known: to be stored with the log and the stream state. */
+  /** Set when the cluster's identity becomes known. The caller stores it with the log and the streaming state. */
   readonly identity: string | undefined;
   readonly notices: readonly Notice[];
 }

@@ -1,9 +1,9 @@
-/** How a leader brings its entries to one member. */
+/** Replicates the leader's log to one member. */
 import type { Append, AppendRefusal, SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** Sends what may be sent now: nothing when the member is paused or has everything. */
+/** Sends the entries that the member lacks, as far as its window allows. */
 export function replicate(state: NodeState, peer: Progress): void {
   while (!peer.paused) {
     const more = peer.next <= state.log.lastIndex;
@@ -12,15 +12,17 @@ export function replicate(state: NodeState, peer: Progress): void {
   }
 }
 
-/** Sends one append, which may be empty, regardless of windows: to find out what was lost, or to tell the commit. */
+/**
+ * Sends one append, possibly empty, regardless of the window. It detects lost messages or announces the commit index.
+ */
 export function sendEmpty(state: NodeState, peer: Progress): void {
   const prevTerm = state.log.termAt(peer.next - 1);
   if (prevTerm !== undefined) return sendAppend(state, peer, prevTerm, []);
-  // The log was cut beyond what is under way: from what the member is known to have, a snapshot is next.
+  // The log was compacted beyond the entries in flight, so the probe leads to a snapshot.
   peer.probe(peer.match + 1);
 }
 
-/** Sends the next append, or asks for what is missing for it. Says whether it was sent. */
+/** Sends the next append, or requests its entries from disk. Returns whether it was sent. */
 function sendOne(state: NodeState, peer: Progress): boolean {
   const { log, limits } = state;
   const prevTerm = log.termAt(peer.next - 1);
@@ -34,7 +36,7 @@ function sendOne(state: NodeState, peer: Progress): boolean {
   }
   const entries = log.cache.slice(peer.next, log.lastIndex, limits.appendBytes);
   if (entries === undefined && peer.state === "probe") {
-    // Not worth a look at the disk before it is known where the two logs agree.
+    // Reading from disk is wasted until the match index is known.
     sendAppend(state, peer, prevTerm, []);
     return true;
   }
@@ -64,8 +66,8 @@ function sendAppend(state: NodeState, peer: Progress, prevTerm: number, entries:
 }
 
 /**
- * Announces a snapshot, because the log does not go back far enough: the same as before, which the member may be
- * fetching, unless that failed; else the newest.
+ * Announces a snapshot because the log no longer reaches back far enough. It repeats the previous announcement, which
+ * the member may be fetching, unless that failed.
  */
 export function announce(state: NodeState, peer: Progress): void {
   const again = peer.installFailed ? undefined : peer.announced;
@@ -75,25 +77,25 @@ export function announce(state: NodeState, peer: Progress): void {
   state.tell(peer.id, { kind: "snapshot announce", snapshot });
 }
 
-/** Entries came back from disk for `peer`. */
+/** Sends the entries that were read from disk for `peer`. */
 export function sendFetched(state: NodeState, peer: Progress, entries: Append["entries"]): void {
   const { log } = state;
   peer.fetching = false;
   const first = entries[0];
   const prevTerm = log.termAt(peer.next - 1);
   if (first === undefined && peer.state === "replicate") peer.probe(peer.next);
-  // Unreadable: the next heartbeat's answer tries again.
+  // The read failed. The next heartbeat reply triggers a retry.
   if (first === undefined) peer.probing = true;
   if (peer.paused || first === undefined || prevTerm === undefined || first.index !== peer.next) return;
   if (entries.some((entry) => log.termAt(entry.index) !== entry.term)) return;
   sendAppend(state, peer, prevTerm, entries);
 }
 
-/** The member refused an append: goes back to the last entry that both may have. */
+/** The member refused an append. Moves back to the last entry that both logs may share. */
 export function goBack(state: NodeState, peer: Progress, refusal: AppendRefusal): void {
   const { log, outbox } = state;
   const { conflictTerm, conflictIndex, prevIndex } = refusal;
-  // Asked after it had acknowledged more: it ends before that, or holds something else there.
+  // The member has lost entries if it refuses an append that was sent after it had acknowledged them.
   const lost = refusal.comparison !== 0
     ? refusal.lastIndex < peer.match
     : Math.min(refusal.lastIndex + 1, prevIndex) <= peer.match && peer.isAfterMatch(refusal.sequence);
@@ -104,10 +106,10 @@ export function goBack(state: NodeState, peer: Progress, refusal: AppendRefusal)
   if (refusal.comparison !== 0) return compare(peer, refusal);
   if (peer.state === "snapshot" || (peer.state === "probe" && prevIndex !== peer.next - 1)) return;
   if (lost) return peer.forgetUnnoticed(Math.min(conflictIndex - 1, prevIndex - 1, peer.match - 1));
-  // An old refusal: what is known to be there was not refused.
+  // This refusal is stale, because the member has since acknowledged that entry.
   if (prevIndex <= peer.match) return;
   const shared = conflictTerm === 0 ? conflictIndex - 1 : log.lastWithTermAtMost(conflictTerm, prevIndex - 1);
-  // An own entry of an older term than the conflicting one cannot match at or behind the conflict's first index.
+  // If the leader's entry has a lower term than the conflicting one, the logs cannot match at or after `conflictIndex`.
   const matchable = conflictTerm !== 0 && log.termAt(shared) !== conflictTerm
     ? Math.min(shared, conflictIndex - 1)
     : shared;
@@ -115,8 +117,8 @@ export function goBack(state: NodeState, peer: Progress, refusal: AppendRefusal)
 }
 
 /**
- * The member does not trust its log and asks to be compared: what it acknowledged before may be gone, and does not count
- * any more beyond the end that it names. From the next append on it is answered.
+ * The member distrusts its log and requests a comparison. Its earlier acknowledgements beyond the index that it reports
+ * no longer count. Every later append echoes the request.
  */
 function compare(peer: Progress, refusal: AppendRefusal): void {
   peer.comparison = refusal.comparison;

@@ -1,14 +1,14 @@
-/** What the core answers to requests, and what monitoring sees of it. */
+/** The results of requests to the core, and its status for monitoring. */
 import type { Leader } from "./leader.ts";
 import type { MembershipAt, NodeId } from "./membership.ts";
 import type { DiskState } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 import type { CoreRole, HardState } from "./ready.ts";
 
-/** Why a proposal was not taken; nothing of it is in the log. All but the first pass by themselves. */
+/** Why a proposal was refused; none of it is in the log. All reasons except the first are temporary. */
 export type ProposalRefusal = "not leader" | "transferring" | "too much uncommitted" | "disk full";
 
-/** Where proposed entries stand. They are agreed on when an entry of this term is handed out at that index. */
+/** The position of the proposed entries. They are committed if an entry of this term is applied at their index. */
 export type ProposalResult =
   | { readonly kind: "accepted"; readonly term: number; readonly first: number; readonly last: number }
   | { readonly kind: "refused"; readonly reason: ProposalRefusal };
@@ -17,16 +17,16 @@ export type TransferResult =
   | { readonly kind: "started"; readonly target: NodeId }
   | { readonly kind: "refused"; readonly reason: "not leader" | "no such voter" | "nobody there" };
 
-/** What monitoring shows of one peer; only the leader knows. */
+/** The leader's view of one peer. */
 export interface PeerStatus {
   readonly id: NodeId;
   readonly voter: boolean;
   readonly match: number;
   readonly state: "probe" | "replicate" | "snapshot";
-  /** Ticks since it was last heard. */
+  /** The ticks since the peer's last message. */
   readonly silentTicks: number;
   readonly disk: DiskState;
-  /** Sent and not acknowledged. */
+  /** Sent and not yet acknowledged. */
   readonly bytesUnderWay: number;
   readonly messagesUnderWay: number;
 }
@@ -37,7 +37,7 @@ export interface RaftStatus {
   readonly leader: NodeId;
   readonly identity: string;
   readonly membership: MembershipAt;
-  /** Everything up to here is cut away. */
+  /** The last compacted index. */
   readonly baseIndex: number;
   readonly lastIndex: number;
   readonly durableIndex: number;
@@ -45,15 +45,15 @@ export interface RaftStatus {
   readonly applied: number;
   /** The first entry of this leader's term; 0 when this node does not lead. */
   readonly termStart: number;
-  /** What this leader took in and is not agreed upon yet, in bytes; 0 when this node does not lead. */
+  /** The size of this leader's uncommitted entries; 0 on other nodes. */
   readonly uncommittedBytes: number;
-  /** Entries in memory, and those of them that are being applied, in bytes. */
+  /** The size of the cached entries. */
   readonly cachedBytes: number;
   readonly applyingBytes: number;
   readonly peers: readonly PeerStatus[];
 }
 
-/** Gathers it; `leader`: this node's role while it leads. */
+/** `leader` is this node's role while it leads. */
 export function statusOf(state: NodeState, leader: Leader | undefined, applyingBytes: number): RaftStatus {
   const { term, vote, identity, log, now, role } = state;
   const peers = leader === undefined ? [] : [...leader.peers.values()];

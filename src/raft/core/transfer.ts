@@ -10,7 +10,7 @@ export class Transfer {
   #target: NodeId = "";
   #deadline = 0;
   #unfinished = false;
-  /** When the target may be asked again. */
+  /** The tick at which the request is repeated. */
   #askAgainAt = 0;
 
   constructor(state: NodeState, peers: ReadonlyMap<NodeId, Progress>) {
@@ -22,7 +22,9 @@ export class Transfer {
     return this.#target !== "";
   }
 
-  /** Starts, or goes on with another target, for which the ticks `within` remain. `unfinished`: see {@link TimeoutNow}. */
+  /**
+   * Starts a transfer, or redirects the current one within its remaining time. See {@link TimeoutNow} for `unfinished`.
+   */
   start(
     wanted: NodeId | undefined,
     { unfinished = false, within = this.#state.timeouts.electionTimeout } = {},
@@ -44,7 +46,7 @@ export class Transfer {
     return { kind: "started", target };
   }
 
-  /** Asks the target to campaign if it holds everything. */
+  /** Asks the target to campaign once its log is complete. */
   advance(): void {
     const { now, log, timeouts } = this.#state;
     const peer = this.#peers.get(this.#target);
@@ -53,7 +55,7 @@ export class Transfer {
     this.#state.tell(peer.id, { kind: "timeout now", unfinished: this.#unfinished });
   }
 
-  /** Gives up when the target took too long, or is no voter any more. Says whether it did. */
+  /** Aborts the transfer if it has timed out or the target is no longer a voter. Returns whether it did. */
   tick(): boolean {
     if (!this.active) return false;
     const member = memberOf(this.#state.membership, this.#target);
@@ -80,8 +82,8 @@ export class Transfer {
 }
 
 /**
- * Healthy disks first, then nodes that keep up, then the one that has done so for longest: it has heard all publish
- * requests of the last moments. Among those that do not keep up, the one with the most entries.
+ * Prefers a healthy disk, then a follower that keeps up, then the one that has kept up longest, because it has buffered
+ * all recent publishes. Among lagging followers, the longest log wins.
  */
 function isBetter(one: Progress, other: Progress): boolean {
   if ((one.disk === "ok") !== (other.disk === "ok")) return one.disk === "ok";

@@ -1,4 +1,4 @@
-/** Where a Raft directory lies, and whether this process may use what is in it. The checks throw StartFailed. */
+/** Locates the Raft directory and checks that this process may use it. The checks throw StartFailed. */
 import type { FileLock, Files } from "../../ports/files.ts";
 import type { Predecessor } from "../../ports/predecessor.ts";
 import { StartFailed } from "../../protocol/errors.ts";
@@ -7,8 +7,8 @@ import { nodeToken } from "../wire/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 
 /**
- * The log path that was given; else the node's own, or, when nothing is there yet, that of the reference and of earlier
- * releases, where this node's log may lie.
+ * Returns the configured log path, or else the default one. If the default is empty, it returns the location that the
+ * Go server and earlier releases used, provided that this node's log is there.
  */
 export function logPathOf(files: Files, options: CheckedOptions, nodeId: string): string {
   const { clusterId, logPath, ownLogPath } = options;
@@ -19,12 +19,15 @@ export function logPathOf(files: Files, options: CheckedOptions, nodeId: string)
   return isThere && !files.exists(`${ownLogPath}/${clusterId}`) ? formerPath : ownLogPath;
 }
 
-/** A node's name as that of one folder, wherever it is made: it may be any text. */
+/** Turns a node id, which may be any text, into a portable directory name. */
 function folderName(nodeId: string): string {
   return /^[\w-]+(\.[\w-]+)*$/.test(nodeId) ? nodeId : nodeToken(nodeId);
 }
 
-/** What a server of another make left here and is still to be taken over; it must be this node's. `known`: this node's own record. */
+/**
+ * Opens the Go server's files if they still have to be imported. They must be this node's. `known` is its member
+ * record.
+ */
 export function openPredecessor(
   { predecessors }: CheckedOptions,
   path: string,
@@ -62,7 +65,7 @@ export function openPredecessor(
   );
 }
 
-/** What is here has to be of the node and the cluster that are meant. */
+/** Throws unless the directory belongs to the configured node and cluster. */
 export function refuseOther(known: MemberRecord, options: CheckedOptions, path: string): void {
   if (known.clusterId !== options.clusterId) {
     throw new StartFailed(
@@ -79,7 +82,7 @@ export function refuseOther(known: MemberRecord, options: CheckedOptions, path: 
     );
   }
   const { identity } = options.store;
-  // The store may have been another cluster's before it was the predecessor's.
+  // The store may have belonged to another cluster before the Go server used it.
   if (known.inheritance === "open") return;
   if (identity !== "" && known.identity !== "" && identity !== known.identity && !known.former.includes(identity)) {
     throw new StartFailed(
@@ -89,7 +92,7 @@ export function refuseOther(known: MemberRecord, options: CheckedOptions, path: 
   }
 }
 
-/** Keeps a second process out. */
+/** Locks the directory against a second process. */
 export function takeLock(files: Files, path: string): FileLock {
   const lock = files.lock(`${path}/lock`);
   if (lock === undefined) throw new StartFailed(`cluster log path ${path} is in use by another process`);

@@ -1,4 +1,4 @@
-/** What a log on the disk holds, in the core's terms. */
+/** Summarises the log on disk for the core. */
 import { FileFailed } from "../../ports/files.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { LogSummary, MembershipAt, TermRun } from "../core/mod.ts";
@@ -9,7 +9,7 @@ import { entryFrom, kindNumber } from "../wire/mod.ts";
 const MEMBERSHIP = kindNumber("membership");
 const IDENTITY = kindNumber("identity");
 
-/** Throws StartFailed when an entry that has to be read cannot be decrypted, FileFailed. */
+/** Throws FileFailed, or StartFailed if an entry cannot be decrypted. */
 export function summarize(wal: Wal, snapshot: Snapshot | undefined): LogSummary {
   const runs: TermRun[] = [];
   const memberships: MembershipAt[] = [];

@@ -1,6 +1,6 @@
 /**
- * A node's vote, snapshots and log, opened together and held against each other: either they are one sound state, or it
- * is said what is wrong. With unsound files a node neither votes nor cuts anything off.
+ * Opens a node's vote, snapshots and log, and checks that they are consistent. A node with corrupt files neither votes
+ * nor truncates them.
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import { Malformed } from "../../protocol/varint.ts";
@@ -8,7 +8,7 @@ import { HardStateFile, Wal } from "../log/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { type Snapshot, Snapshots } from "../snapshots/mod.ts";
 
-/** What is wrong with a node's files: `message` names the file and, where there is one, the offset. */
+/** A node's files are corrupt. `message` names the file and, if known, the offset. */
 export class CorruptState extends Error {
   override readonly name = "CorruptState";
 }
@@ -16,7 +16,7 @@ export class CorruptState extends Error {
 export interface NodeFiles {
   readonly vote: HardStateFile;
   readonly snapshots: Snapshots;
-  /** Sound snapshots, newest first. */
+  /** The valid snapshots, newest first. */
   readonly found: readonly Snapshot[];
   readonly wal: Wal;
 }
@@ -24,11 +24,11 @@ export interface NodeFiles {
 export interface Expected {
   /** 16 bytes; zeros when unknown. */
   readonly identity: Uint8Array;
-  /** Whether there must be a log, or a snapshot in its place. */
+  /** Whether a log or a snapshot must exist. */
   readonly log: boolean;
 }
 
-/** Opens what is in `directory`, made when missing. Throws CorruptState; FileFailed when it cannot even be looked at. */
+/** Opens or creates the files in `directory`. Throws CorruptState, or FileFailed if they are inaccessible. */
 export function openNodeFiles(
   files: Files,
   directory: string,
@@ -63,7 +63,7 @@ export function openNodeFiles(
   }
 }
 
-/** Whether a log with anything in it is there. */
+/** Whether the directory holds a log segment. */
 export function holdsLog(files: Files, directory: string): boolean {
   const log = `${directory}/log`;
   return files.exists(log) && files.list(log).some((entry) => entry.name.endsWith(".wal"));
@@ -93,7 +93,7 @@ function checkTogether(wal: Wal, snapshot: Snapshot | undefined, directory: stri
   }
 }
 
-/** What can be read but makes no sense, or cannot be read though it is there, is damage; a missing right is not. */
+/** Malformed contents and read errors count as corruption; a missing permission does not. */
 function checked<T>(run: () => T): T {
   try {
     return run();

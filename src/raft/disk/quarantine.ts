@@ -1,14 +1,14 @@
 /**
- * Puts what a node can no longer use into a folder of its own, `damaged/`, for the operator to look at: the newest such
- * state only. Goes on where it was interrupted, where the caller noted before {@link quarantineState} that it has begun.
+ * Moves a node's unusable state to `damaged/` for the operator to inspect. Only the newest such state is kept. An
+ * interrupted move can be resumed, provided that the caller recorded its start before calling {@link quarantineState}.
  */
 import type { Files } from "../../ports/files.ts";
 import { makeDurableDirectory } from "../log/mod.ts";
 
-/** What belongs to one incarnation alone. */
+/** The files that belong to one incarnation. */
 export const STATE_FILES = ["vote", "log", "snapshots"] as const;
 
-/** Makes the folder, empty: what was there from an earlier time is gone then. */
+/** Creates an empty quarantine directory, deleting any earlier one. */
 export function emptyQuarantine(files: Files, directory: string): void {
   const quarantine = quarantinePath(directory);
   files.removeTree(quarantine);
@@ -31,13 +31,13 @@ export function copyMemberFile(files: Files, directory: string): void {
   }
 }
 
-/** Moves log, vote and snapshots there; what has been moved already is left alone. Durable when it returns. */
+/** Moves the log, vote and snapshots into quarantine, durably. Skips what has already been moved. */
 export function quarantineState(files: Files, directory: string): void {
   const quarantine = quarantinePath(directory);
   makeDurableDirectory(files, quarantine);
   for (const name of STATE_FILES) {
     if (!files.exists(`${directory}/${name}`)) continue;
-    // The rename may be on the disk in one of the two folders only: what is there twice is the same.
+    // After a power loss, a renamed entry may exist in both directories.
     if (files.exists(`${quarantine}/${name}`)) files.removeTree(`${directory}/${name}`);
     else files.rename(`${directory}/${name}`, `${quarantine}/${name}`);
   }

@@ -1,7 +1,6 @@
 /**
- * A node's Raft directory, `<log_path>/<cluster id>/`: who it is, its term and vote, its log, its snapshots, and the lock
- * that keeps a second process out. Opening decides how this node starts: it goes on, begins, or has to rejoin its cluster
- * because its state is gone or damaged ({@link RaftDirectory.stateLoss}).
+ * A node's Raft directory, `<log_path>/<cluster id>/`: member record, vote, log, snapshots and lock. Opening it decides
+ * whether the node resumes, starts empty, or must rejoin ({@link RaftDirectory.stateLoss}).
  */
 import { FileFailed, type FileLock, type Files } from "../../ports/files.ts";
 import type { Lack } from "../../ports/journal.ts";
@@ -21,23 +20,22 @@ import { CorruptState, holdsLog, type NodeFiles, openNodeFiles } from "./node_fi
 import { copyMemberFile, emptyQuarantine, quarantinePath, quarantineState, STATE_FILES } from "./quarantine.ts";
 import { StartReport } from "./start_report.ts";
 
-/** Why this node cannot go on from what is on its disk. */
+/** Why this node cannot resume from its disk. */
 export interface StateLoss {
   readonly text: string;
-  /** What the operator can do where no other node helps. */
+  /** What the operator can do if no other node can help. */
   readonly remedy: string;
-  /** The identity of the cluster that its state, or its store, is of; empty: unknown. */
+  /** The cluster identity of the node's state or store; empty if unknown. */
   readonly identity: string;
 }
 
 export class RaftDirectory {
-  /** Under which {@link path} lies, as an operator gives it. */
+  /** The parent of {@link path}, as configured. */
   readonly logPath: string;
   readonly path: string;
-  /** Whether this start found a node here. */
+  /** Whether the directory already held a node. */
   readonly recovered: boolean;
   readonly report = new StartReport();
-  /** Given up when the disk is full. */
   readonly reserve: Reserve;
   readonly #files: Files;
   readonly #options: CheckedOptions;
@@ -48,7 +46,7 @@ export class RaftDirectory {
   #stateLoss: StateLoss | undefined;
   #predecessor: Predecessor | undefined;
 
-  /** Opens or makes the directory. Throws StartFailed or FileFailed, and holds nothing then. */
+  /** Opens or creates the directory. Throws StartFailed or FileFailed after releasing everything. */
   constructor(files: Files, random: Random, options: CheckedOptions) {
     this.#files = files;
     this.#options = options;
@@ -87,12 +85,12 @@ export class RaftDirectory {
     return this.#member;
   }
 
-  /** Set while this node's state is of no use; {@link renew} ends that. */
+  /** Set while this node's state is unusable, until {@link renew} is called. */
   get stateLoss(): StateLoss | undefined {
     return this.#stateLoss;
   }
 
-  /** What a server of another make left here, until {@link endInheritance}. */
+  /** The Go server's files, until {@link endInheritance} is called. */
   get predecessor(): Predecessor | undefined {
     return this.#predecessor;
   }
@@ -109,7 +107,7 @@ export class RaftDirectory {
     return this.#state.vote;
   }
 
-  /** The snapshot that this start goes on from: the newest sound one, unless {@link chooseSnapshot} took an older one. */
+  /** The snapshot to start from: the newest valid one, unless {@link chooseSnapshot} chose an older one. */
   get snapshot(): Snapshot | undefined {
     return this.#snapshot;
   }
@@ -120,7 +118,7 @@ export class RaftDirectory {
     this.#snapshot &&= { mark: this.#snapshot.mark, state: new Uint8Array(0) };
   }
 
-  /** Changes the member record durably; what is already so is not written again. */
+  /** Changes the member record durably. An unchanged record is not rewritten. */
   updateMember(changes: Partial<MemberRecord>): void {
     const next = { ...this.#member, ...changes };
     const path = `${this.path}/member`;
@@ -130,13 +128,13 @@ export class RaftDirectory {
     if (changes.identity !== undefined) this.#opened?.wal.setIdentity(identityBytes(changes.identity));
   }
 
-  /** A node without a past begins. */
+  /** Persists the founders and the initial term of a node without state. */
   beginCluster({ founders, term }: { readonly founders: readonly string[]; readonly term: number }): void {
     if (term > this.vote.state.term) this.vote.save({ term, vote: "" });
     this.updateMember({ founders });
   }
 
-  /** Goes on from an older snapshot where the store lacks messages that the newest one names. `isAlone`: no other node helps. */
+  /** Falls back to an older snapshot if the store lacks messages of the newest. `isAlone` is true for a single node. */
   chooseSnapshot(lacking: (state: Uint8Array) => readonly Lack[], isAlone: boolean): void {
     const { found, wal } = this.#state;
     if (found[0] === undefined || !continues(wal, found[0].mark)) return;
@@ -148,7 +146,7 @@ export class RaftDirectory {
     this.report.done(choice.done);
   }
 
-  /** Brings the log to the snapshot it has to follow, and says what it holds. Throws StartFailed when it cannot be used. */
+  /** Aligns the log with the snapshot and summarises it. Throws StartFailed if the log is unusable. */
   summary(): LogSummary {
     const { wal, snapshot } = this;
     if (snapshot !== undefined && !continues(wal, snapshot.mark)) wal.restart(snapshot.mark.index, snapshot.mark.term);
@@ -156,8 +154,8 @@ export class RaftDirectory {
   }
 
   /**
-   * The log is applied up to its end, and `state` is what came of it: from now on that is this node's whole past, as a
-   * member of a cluster of its own. Killed at any point, {@link MemberRecord.forcing} tells.
+   * Replaces the log with a snapshot of `state`, the result of applying all of it, in a cluster of this node alone.
+   * {@link MemberRecord.forcing} reveals an interruption.
    */
   async replacePast(identity: string, state: Uint8Array): Promise<void> {
     const { wal, vote, snapshots } = this.#state;
@@ -173,8 +171,8 @@ export class RaftDirectory {
   }
 
   /**
-   * This node begins anew under another incarnation, which the cluster has taken in as a learner: what is here of the
-   * former one is set aside. Killed at any point, the next start finds either the old state or goes on with this.
+   * Quarantines the old state and starts a new incarnation, which the cluster has accepted as a learner. After a crash,
+   * the next start either finds the old state or resumes this step.
    */
   renew(incarnation: string, identity: string): void {
     this.#opened?.wal.close();
@@ -201,7 +199,7 @@ export class RaftDirectory {
     this.#openEmpty();
   }
 
-  /** This node has its cluster's state: the predecessor's files are set aside. Answers where they are. */
+  /** Archives the Go server's files once this node has the cluster's state. Returns their new location. */
   endInheritance(): string {
     this.updateMember({ inheritance: "ended" });
     this.#predecessor?.close();
@@ -211,7 +209,7 @@ export class RaftDirectory {
     return place;
   }
 
-  /** Says that this stop is an orderly one. */
+  /** Records a clean shutdown. */
   markStopped(): void {
     if (this.#stateLoss === undefined) this.updateMember({ stopped: true });
   }
@@ -224,14 +222,14 @@ export class RaftDirectory {
     this.#lock.release();
   }
 
-  /** All identities that this node's cluster had before `identity`. */
+  /** Returns all identities that this node's cluster had before `identity`. */
   #formerWith(identity: string): readonly string[] {
     const { former } = this.#member;
     const last = this.#stateLoss?.identity ?? this.#member.identity;
     return last === "" || last === identity || former.includes(last) ? former : [...former, last];
   }
 
-  /** From now on this node's cluster has another identity, and its past has to be replaced before it starts. */
+  /** Gives the cluster a new identity. The node cannot start until {@link replacePast} has completed. */
   beginForcing(identity: string): void {
     this.updateMember({ identity, former: this.#formerWith(identity), forcing: true, founders: [], removedAt: 0 });
   }
@@ -245,7 +243,9 @@ export class RaftDirectory {
     return this.#opened;
   }
 
-  /** The member record, `undefined` when there is none that can be used. Throws StartFailed when this cannot be helped. */
+  /**
+   * Returns the member record, or `undefined` if there is no usable one. Throws StartFailed if rejoining cannot help.
+   */
   #findMember(logPath: string): MemberRecord | undefined {
     const { store } = this.#options;
     const files = this.#files;
@@ -304,7 +304,7 @@ export class RaftDirectory {
     this.#adoptIdentity();
     const loss = this.wal.loss ?? (hasLostLog ? `${this.wal.directory} holds no segment` : undefined);
     if (loss !== undefined) this.updateMember({ distrusted: true, lostSynced: true });
-    // Where nothing is synced, what was cut off may have been acknowledged.
+    // Without fsync, a truncated tail may have been acknowledged.
     const mayBeCut = this.wal.torn > 0 || this.wal.endedInZeros;
     if (mayBeCut && !this.#options.sync) this.updateMember({ distrusted: true });
     this.#reportState(loss);
@@ -315,7 +315,7 @@ export class RaftDirectory {
     this.updateMember({ settingAside: false });
   }
 
-  /** Begins a log: an empty one is then one that was lost. */
+  /** Creates the first segment, so that a missing log later means a lost log. */
   #openEmpty(): void {
     this.#openFiles(false);
     this.wal.restart(0, 0);
@@ -328,13 +328,13 @@ export class RaftDirectory {
     this.#snapshot = this.#opened.found[0];
   }
 
-  /** A crash may have come between a snapshot's arrival and the note of the identity that it told. */
+  /** A crash may have occurred after a snapshot was installed and before its identity was recorded. */
   #adoptIdentity(): void {
     const told = this.snapshot?.mark.identity ?? "";
     if (told !== "" && this.#member.identity === "") this.updateMember({ identity: told });
   }
 
-  /** How a node without a past begins. */
+  /** Reports how a node without state starts. */
   reportBeginning(): void {
     const { founders } = this.#member;
     const joins = "this node asks to be taken in by its cluster";
@@ -383,23 +383,25 @@ const CORRUPTION_REMEDY =
 const LOST_REMEDY =
   "Only if that log is lost, move the store away: the node then joins its cluster anew and gets everything from the others.";
 
-/** Where a node has its log that was begun by a Go server, and is started in another folder now. */
+/** Explains where a Go server kept its log, for a node that is now started in another working directory. */
 function formerPlace({ clusterId, nodeId }: CheckedOptions): string {
   return `If it had none, a Go server kept the log in ${clusterId}/${nodeId} below the folder that it was started in: start ` +
     "this one there, too, or name that place with -cluster_log_path.";
 }
 
-/** Whether the log goes on from this snapshot; it does not after a crash between installing one and restarting the log. */
+/**
+ * Whether the log continues this snapshot. It does not after a crash between the installation and the log's restart.
+ */
 function continues(wal: Wal, mark: { readonly index: number; readonly term: number }): boolean {
   return mark.index < wal.baseIndex || wal.term(mark.index) === mark.term;
 }
 
-/** The machine stopped while writes were not synced: the end of the log may be gone. */
+/** Whether the machine rebooted while writes were not synced, so that the end of the log may be lost. */
 function lostPower({ stopped, machineBoot }: MemberRecord, options: CheckedOptions): boolean {
   return !stopped && machineBoot !== "" && options.machineBoot !== "" && machineBoot !== options.machineBoot;
 }
 
-/** The 16 bytes of an identity in hexadecimal digits; zeros for none. */
+/** Returns the 16 bytes of a hexadecimal identity, or zeros for an empty one. */
 export function identityBytes(identity: string): Uint8Array {
   const bytes = new Uint8Array(16);
   for (let i = 0; i < 16 && identity !== ""; i++) bytes[i] = parseInt(identity.slice(2 * i, 2 * i + 2), 16);

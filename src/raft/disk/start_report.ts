@@ -1,31 +1,31 @@
 /**
- * What one start found and did, told as one block of lines: what was read, what disagreed with it, what was done about
- * that. A start that is refused tells it, too.
+ * Collects what a start has read, which inconsistencies it found and how it handled them, and logs that as one block. A
+ * failed start logs it too.
  */
 import type { Log } from "../../ports/log.ts";
 
 type Part = "read" | "disagreed" | "done";
 
-/** So many losses are kept; others are only told. */
+/** Further losses are logged but not retained. */
 const MAX_LOSSES = 100;
 
 export class StartReport {
-  /** What no node has any more: to be looked at as long as this process runs. */
+  /** The data that no node has any more. Monitoring shows it for the life of the process. */
   readonly losses: string[] = [];
   readonly #lines: { readonly part: Part; readonly text: string }[] = [];
   #told = false;
 
-  /** Something of this node's past was found, or that there is none. */
+  /** Records what was found on disk. */
   read(text: string): void {
     this.#add("read", text);
   }
 
-  /** Something does not fit what else was found, or what it should be. */
+  /** Records an inconsistency. */
   disagreed(text: string): void {
     this.#add("disagreed", text);
   }
 
-  /** Something is gone for good. */
+  /** Records a permanent loss. */
   lost(text: string): void {
     this.disagreed(text);
     if (this.losses.length < MAX_LOSSES) this.losses.push(text);
@@ -47,7 +47,7 @@ export class StartReport {
     return lines;
   }
 
-  /** Tells everything, once; what comes later is told as it comes. */
+  /** Logs the report. Only the first call has an effect. */
   tell(log: Log, refused = false): void {
     if (this.#told) return;
     this.#told = true;

@@ -1,12 +1,12 @@
 /**
- * What members say of the logs that their predecessors left them, and what follows. These logs do not grow any more: the
- * furthest one among a majority holds all that was ever agreed upon, whoever asks and whenever.
+ * Compares the Go server's logs that the members report. These logs no longer grow, so the most up-to-date one among a
+ * majority holds everything that was ever committed.
  */
 import type { Predecessor } from "../../ports/predecessor.ts";
 import { isUpToDate, quorumOf } from "../core/mod.ts";
 import { listedIds, listText, type MemberRecord, type Presence } from "../members/mod.ts";
 
-/** The part of a presence that speaks of a predecessor. */
+/** The part of a presence that describes the Go server's log. */
 export type Claim = Pick<Presence, "inheritance" | "formerIndex" | "formerTerm" | "formerMembers">;
 
 export const NO_CLAIM: Claim = { inheritance: 0, formerIndex: 0, formerTerm: 0, formerMembers: "" };
@@ -21,21 +21,21 @@ export function claimOf({ inheritance }: MemberRecord, predecessor: Predecessor 
   return { inheritance: OPEN, formerIndex: last.index, formerTerm: last.term, formerMembers: listText(members) };
 }
 
-/** Whose log counts, as far as can be told. */
-export interface PreferredSuccessor {
+/** The node whose log is imported, as far as is known. */
+export interface Donor {
   readonly nodeId: string;
-  /** The members of the former cluster, by that log. */
+  /** The members of the Go cluster, according to that log. */
   readonly members: readonly string[];
-  /** Those of whose logs nothing is known. */
+  /** The members whose logs are unknown. */
   readonly missing: readonly string[];
-  /** Whether enough logs are known for nothing to be lost. */
+  /** Whether enough logs are known to rule out a loss. */
   readonly isCertain: boolean;
 }
 
-/** Of those that are there, this node the first of them, the one with the furthest log; where several have it, the first. */
-export function chooseSuccessor(
+/** Chooses the node with the most up-to-date log. In a tie the first one wins, and this node is listed first. */
+export function chooseDonor(
   present: Iterable<Claim & { readonly nodeId: string }>,
-): PreferredSuccessor | undefined {
+): Donor | undefined {
   const claims = [...present].filter(({ inheritance }) => inheritance === OPEN);
   const [first] = claims;
   if (first === undefined) return undefined;

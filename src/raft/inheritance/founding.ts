@@ -1,13 +1,12 @@
 /**
- * How a node with a predecessor begins: together with a majority of those that were its cluster, or in a cluster that did
- * so already.
+ * Starts a node that has a Go server's log. It founds a cluster with a majority of the former members, or joins theirs.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
-import { chooseSuccessor, type Claim, type PreferredSuccessor } from "./claims.ts";
+import { chooseDonor, type Claim, type Donor } from "./claims.ts";
 
 export interface FoundingDependencies {
   readonly self: Claim & { readonly nodeId: string };
@@ -18,45 +17,42 @@ export interface FoundingDependencies {
 }
 
 const SURVEY_DURATION: Millis = 150;
-/** How long members are waited for that a majority could do without: theirs may be the furthest log. */
+/** How long a majority waits for the remaining members, whose logs may be the most up to date. */
 const ABSENCE_TIMEOUT: Millis = 2000;
-/** Between two surveys, while all may be starting, and later. */
+/** The interval between surveys: short while all nodes may be starting, longer later. */
 const FIRST_INTERVAL: Millis = 20, SURVEY_INTERVAL: Millis = 250;
-/** A node that waits says so this often. */
+/** A waiting node logs its reason this often. */
 const REPORT_INTERVAL: Millis = 10_000;
 
-/**
- * Answers which nodes found the cluster; none where it exists and this node only has to be heard. `undefined`: stopped
- * meanwhile.
- */
+/** Returns the founders, an empty list if the cluster already exists, or `undefined` if this node stops first. */
 export async function findFounders(parts: FoundingDependencies): Promise<readonly string[] | undefined> {
   const { self, discovery, clock } = parts;
   const end = clock.now() + ABSENCE_TIMEOUT;
   let reportAt = end;
   while (!parts.stopped()) {
-    const isEnough = (found: ReadonlyMap<string, Presence>) => successorAmong(self, found).missing.length === 0;
+    const isEnough = (found: ReadonlyMap<string, Presence>) => donorAmong(self, found).missing.length === 0;
     const found = await discovery.survey(SURVEY_DURATION, isEnough);
     const settled = [...found.values()].filter(({ identity }) => identity !== "");
     if (settled.some(({ inheritance }) => inheritance !== 0)) return [];
     const other = settled.find(({ nodeId, leader }) => leader === nodeId);
     if (other !== undefined) throw new StartFailed(otherClusterText(other.nodeId));
-    const successor = successorAmong(self, found);
+    const donor = donorAmong(self, found);
     const hasWaited = clock.now() >= end;
-    if (successor.missing.length === 0 || (successor.isCertain && hasWaited)) return [...successor.members].sort();
+    if (donor.missing.length === 0 || (donor.isCertain && hasWaited)) return [...donor.members].sort();
     if (clock.now() >= reportAt) {
       reportAt = clock.now() + REPORT_INTERVAL;
-      parts.log.notice(waitingText(successor));
+      parts.log.notice(waitingText(donor));
     }
     await sleep(clock, hasWaited ? SURVEY_INTERVAL : FIRST_INTERVAL);
   }
   return undefined;
 }
 
-function successorAmong(self: FoundingDependencies["self"], found: ReadonlyMap<string, Presence>): PreferredSuccessor {
-  return chooseSuccessor([self, ...found.values()])!;
+function donorAmong(self: FoundingDependencies["self"], found: ReadonlyMap<string, Presence>): Donor {
+  return chooseDonor([self, ...found.values()])!;
 }
 
-/** This node may be the last that knows the former state: that must not get lost on joining. */
+/** This node may hold the last copy of the former state, which joining would discard. */
 function otherClusterText(leader: string): string {
   return `node ${
     JSON.stringify(leader)
@@ -65,7 +61,7 @@ function otherClusterText(leader: string): string {
     "to do without it, move this node's directories away";
 }
 
-export function waitingText({ members, missing }: PreferredSuccessor): string {
+export function waitingText({ members, missing }: Donor): string {
   return `the state of the Go cluster ${members.join(", ")} is taken over once a majority of these nodes is there: ` +
     `waiting for ${missing.join(", ")}, where this server has to run, too`;
 }

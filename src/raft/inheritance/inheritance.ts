@@ -1,8 +1,7 @@
 /**
- * Takes over what a predecessor's cluster had agreed upon. The first leader sees to it that the node with the furthest of
- * the former logs leads; that one puts the state into this cluster's log, ahead of anything else, and every node applies
- * it. So it is agreed upon like everything later, and a crash at any moment leaves either the predecessor's files or this
- * state.
+ * Imports the committed state of a Go cluster. The first leader transfers the leadership to the node with the most
+ * up-to-date Go log. That node proposes the state as the first data entry, and every node applies it. A crash at any
+ * point therefore leaves either the Go server's files or the imported state.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
@@ -13,7 +12,7 @@ import type { Millis } from "../../protocol/units.ts";
 import type { Message } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
-import { chooseSuccessor, claimOf, type PreferredSuccessor, SETTLED } from "./claims.ts";
+import { chooseDonor, claimOf, type Donor, SETTLED } from "./claims.ts";
 import { waitingText } from "./founding.ts";
 import { InheritedEntry } from "./inherited_entry.ts";
 import { inheritedMessages } from "./inherited_messages.ts";
@@ -25,13 +24,13 @@ export interface InheritanceDependencies {
   stopped(): boolean;
 }
 
-/** What a leader needs to bring it in. */
+/** What a leader needs for the import. */
 export interface LeaderDependencies {
   readonly discovery: Discovery;
   readonly replica: Replica;
-  /** Answers whether it was taken. */
+  /** Returns whether the proposal was accepted. */
   propose(payload: Uint8Array): boolean;
-  /** Has that node lead; answers when something came of it. */
+  /** Transfers the leadership to that node. Resolves when the leader has changed or the attempt timed out. */
   handOver(nodeId: string): Promise<void>;
   isOver(): boolean;
 }
@@ -39,15 +38,15 @@ export interface LeaderDependencies {
 const SURVEY_DURATION: Millis = 200;
 const SURVEY_INTERVAL: Millis = 250;
 const REPORT_INTERVAL: Millis = 10_000;
-/** A predecessor's followers were behind its leader by less than this. */
+/** The Go cluster's followers are assumed to lag by less than this. */
 const NEWEST_BYTES = 8 * 1024 * 1024;
-/** What travels between nodes as one message, and a little less. */
+/** Slightly less than the largest message between nodes. */
 const LARGEST_ENTRY = 60 * 1024 * 1024;
 const RETRY_INTERVAL: Millis = 1000;
 
 export class Inheritance {
   readonly #parts: InheritanceDependencies;
-  /** Nodes that know of it. */
+  /** The nodes that know of the import. */
   readonly #knowing = new Set<string>();
   #ended: (() => void)[] = [];
 
@@ -55,7 +54,7 @@ export class Inheritance {
     this.#parts = parts;
   }
 
-  /** The state that this node was left is not this cluster's yet. */
+  /** Whether the Go server's state has not been imported yet. */
   get isOpen(): boolean {
     return this.#parts.directory.member.inheritance === "open";
   }
@@ -64,38 +63,38 @@ export class Inheritance {
     if (inheritance !== 0) this.#knowing.add(nodeId);
     const { directory } = this.#parts;
     const { member } = directory;
-    // Every later leader has that state: it was committed before any node said so.
+    // A node reports this only after the state was committed, so every later leader has it.
     const isNews = inheritance === SETTLED && member.inheritance === undefined && directory.stateLoss === undefined;
     if (isNews && identity !== "" && identity === member.identity) directory.updateMember({ inheritance: "settled" });
   }
 
   /**
-   * Whether a message may be listened to: no vote is for a node that knows nothing of all this. It would lead an empty
+   * Whether to accept a message. A node that knows nothing of the import gets no vote, because it would lead an empty
    * cluster.
    */
   mayHear({ kind, from }: Message): boolean {
     return !this.isOpen || (kind !== "vote" && kind !== "pre-vote") || this.#knowing.has(from);
   }
 
-  /** This node leads: before it serves clients the state has to be there. Answers whether it is. */
+  /** Imports the state before this leader serves clients. Returns whether the state is in place. */
   async settle(leader: LeaderDependencies): Promise<boolean> {
     const { directory, clock, log } = this.#parts;
     const { member, predecessor } = directory;
     let reportAt = 0;
     while (this.isOpen && !leader.isOver()) {
       const self = { nodeId: member.nodeId, ...claimOf(directory.member, predecessor) };
-      const successorAmong = (found: ReadonlyMap<string, Presence>) => chooseSuccessor([self, ...found.values()])!;
-      const successor: PreferredSuccessor = successorAmong(
-        await leader.discovery.survey(SURVEY_DURATION, (found) => successorAmong(found).missing.length === 0),
+      const donorAmong = (found: ReadonlyMap<string, Presence>) => chooseDonor([self, ...found.values()])!;
+      const donor: Donor = donorAmong(
+        await leader.discovery.survey(SURVEY_DURATION, (found) => donorAmong(found).missing.length === 0),
       );
       if (leader.isOver()) break;
-      if (!successor.isCertain) {
-        if (clock.now() >= reportAt) log.notice(waitingText(successor));
+      if (!donor.isCertain) {
+        if (clock.now() >= reportAt) log.notice(waitingText(donor));
         if (clock.now() >= reportAt) reportAt = clock.now() + REPORT_INTERVAL;
         await sleep(clock, SURVEY_INTERVAL);
-      } else if (successor.nodeId !== member.nodeId) {
-        log.notice(`node ${JSON.stringify(successor.nodeId)} holds the furthest log of the Go cluster: it is to lead`);
-        await leader.handOver(successor.nodeId);
+      } else if (donor.nodeId !== member.nodeId) {
+        log.notice(`node ${JSON.stringify(donor.nodeId)} holds the furthest log of the Go cluster: it is to lead`);
+        await leader.handOver(donor.nodeId);
         if (!leader.isOver()) await sleep(clock, SURVEY_INTERVAL);
       } else {
         const ended = new Promise<void>((resolve) => this.#ended.push(resolve));
@@ -106,7 +105,7 @@ export class Inheritance {
     return !leader.isOver();
   }
 
-  /** This node does not lead any more: the wait for what it proposed ends. */
+  /** Ends the wait for the proposal, because this node no longer leads. */
   stepDown(): void {
     for (const resolve of this.#ended.splice(0)) resolve();
   }
@@ -127,7 +126,7 @@ export class Inheritance {
     );
   }
 
-  /** The cluster has agreed on the state: makes it this node's. Answers `false` when this server stops first. */
+  /** Applies the committed state. Returns false if this server stops first. */
   async apply(payload: Uint8Array, replica: Replica, others: MessageSource): Promise<boolean> {
     const { directory, clock, log, stopped } = this.#parts;
     const entry = InheritedEntry.decode(payload);
@@ -154,7 +153,7 @@ export class Inheritance {
     return false;
   }
 
-  /** This node has the cluster's state: what the predecessor left is not needed any more. */
+  /** Archives the Go server's files, because this node has the cluster's state. */
   async end(replica: Replica): Promise<void> {
     const { directory, log } = this.#parts;
     if (directory.member.inheritance === undefined) directory.updateMember({ inheritance: "settled" });

@@ -1,4 +1,4 @@
-/** Where a node gets the messages that belong to an inherited state, and whether what its store holds are those. */
+/** Supplies the messages of an imported state, and verifies those that the store already holds. */
 import type { MessageSource } from "../../ports/journal.ts";
 import type { LoggedMessages, Predecessor } from "../../ports/predecessor.ts";
 import type { MessageVisitor } from "../../ports/store.ts";
@@ -6,8 +6,8 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { InheritedEntry } from "./inherited_entry.ts";
 
 /**
- * What the store lacks comes from the log that counts, where it is this node's (`isOwn`), from the entry, and from `others`.
- * `predecessor`: absent once the state was taken over, and on a node that had none.
+ * Missing messages come from the Go log if it is the imported one (`isOwn`), then from the entry, then from `others`.
+ * `predecessor` is absent after the import and on a node that had no Go log.
  */
 export function inheritedMessages(
   { channels, messages }: InheritedEntry,
@@ -34,7 +34,7 @@ export function inheritedMessages(
       visit(messages, channel, take);
       if (next <= to) await others.fetch(channel, incarnation, next, to, into);
     },
-    // All that a predecessor stored was agreed upon; but its folder may be an earlier channel's of that name.
+    // The Go server stored only committed messages, but the directory may belong to an earlier channel with this name.
     agrees(channel, incarnation, first, last) {
       if (predecessor === undefined) return others.agrees(channel, incarnation, first, last);
       const { id, since } = channels.find(({ name }) => name === channel)!;

@@ -1,7 +1,6 @@
 /**
- * Taking over the cluster of another make of servers: whose state counts, and how all nodes come to it.
- * Knows what a predecessor left, the members' words about theirs, and the one entry that carries the state.
- * Must not know: the predecessor's files, or what the state says.
+ * Imports the state of a Go server's cluster. It chooses the log to import from the members' reports and replicates the
+ * state in one entry. It does not depend on the Go server's file formats or on the state's contents.
  */
 export { claimOf, NO_CLAIM } from "./claims.ts";
 export { findFounders } from "./founding.ts";

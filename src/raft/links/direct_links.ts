@@ -1,4 +1,4 @@
-/** This node's links: offers itself, dials members that it heard of, and lets in those who prove that they are one. */
+/** Manages this node's direct links. It publishes an offer, dials the other members, and accepts authenticated ones. */
 import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import { dialInsistently } from "../../ports/insistent_dial.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
@@ -14,12 +14,11 @@ import { LinkKey, LinkSecret } from "./link_secret.ts";
 import { OutgoingLink } from "./outgoing_link.ts";
 import { RecordSeal } from "./record_seal.ts";
 
-/** What links stand on. */
 export interface LinkPorts {
   readonly network: Network;
-  /** Where to listen: an address of this machine, port 0 for any free one. */
+  /** The listen address. Port 0 selects any free port. */
   readonly listen: Address;
-  /** The way to NATS is encrypted, so links have to be as well. */
+  /** The NATS connection is encrypted, so links must be too. */
   readonly encrypted: boolean;
 }
 
@@ -30,21 +29,21 @@ export interface DirectLinksDependencies extends LinkPorts {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly boot: string;
-  /** The cluster's, which operators give; or empty. */
+  /** The cluster secret that the operator configured, or empty. */
   readonly secret: string;
-  /** Empty while this node knows none: it has no links then. */
+  /** Returns the cluster identity. While it is empty, this node has no links. */
   identity(): string;
   isMember(id: string, incarnation: string): boolean;
-  /** Others should hear the offer: it changed. */
+  /** The offer has changed and should be announced again. */
   offerChanged(): void;
-  /** A message came in; `bytes` belongs to the receiver. */
+  /** A message has arrived. The receiver owns `bytes`. */
   message(bytes: Uint8Array): void;
   batchEnded(): void;
-  /** A link with that node broke: its process may be gone. */
+  /** A link to that node broke, so its process may be gone. */
   broken(nodeId: string): void;
 }
 
-/** What another process says of itself. */
+/** The part of another process's presence that links need. */
 export interface Offering {
   readonly nodeId: string;
   readonly incarnation: string;
@@ -59,28 +58,28 @@ interface Peer extends Offering {
   incoming: IncomingLink | undefined;
   isDialled: boolean;
   linkedAt: Millis;
-  /** When it may be dialled again, and how long it is left alone after the next failure. */
+  /** The time of the next dial attempt. The backoff after the next failure is kept below. */
   retryAt: Millis;
   pause: Millis;
   heardAt: Millis;
 }
 
-/** How often missing links are looked for, and whether the other ends of the rest are alive. */
+/** The interval at which missing links are dialled and existing ones are checked. */
 const ROUND_INTERVAL: Millis = 500;
-/** A link whose other end is silent for so long is given up. */
+/** A link is closed after the peer has been silent for this long. */
 const PATIENCE: Millis = 1000;
 const DIAL_TIMEOUT: Millis = 1000;
 const PROOF_TIMEOUT: Millis = 1000;
 const FIRST_PAUSE: Millis = 100;
 const LONGEST_PAUSE: Millis = 30_000;
-/** Who was not heard for so long may be reached directly now, whatever was found out before. */
+/** The backoff is reset for a peer that was absent for this long, because it may be reachable now. */
 const ABSENCE: Millis = 3_000;
-/** A link that lasted for so long is made again soon. */
+/** A link that lasted this long is redialled without backoff. */
 const GOOD_LIFE: Millis = 1000;
-/** Connections that have not proved anything yet; others are hung up on. */
+/** Limits the unauthenticated connections; further ones are closed. */
 const MAX_STRANGERS = 16;
 const MAX_PEERS = 100;
-/** After a connection could not be accepted, as without file descriptors. */
+/** The pause after a failed accept, for example when file descriptors run out. */
 const ACCEPT_PAUSE: Millis = 1000;
 
 export class DirectLinks {
@@ -93,7 +92,7 @@ export class DirectLinks {
   #strangers = 0;
   #isClosed = false;
   #cancel: Cancel = () => {};
-  /** What this node tells of itself with its presence. */
+  /** The offer that this node includes in its presence. */
   offer: Uint8Array;
 
   constructor(parts: DirectLinksDependencies) {
@@ -103,7 +102,7 @@ export class DirectLinks {
     this.offer = this.#offering([], 0);
   }
 
-  /** Another process says who it is. Where there is no other node, this one does not listen. */
+  /** Handles another process's presence. A node starts to listen only once it has a peer. */
   heard(other: Offering): void {
     const { nodeId, boot, link } = other;
     if (nodeId === this.#parts.nodeId || this.#isClosed) return;
@@ -128,7 +127,7 @@ export class DirectLinks {
     this.#dialMissing();
   }
 
-  /** Takes a message along with the next {@link push}; `false` where there is no link. */
+  /** Queues a message for the next {@link push}. Returns false if there is no link. */
   send(to: string, message: Uint8Array): boolean {
     return this.#peers.get(to)?.outgoing?.send(message) ?? false;
   }
@@ -137,12 +136,12 @@ export class DirectLinks {
     for (const peer of this.#peers.values()) peer.outgoing?.push();
   }
 
-  /** Asks the process at the other end for a sign of life. */
+  /** Pings the peer. */
   ask(nodeId: string): void {
     this.#peers.get(nodeId)?.outgoing?.ask();
   }
 
-  /** For how long the process at the other end has owed a sign of life; 0 where it does not, and without a link. */
+  /** Returns how long a ping to the peer has been unanswered, or 0. */
   silence(nodeId: string): Millis {
     return this.#peers.get(nodeId)?.outgoing?.silence ?? 0;
   }
@@ -170,7 +169,7 @@ export class DirectLinks {
     });
   }
 
-  /** Listens from now on, if it does not yet. */
+  /** Starts to listen, unless it already does. */
   #open(): void {
     if (this.#isOpening) return;
     this.#isOpening = true;
@@ -225,7 +224,7 @@ export class DirectLinks {
     };
     const proved = await this.#inTime(connection, welcome(connection, secretOf, random));
     this.#strangers--;
-    // A node that this one has not heard of yet comes again.
+    // A peer that is not known yet will dial again.
     if (proved === undefined && !isEarly) this.#refuse(connection, "it did not prove to be a node of this cluster");
     const peer = proved && this.#peerOf(proved.boot);
     if (peer === undefined || this.#isClosed) return void connection.close();
@@ -249,7 +248,7 @@ export class DirectLinks {
     }
   }
 
-  /** `undefined` when it fails or takes too long; the connection is of no use then. */
+  /** Returns `undefined` if the handshake fails or times out, which makes the connection unusable. */
   async #inTime<T>(connection: Connection, proof: Promise<T | undefined>): Promise<T | undefined> {
     const { clock } = this.#parts;
     const cancel = clock.wakeAt(clock.now() + PROOF_TIMEOUT, () => void connection.close());
@@ -324,12 +323,12 @@ export class DirectLinks {
       if (proved !== undefined) return { connection, ...proved };
       void connection.close();
     } catch {
-      // Cannot be reached there.
+      // The peer is unreachable at this address.
     }
     return undefined;
   }
 
-  /** There is no link to it: tries again later, and later each time. */
+  /** Schedules the next dial attempt, with growing backoff. */
   #unlinked(peer: Peer): void {
     const now = this.#parts.clock.now();
     if (now - peer.linkedAt > GOOD_LIFE) peer.pause = FIRST_PAUSE;

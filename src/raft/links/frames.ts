@@ -1,24 +1,23 @@
 /**
- * What travels on a link: frames of a length (u32, little-endian) and so many bytes. A frame is a message, or empty: a
- * question whether the other end is alive, which any byte answers. On an encrypted link frames travel within records, which
- * are frames themselves.
+ * A link carries frames, each a little-endian u32 length followed by that many bytes. A frame is a message, or an empty
+ * ping to which any byte is the reply. On an encrypted link, frames travel inside records, which are frames themselves.
  */
 import { Malformed } from "../../protocol/varint.ts";
 
 export const LENGTH_BYTES = 4;
-/** An entry holds at most what a NATS server takes (`max_pending`, 64 MiB), and what it is wrapped in. */
+/** The largest NATS message (`max_pending`, 64 MiB) plus its envelopes. */
 const MAX_FRAME = 66 * 1024 * 1024;
 const READ_SIZE = 64 * 1024;
-/** A buffer that had to grow beyond this is given up once it is empty. */
+/** A buffer that grew beyond this size is released once it is empty. */
 const MAX_KEPT = 1024 * 1024;
 
-/** Takes a stream apart. */
+/** Splits a byte stream into frames. */
 export class FrameReader {
   #buffer = new Uint8Array(READ_SIZE);
   #start = 0;
   #end = 0;
 
-  /** Where to read to. Frames handed out before are gone then. Throws Malformed when what comes is none. */
+  /** Returns the buffer to read into, which invalidates earlier frames. Throws Malformed for an invalid length. */
   room(): Uint8Array {
     const waiting = this.#end - this.#start;
     const needed = waiting < LENGTH_BYTES ? LENGTH_BYTES : LENGTH_BYTES + lengthAt(this.#buffer, this.#start);
@@ -39,7 +38,7 @@ export class FrameReader {
     this.#end += count;
   }
 
-  /** The next whole frame, as a view that is good until {@link room}. */
+  /** Returns the next complete frame as a view that is valid until {@link room} is called. */
   next(): Uint8Array | undefined {
     const start = this.#start + LENGTH_BYTES;
     if (start > this.#end) return undefined;
@@ -61,7 +60,7 @@ export function* framesIn(record: Uint8Array): Generator<Uint8Array> {
   }
 }
 
-/** Gathers frames until they are sent. */
+/** Collects frames until they are sent. */
 export class FrameBuffer {
   #bytes = new Uint8Array(READ_SIZE);
   #length = 0;
@@ -82,7 +81,7 @@ export class FrameBuffer {
     this.#length = end;
   }
 
-  /** All of it, good until something is added after {@link clear}. */
+  /** Returns the frames as a view that is valid until something is added after {@link clear}. */
   view(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }

@@ -1,11 +1,11 @@
 /**
- * How both ends of a link prove who they are: three short messages, each of a length that is known before.
+ * The mutual authentication of a link: three messages of fixed length.
  *
  *     dialler  → "NSSLINK1"  8 bytes boot id  16 bytes nonce  16 bytes proof
  *     listener → 16 bytes nonce  16 bytes proof
  *     dialler  → 16 bytes proof, then frames
  *
- * A listener hangs up on the first byte that is wrong, and on a process that it has not heard of over NATS.
+ * The listener closes the connection at the first wrong byte, or if it has not seen that process over NATS.
  */
 import type { Connection } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
@@ -15,12 +15,12 @@ const GREETING = new TextEncoder().encode("NSSLINK1");
 const BOOT_BYTES = 8;
 const HELLO_BYTES = GREETING.length + BOOT_BYTES + NONCE_BYTES + PROOF_BYTES;
 
-/** Of a connection whose ends have proved who they are: what encrypts it, where that is wanted. */
+/** An authenticated connection, with its cipher if the link is encrypted. */
 export interface Proved {
   readonly sealingKey: Uint8Array;
 }
 
-/** The dialler's part; `undefined` where the other end is not who it should be. Rejects with NetworkFailed. */
+/** The dialler's side. Returns `undefined` if the peer fails to authenticate. Rejects with NetworkFailed. */
 export async function greet(
   connection: Connection,
   secret: LinkSecret,
@@ -42,10 +42,7 @@ export async function greet(
   return { sealingKey: secret.sealingKey(nonce, theirs) };
 }
 
-/**
- * The listener's part: `secretWith` a process, by its boot id, is there only if that was heard of. Rejects with
- * NetworkFailed.
- */
+/** The listener's side. `secretWith` returns a secret only for a known boot id. Rejects with NetworkFailed. */
 export async function welcome(
   connection: Connection,
   secretWith: (boot: string) => LinkSecret | undefined,
@@ -76,7 +73,7 @@ function drawNonce(random: Random): Uint8Array {
   return nonce;
 }
 
-/** `undefined` when the peer hangs up before, or does not begin with `start`. */
+/** Returns `undefined` if the peer closes the connection early or its bytes do not begin with `start`. */
 async function readExactly(
   connection: Connection,
   count: number,

@@ -1,23 +1,23 @@
-/** The end of a link that receives: hands out messages and answers questions whether this node is alive. */
+/** The receiving end of a link. It delivers messages and replies to pings. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Connection, NetworkFailed } from "../../ports/network.ts";
 import { FrameReader, framesIn } from "./frames.ts";
 import type { RecordSeal } from "./record_seal.ts";
 
-/** Bytes read without a pause before other work gets its turn. */
+/** The reader yields to other work after this many bytes. */
 const YIELD_BYTES = 256 * 1024;
 const ANSWER = new Uint8Array(1);
 
 export interface IncomingLinkDependencies {
   readonly connection: Connection;
   readonly clock: Clock;
-  /** Absent where the link is not encrypted. */
+  /** Absent if the link is not encrypted. */
   readonly seal: RecordSeal | undefined;
-  /** A message came; `bytes` belongs to the receiver. */
+  /** A message has arrived. The receiver owns `bytes`. */
   message(bytes: Uint8Array): void;
-  /** What came together has been handed out. */
+  /** All messages of one read have been delivered. */
   batchEnded(): void;
-  /** The connection broke, or the other end closed it; `fault`: it sent what no node sends. */
+  /** The connection broke or the peer closed it. `fault` describes a protocol violation. */
   broken(fault: string | undefined): void;
 }
 
@@ -31,7 +31,7 @@ export class IncomingLink {
     void this.#read();
   }
 
-  /** Idempotent; nothing is told any more. */
+  /** Idempotent. No events follow. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -79,7 +79,7 @@ export class IncomingLink {
     if (this.#isAnswering) return;
     this.#isAnswering = true;
     const done = () => this.#isAnswering = false;
-    // That it is broken is told by reading.
+    // The read loop reports a broken connection.
     this.#parts.connection.write(ANSWER).then(done, done);
   }
 }

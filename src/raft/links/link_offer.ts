@@ -1,26 +1,26 @@
-/** What a node says of itself so that others can reach it directly: part of its presence. */
+/** The part of a node's presence that lets other nodes dial it. */
 import type { Address } from "../../ports/network.ts";
 import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/schema.ts";
 
-/** How links speak. Nodes with different versions have none between them. */
+/** The protocol version. Nodes with different versions have no link. */
 export const LINK_VERSION = 1;
-/** Addresses of one machine that are tried. */
+/** At most this many addresses of a peer are tried. */
 const MAX_HOSTS = 8;
 const IP_ADDRESS = /^(\d+(\.\d+){3}|[\da-f]*:[\da-f:.]+)$/i;
 
 export const LinkOffer = message({
   version: uint64(1),
   key: bytes(2),
-  /** Where it listens; 0 while it does not: it may dial others all the same. */
+  /** The listen port. It is 0 while the node does not listen, although it may still dial. */
   port: uint64(3),
   /** IP addresses, joined with commas. */
   hosts: string(4),
-  /** It wants what travels to be encrypted. */
+  /** Whether the node requires encryption. */
   sealed: bool(5),
 });
 export type LinkOffer = Message<typeof LinkOffer>;
 
-/** An offer that this node can do something with; `undefined` for others, and for what is none. */
+/** Returns `undefined` for a malformed or incompatible offer. */
 export function readOffer(encoded: Uint8Array): LinkOffer | undefined {
   if (encoded.length === 0) return undefined;
   try {
@@ -31,7 +31,7 @@ export function readOffer(encoded: Uint8Array): LinkOffer | undefined {
   }
 }
 
-/** Where to dial, in this order. */
+/** Returns the addresses to dial, in order. */
 export function addressesOf({ hosts, port }: LinkOffer): readonly Address[] {
   if (port < 1 || port > 65_535) return [];
   return hosts.split(",").filter((host) => IP_ADDRESS.test(host)).slice(0, MAX_HOSTS).map((host) => ({ host, port }));

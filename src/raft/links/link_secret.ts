@@ -1,6 +1,6 @@
 /**
- * Who is at the other end of a link. Each process draws a key at its start and offers its public half over NATS; the
- * process that has the other half of an offered key is the process that offered it.
+ * The keys that authenticate a link. Each process generates a key pair at its start and offers the public key over
+ * NATS. Holding the private key proves that a peer is the process that made the offer.
  */
 import {
   createHmac,
@@ -15,7 +15,7 @@ import type { Random } from "../../ports/random.ts";
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 16;
 
-/** What stands before the 32 bytes of an X25519 key in DER. */
+/** The DER prefix of a 32-byte X25519 key. */
 const PRIVATE_HEAD = Uint8Array.from([0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x6e, 4, 0x22, 4, 0x20]);
 const PUBLIC_HEAD = Uint8Array.from([0x30, 0x2a, 0x30, 5, 6, 3, 0x2b, 0x65, 0x6e, 3, 0x21, 0]);
 
@@ -32,7 +32,7 @@ export class LinkKey {
     this.offered = new Uint8Array(offered).slice(PUBLIC_HEAD.length);
   }
 
-  /** What only this process and the one that offered `key` can know. */
+  /** Returns the secret shared with the process that offered `key`. */
   agree(key: Uint8Array): Uint8Array {
     const publicKey = createPublicKey({ key: inDer(PUBLIC_HEAD, key), format: "der", type: "spki" });
     return new Uint8Array(diffieHellman({ privateKey: this.#key, publicKey }));
@@ -43,7 +43,7 @@ function inDer(head: Uint8Array, key: Uint8Array): Buffer {
   return Buffer.concat([head, key]);
 }
 
-/** Of what two processes have to agree on before there is a link between them. */
+/** The values that both ends of a link must agree on. */
 export interface LinkTerms {
   readonly agreed: Uint8Array;
   readonly clusterId: string;
@@ -51,11 +51,11 @@ export interface LinkTerms {
   /** Boot ids. */
   readonly dialler: string;
   readonly listener: string;
-  /** The cluster's, which operators give; or empty. */
+  /** The cluster secret that the operator configured, or empty. */
   readonly secret: string;
 }
 
-/** The secret of one direction between two processes, and what it proves. */
+/** The secret of one direction between two processes. */
 export class LinkSecret {
   readonly #key: Uint8Array;
 
@@ -64,7 +64,7 @@ export class LinkSecret {
     this.#key = createHmac("sha256", agreed).update(terms).digest();
   }
 
-  /** Shows that its maker has the secret, and has seen the nonces. */
+  /** Returns a proof that its creator has the secret and has seen the nonces. */
   proof(step: "hello" | "welcome" | "go", ...nonces: readonly Uint8Array[]): Uint8Array {
     return this.#derive(step, nonces).subarray(0, PROOF_BYTES);
   }
@@ -73,7 +73,7 @@ export class LinkSecret {
     return shown.length === PROOF_BYTES && timingSafeEqual(shown, this.proof(step, ...nonces));
   }
 
-  /** What encrypts one connection. */
+  /** Returns the encryption key of one connection. */
   sealingKey(...nonces: readonly Uint8Array[]): Uint8Array {
     return this.#derive("seal", nonces);
   }

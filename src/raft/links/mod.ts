@@ -1,17 +1,16 @@
 /**
- * Direct links: TCP connections between nodes that can reach each other, for entries and what acknowledges them.
- * Knows addresses, keys and which process is behind a connection.
- * Must not know: what a message says, or who leads.
+ * Direct links are TCP connections between nodes that carry entries and their acknowledgements. This folder handles
+ * addresses, keys and peer authentication. It does not interpret messages or know the leader.
  *
- * - Each node dials each other member, and only sends on what it dialled: two links a pair, either of which may be missing.
- * - A node offers its addresses and a key in its presence, so over NATS. Two keys give a secret that only these two
- *   processes have; the proof made with it also takes the cluster's identity and, where there is one, its `secret`.
- * - What travels is encrypted where either node's way to NATS is, or where the cluster has a `secret`.
- * - Votes and heartbeats stay on NATS, and a link is used only while NATS brings some from that node: a leader that its
- *   clients cannot reach is one that its followers do not hear.
- * - What a broken link loses is sent again, as anything that NATS drops; the next message goes over NATS.
- * - A link that breaks, or does not answer, makes a node look for its leader by way of NATS. It decides nothing.
- * - Releases without links offer none, and are not dialed.
+ * - Each node dials every other member and sends only on the links it dialled. Either link of a pair may be missing.
+ * - A node offers its addresses and public key in its presence, over NATS. The proof uses the two processes' shared
+ * secret, the cluster identity and, if configured, the cluster's `secret`.
+ * - A link is encrypted if either node's NATS connection is, or if the cluster has a `secret`.
+ * - Votes and heartbeats stay on NATS, and a link is used only while they arrive from that node. A leader that clients
+ * cannot reach therefore loses its followers too.
+ * - Raft resends what a broken link loses, and the next message goes over NATS.
+ * - A broken or silent link only makes a node probe its leader over NATS.
+ * - Releases without links make no offer and are not dialled.
  */
 export { DirectLinks, type LinkPorts } from "./direct_links.ts";
 export { LinkOffer } from "./link_offer.ts";

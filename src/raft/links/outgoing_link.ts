@@ -1,20 +1,20 @@
-/** The end of a link that sends. One write is under way; what comes meanwhile goes with the next. */
+/** The sending end of a link. One write is in flight at a time, and later messages join the next write. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { FrameBuffer } from "./frames.ts";
 import type { RecordSeal } from "./record_seal.ts";
 
-/** Beyond what a leader has under way to one follower, nothing waits here: it goes over NATS. */
+/** More than a follower's replication window. Messages beyond this backlog go over NATS. */
 const MAX_WAITING = 8 * 1024 * 1024;
 const QUESTION = new Uint8Array(0);
 
 export interface OutgoingLinkDependencies {
   readonly connection: Connection;
   readonly clock: Clock;
-  /** Absent where the link is not encrypted. */
+  /** Absent if the link is not encrypted. */
   readonly seal: RecordSeal | undefined;
-  /** The connection broke, or the other end closed it. */
+  /** The connection broke or the peer closed it. */
   broken(): void;
 }
 
@@ -31,7 +31,7 @@ export class OutgoingLink {
     void this.#read();
   }
 
-  /** Takes `message` along with the next {@link push}; `false`, and nothing is taken, where that cannot be. */
+  /** Queues `message` for the next {@link push}. Returns false if the link cannot take it. */
   send(message: Uint8Array): boolean {
     const { length } = this.#filling;
     if (this.#isClosed || (length > 0 && length + message.length > MAX_WAITING)) return false;
@@ -39,26 +39,26 @@ export class OutgoingLink {
     return true;
   }
 
-  /** What was given to {@link send} goes out now, or after the write that is under way. */
+  /** Writes the queued messages now, or after the write in flight. */
   push(): void {
     if (!this.#isWriting && this.#filling.length > 0) void this.#write();
   }
 
-  /** Asks whether the other end is alive, unless that was asked and not answered yet. */
+  /** Sends a ping, unless one is unanswered. */
   ask(): void {
     if (this.#askedAt !== undefined || this.#isClosed) return;
-    // However much waits: that may be because the other end is gone.
+    // A ping ignores the backlog limit, because a dead peer may be the cause of the backlog.
     this.#filling.add(QUESTION);
     this.#askedAt = this.#parts.clock.now();
     this.push();
   }
 
-  /** For how long a question has waited for its answer; 0 when none does. */
+  /** How long a ping has been unanswered, or 0. */
   get silence(): Millis {
     return this.#askedAt === undefined ? 0 : this.#parts.clock.now() - this.#askedAt;
   }
 
-  /** Idempotent; `broken` is not called any more. */
+  /** Idempotent. `broken` is not called afterwards. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -83,13 +83,13 @@ export class OutgoingLink {
     this.#isWriting = false;
   }
 
-  /** Whatever comes is an answer. Never rejects. */
+  /** Any byte counts as the reply to a ping. Never rejects. */
   async #read(): Promise<void> {
     const answers = new Uint8Array(16);
     try {
       while (await this.#parts.connection.read(answers) > 0) this.#askedAt = undefined;
     } catch {
-      // Broken, which is the same here.
+      // A read error ends the link just as a close does.
     }
     this.#break();
   }

@@ -1,4 +1,6 @@
-/** Encrypts what is written to a link at a time as one record (AES-256-GCM), numbered so that none can be left out or repeated. */
+/**
+ * Encrypts each write to a link as one AES-256-GCM record. Records are numbered, so none can be dropped or replayed.
+ */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { Malformed } from "../../protocol/varint.ts";
 import { LENGTH_BYTES, setLength } from "./frames.ts";
@@ -8,7 +10,7 @@ const TAG_BYTES = 16;
 
 export class RecordSeal {
   readonly #key: Uint8Array;
-  /** Counts the records; no key is used for two connections. */
+  /** The record counter, which is the nonce. No key is used for two connections. */
   readonly #number = new Uint8Array(12);
   readonly #view = new DataView(this.#number.buffer);
 
@@ -16,7 +18,7 @@ export class RecordSeal {
     this.#key = key;
   }
 
-  /** A whole record, its length before it. */
+  /** Returns a record, prefixed with its length. */
   seal(bytes: Uint8Array): Uint8Array {
     const cipher = createCipheriv(CIPHER, this.#key, this.#next());
     const sealed = cipher.update(bytes);
@@ -28,7 +30,7 @@ export class RecordSeal {
     return record;
   }
 
-  /** What is in a record. Throws Malformed when it is not the one that was sealed next. */
+  /** Returns a record's plaintext. Throws Malformed unless it is the next record in order. */
   open(record: Uint8Array): Uint8Array {
     const end = record.length - TAG_BYTES;
     if (end < 0) throw new Malformed("record cut off", record.length);

@@ -1,7 +1,7 @@
-/** Makes directories that a power loss does not take away. */
+/** Creates directories that survive a power loss. */
 import type { Files } from "../../ports/files.ts";
 
-/** Makes `path` and its parents, and makes the entry of each durable; does nothing when it exists. */
+/** Creates `path` and its parents and syncs their entries. Does nothing if it exists. */
 export function makeDurableDirectory(files: Files, path: string): void {
   if (files.exists(path)) return;
   files.makeDirectory(path);

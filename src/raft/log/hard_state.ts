@@ -1,7 +1,7 @@
 /**
- * A node's term and vote, as one atomic record. The file holds the record twice, and the second copy is written only
- * once the first is on the disk: a torn write or one damaged copy loses nothing. It never grows, so that a full disk
- * cannot keep a vote from being saved.
+ * A node's term and vote, as one atomic record. The file holds two copies, and the second is written only after the
+ * first is durable, so a torn write or one corrupt copy loses nothing. The file never grows, so a full disk cannot
+ * block a vote.
  *
  *     copy (256 bytes, at 0 and at 4096): 0 u32 CRC-32C of the rest   4 u32 format   8 u64 counter   16 u64 term
  *     24 u16 length of the vote's text   26 the vote: a member's id in UTF-8, empty when there is none
@@ -12,7 +12,7 @@ import { crc32c } from "../wire/mod.ts";
 
 export interface SavedVote {
   readonly term: number;
-  /** The node that this one voted for in `term`; empty: none. */
+  /** The node that this one voted for in `term`, or empty. */
   readonly vote: string;
 }
 
@@ -22,12 +22,12 @@ const FORMAT = 1;
 
 export class HardStateFile {
   readonly #file: OpenFile;
-  /** One of the copies could not be read, and was made anew from the other one. */
+  /** One copy was unreadable and has been restored from the other. */
   readonly wasRepaired: boolean;
   #counter = 0;
   #state: SavedVote = { term: 0, vote: "" };
 
-  /** Opens the file, made when missing. Throws FileFailed, also when both copies are damaged. */
+  /** Opens or creates the file. Throws FileFailed, also if both copies are corrupt. */
   constructor(files: Files, path: string) {
     if (!files.exists(path)) create(files, path);
     this.#file = files.open(path, { mode: "existing" });
@@ -43,7 +43,7 @@ export class HardStateFile {
     return this.#state;
   }
 
-  /** Saves durably. Throws FileFailed; the state on the disk is then the old or the new one. */
+  /** Saves the state durably. Throws FileFailed, after which the disk holds either the old or the new state. */
   save(state: SavedVote): void {
     if (state.term === this.#state.term && state.vote === this.#state.vote) return;
     this.#counter++;
@@ -59,7 +59,7 @@ export class HardStateFile {
     this.#file.close();
   }
 
-  /** Answers whether a copy was damaged. */
+  /** Returns whether a copy was corrupt. */
   #recover(path: string): boolean {
     const first = decode(this.#read(0));
     const second = decode(this.#read(SECOND_COPY_AT));
@@ -88,7 +88,7 @@ export class HardStateFile {
   }
 }
 
-/** Under another name first: a half-made file is never taken for one that lost a vote. */
+/** The file is created atomically, so that a partial file is never mistaken for a lost vote. */
 function create(files: Files, path: string): void {
   const bytes = encode(0, { term: 0, vote: "" });
   replaceFile(files, path, (file) => {

@@ -1,7 +1,7 @@
 /**
- * Writes what the core owes the disk, in order, and tells it what is durable: one write and one sync for everything that
- * came together. Syncing blocks while the disk is fast and a leader waits for the answer; a leader, whose followers sync
- * at the same time, and a slow disk sync beside.
+ * Performs the core's writes in order and reports when they are durable, with one write and one fsync per batch. A
+ * follower with a fast disk blocks on the fsync, because the leader is waiting for it. A leader, or a node with a slow
+ * disk, syncs in the background.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import { FileFailed } from "../../ports/files.ts";
@@ -16,24 +16,23 @@ export interface LogWriterEvents {
   /** Everything up to this ticket is durable. */
   stored(ticket: Ticket): void;
   disk(state: DiskState): void;
-  /** One sync took so long that the cluster may have had to wait for it. */
+  /** An fsync took so long that it may have delayed the cluster. */
   slow(took: Millis): void;
-  /** The disk failed; nothing more can be promised. */
+  /** The disk has failed, so nothing more can be made durable. */
   failed(error: unknown): void;
 }
 
 type Write = Pick<Ready, "ticket" | "hardState" | "restartLogAt" | "entries" | "cutThrough">;
 
-/** Above this average a sync does not block the process. */
+/** Above this average duration, fsyncs run in the background. */
 const MAX_BLOCKING_SYNC: Millis = 4;
 /**
- * Then one in so many does all the same, to see how quick the disk is by now: how long others take says more of the thread
- * and of what the process does meanwhile.
+ * Every so many fsyncs still block, to measure the disk. The duration of a background fsync mostly reflects scheduling.
  */
 const PROBE_INTERVAL = 16;
-/** But none does where the last one took longer than this. */
+/** No probe is made if the last fsync took longer than this. */
 const MAX_PROBED_SYNC: Millis = 20;
-/** A sync that takes longer is worth telling the leader about. */
+/** A longer fsync marks the disk as slow, which the leader learns. */
 const SLOW_SYNC: Millis = 300;
 const RETRY_INTERVAL: Millis = 250;
 
@@ -43,18 +42,18 @@ export class LogWriter {
   readonly #clock: Clock;
   readonly #events: LogWriterEvents;
   readonly #sync: boolean;
-  /** Room for votes on a full disk. */
+  /** Disk space reserved for votes. */
   readonly #reserve: Reserve | undefined;
   #queue: Write[] = [];
-  /** The last ticket that was written, and the last that was told as durable. */
+  /** The ticket of the last write that was issued. */
   #written = 0;
   #durable = 0;
   #syncing = false;
-  /** The last write that waits is to be synced in one call with it. */
+  /** Whether the last queued write is combined with its fsync in one call. */
   #atOnce = false;
-  /** A change of the members was written: synced also where nothing else is. */
+  /** A membership change was written. It is synced even if `sync` is off. */
   #membersChanged = false;
-  /** Of syncs that blocked. */
+  /** The average duration of blocking fsyncs. */
   #averageSync: Millis = 0.3;
   #lastSync: Millis = 0;
   #sinceProbe = 0;
@@ -76,23 +75,29 @@ export class LogWriter {
     return this.#durable;
   }
 
-  /** Up to here the log on the disk holds what the core goes by: beyond, on a full disk, there may be what it took back. */
+  /**
+   * The log on disk matches the core's up to this index. On a full disk, later entries may have been truncated in the
+   * core.
+   */
   get writtenThrough(): number {
     const waiting = this.#queue.find(({ entries, restartLogAt }) => entries.length > 0 || restartLogAt !== undefined);
     if (waiting === undefined) return Infinity;
     return waiting.restartLogAt === undefined ? waiting.entries[0]!.index - 1 : 0;
   }
 
-  /** Writes, or keeps for later while the disk is full. `synced`: a blocking {@link sync} follows, which may be one call with this. */
+  /**
+   * Performs the write, or queues it while the disk is full. `synced` announces a blocking {@link sync}, which may be
+   * combined with it.
+   */
   write(write: Write, synced = false): void {
     if (write.ticket === 0 || this.#stopped) return;
     this.#queue.push(write);
     this.#atOnce = synced && this.#sync && !this.#syncing && this.#averageSync <= MAX_BLOCKING_SYNC;
-    // While the disk is full entries wait, but a vote takes what is before it along, into the reserve.
+    // On a full disk entries wait, but a vote uses the reserve for itself and the writes before it.
     if (this.#retry === undefined || write.hardState !== undefined) this.#drain();
   }
 
-  /** Makes what was written durable: at once when `blocking` and the disk is fast, else beside. */
+  /** Makes the writes durable. It blocks if `blocking` is set and the disk is fast. */
   sync(blocking: boolean): void {
     if (this.#stopped || this.#written === this.#durable || this.#syncing) return;
     if (!this.#mustSync) return this.#tell(this.#written);
@@ -106,7 +111,7 @@ export class LogWriter {
     this.#tell(this.#written);
   }
 
-  /** Syncs in a way that blocks. */
+  /** Runs and times a blocking fsync. */
   #block(sync: () => void): void {
     const begun = this.#clock.now();
     sync();
@@ -115,14 +120,14 @@ export class LogWriter {
   }
 
   /**
-   * Notes how far the log is durable and committed, and makes room for more. To be called now and then. Throws FileFailed.
+   * Records the synced and committed positions in the log, and preallocates. Called periodically. Throws FileFailed.
    */
   maintain(commit: number): void {
     this.#wal.mark(Math.min(commit, this.writtenThrough));
     if (this.#sync && this.#disk === "ok") this.#wal.preallocate();
   }
 
-  /** Blocks until everything written is durable; for an orderly end. */
+  /** Blocks until all writes are durable, for a clean shutdown. */
   finish(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -133,7 +138,7 @@ export class LogWriter {
     this.#wal.trimPreallocation();
   }
 
-  /** Nothing is written any more. */
+  /** Stops without further writes. */
   abandon(): void {
     this.#stopped = true;
     this.#retry?.();
@@ -181,12 +186,12 @@ export class LogWriter {
       this.#membersChanged ||= entries.some(({ kind }) => kind === "membership");
     }
     if (cutThrough === 0) return;
-    // Where there is no room for this, what came before it is done all the same, and not to be done twice.
+    // If the compaction finds no space, the retry must not repeat the parts of this write that have succeeded.
     this.#queue[0] = { ticket, hardState: undefined, restartLogAt: undefined, entries: [], cutThrough };
     essential(() => this.#wal.cut(cutThrough));
   }
 
-  /** There is room again when the reserve fits in once more. */
+  /** The disk has space again once the reserve can be recreated. */
   #waitForSpace(): void {
     this.#setDisk("full");
     this.#retry?.();

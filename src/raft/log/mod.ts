@@ -1,7 +1,6 @@
 /**
- * What a node remembers over a restart: its log, its term and vote, in files.
- * Knows the bytes of a segment, what a torn end and what damage is, and when to sync.
- * Must not know: who leads, other nodes, or what entries mean.
+ * A node's persistent Raft state: its log, term and vote. This folder defines the segment format, tells torn writes
+ * from corruption, and decides when to sync. It does not know the leader, other nodes, or the meaning of entries.
  */
 export { makeDurableDirectory } from "./durable_directory.ts";
 export { HardStateFile } from "./hard_state.ts";

@@ -1,12 +1,11 @@
 /**
- * Room on the disk that is given up when everything else is full: votes can still be saved, the log cut, and this node's
- * record written. A file of real bytes, made piece by piece, for it must not delay a start.
+ * A file that reserves disk space and is deleted when the disk is full, so that votes, compactions and the member
+ * record can still be written. It is written incrementally, so that it does not delay the start.
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 
-/** How much is kept: 16 MiB. */
 export const RESERVE_BYTES = 16 * 1024 * 1024;
-/** It grows by so much at a time, in writes that take little memory. */
+/** The file grows in steps of this size, through small writes. */
 const PIECE_BYTES = 2 * 1024 * 1024, WRITE_BYTES = 128 * 1024;
 
 export class Reserve {
@@ -16,7 +15,7 @@ export class Reserve {
   #held = 0;
   #isThere: boolean;
 
-  /** `size` 0: there is none. */
+  /** A `size` of 0 disables the reserve. */
   constructor(files: Files, path: string, size: number) {
     this.#files = files;
     this.#path = path;
@@ -25,12 +24,12 @@ export class Reserve {
     if (this.#isThere) this.#held = size === 0 ? this.#giveUp() : this.#present();
   }
 
-  /** All of it is held. */
+  /** Whether the file has its full size. */
   get isWhole(): boolean {
     return this.#held >= this.#size;
   }
 
-  /** Takes some more; where there is no room, none is held. Answers whether all of it is. */
+  /** Grows the file by one step, or releases it if the disk is full. Returns whether it has its full size. */
   grow(): boolean {
     if (this.isWhole) return true;
     const end = Math.min(this.#size, this.#held + PIECE_BYTES);
@@ -54,7 +53,7 @@ export class Reserve {
     return this.isWhole;
   }
 
-  /** Gives its room to others; answers whether it had any. */
+  /** Releases the space. Returns whether there was any. */
   spend(): boolean {
     if (!this.#isThere) return false;
     const had = this.#held > 0;
@@ -62,7 +61,7 @@ export class Reserve {
     return had;
   }
 
-  /** Runs what has to be possible on a full disk: once more with the reserve's room, if it fails without. */
+  /** Runs a write that must succeed on a full disk. If it finds no space, it is retried after releasing the reserve. */
   essential<T>(run: () => T): T {
     try {
       return run();

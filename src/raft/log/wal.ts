@@ -1,7 +1,4 @@
-/**
- * The write-ahead log of one node: entries appended in batches, one write a batch, made durable by one sync for all that
- * was written before it. What is not cached is read back in runs.
- */
+/** The write-ahead log of one node. Each batch of entries is one write, and one fsync covers all earlier writes. */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import type { Seal } from "../../ports/seal.ts";
 import { checksumOf } from "../wire/mod.ts";
@@ -17,19 +14,18 @@ import { type Segment, WalSegments } from "./wal_segments.ts";
 export type { WalEntry } from "./wal_cache.ts";
 
 export interface WalOptions {
-  /** 16 bytes; zeros while the cluster has none. */
+  /** The cluster identity, 16 bytes; zeros while there is none. */
   readonly identity: Uint8Array;
-  /** A new segment begins behind this many bytes. */
   readonly segmentBytes?: number;
-  /** How many of the newest entries stay in memory; 0: none. */
+  /** The number of recent entries to cache. */
   readonly cacheEntries?: number;
   /** Encrypts payloads. */
   readonly seal?: Seal | undefined;
 }
 
-/** A new segment begins behind this many bytes, unless the options say otherwise. */
+/** A new segment starts after this many bytes, unless `segmentBytes` is set. */
 export const SEGMENT_BYTES = 8 * 1024 * 1024;
-/** Room for the bytes of a write: so much at first; more than the second is given back when little is written again. */
+/** The initial size of the write buffer, and the size above which a small write releases it. */
 const BUFFER_BYTES = 64 * 1024, MAX_IDLE_BUFFER_BYTES = 1024 * 1024;
 const NO_PAYLOAD = new Uint8Array(0);
 
@@ -40,9 +36,9 @@ export class Wal {
    * writes to the log, because the next sync moves the watermark.
    */
   readonly loss: string | undefined;
-  /** Bytes of an unfinished write that opening cut off. */
+  /** The size of the torn write that recovery truncated. */
   readonly torn: number;
-  /** The last file ended in zeros when the log was opened: room for more, or, where nothing is synced, what was lost. */
+  /** The last segment ended in zeros: preallocated space, or lost writes if `sync` is off. */
   readonly endedInZeros: boolean;
   readonly #index: WalIndex;
   readonly #segments: WalSegments;
@@ -50,12 +46,14 @@ export class Wal {
   readonly #watermark: SyncWatermark;
   #identity: Uint8Array;
   #chain: number;
-  /** In the active segment: what is on the disk for certain, and what has to get there (marks need not). */
+  /**
+   * The durable offset of the active segment. `#wanted` is the offset that must become durable, which excludes marks.
+   */
   #synced = 0;
   #wanted = 0;
-  /** The furthest `synced` that a record of the active segment tells: what is damaged below is no torn tail. */
+  /** The highest `synced` in a record of the active segment. Corruption below it is not a torn write. */
   #told = 0;
-  /** What a failed write left behind is cut off, but not on the disk yet. */
+  /** The remains of a failed write were truncated, but that is not durable yet. */
   #cuttingOff = false;
   #syncing: Promise<void> | undefined;
   #failed: unknown;
@@ -63,7 +61,7 @@ export class Wal {
   #commit: number;
   #slab = new Uint8Array(BUFFER_BYTES);
 
-  /** Opens the log in `directory`, made when missing. Throws FileFailed; damage is told by {@link damage}. */
+  /** Opens or creates the log in `directory`. Throws FileFailed; corruption is reported in {@link damage}. */
   constructor(files: Files, readonly directory: string, readonly options: WalOptions) {
     makeDurableDirectory(files, directory);
     this.#watermark = new SyncWatermark(files, directory);
@@ -98,27 +96,26 @@ export class Wal {
     return this.#index.lastTerm;
   }
 
-  /** The highest commit index that a mark on the disk told. */
+  /** The highest commit index recorded in a mark. */
   get commitHint(): number {
     return this.#commit;
   }
 
-  /** Bytes on the disk. */
   get bytes(): number {
     return this.#segments.bytes;
   }
 
-  /** Whether something was written since the last sync began. */
+  /** Whether there are entries that are not yet durable. */
   get unsynced(): boolean {
     return this.#synced < this.#wanted;
   }
 
-  /** The cluster's identity, for the headers of segments to come. */
+  /** Sets the cluster identity for the headers of future segments. */
   setIdentity(identity: Uint8Array): void {
     this.#identity = identity;
   }
 
-  /** The term of entry `index` or of the base; `undefined` when the log does not hold it. */
+  /** Returns the term of entry `index` or of the base, or `undefined` if the log does not hold it. */
   term(index: number): number | undefined {
     return this.#index.term(index);
   }
@@ -128,14 +125,16 @@ export class Wal {
     return this.#index.kind(index);
   }
 
-  /** Bytes the stored entries from `from` to `to` take, at most. */
+  /** Returns the size of the stored payloads from `from` to `to`. */
   bytesBetween(from: number, to: number): number {
     let total = 0;
     for (let i = Math.max(from, this.baseIndex + 1); i <= to && this.#index.has(i); i++) total += this.#index.length(i);
     return total;
   }
 
-  /** Entries from `from` up to, not including, `to`; at least one, and no more once their records pass `maxBytes`. Throws RangeError, FileFailed. */
+  /**
+   * Returns the entries in `[from, to)` that fit into `maxBytes`, but at least one. Throws RangeError or FileFailed.
+   */
   read(from: number, to: number, maxBytes: number): WalEntry[] {
     const found: WalEntry[] = [];
     let bytes = 0;
@@ -154,8 +153,8 @@ export class Wal {
   }
 
   /**
-   * Writes entries: contiguous, the first at most one above the last; it replaces that and everything after. Not yet
-   * durable unless `durably`: then everything written is. Throws FileFailed; then nothing was appended.
+   * Appends consecutive entries, which replace any entries from the first one's index on. With `durably`, all writes
+   * are durable on return. Throws FileFailed, after which nothing was appended.
    */
   append(entries: readonly WalEntry[], durably = false): void {
     const first = entries[0];
@@ -184,7 +183,7 @@ export class Wal {
     if (durably) this.#advanceSynced(segment, segment.size);
   }
 
-  /** Blocks until everything written is durable, marks too. Throws FileFailed; the log is dead then. */
+  /** Blocks until all records are durable. Throws FileFailed, after which the log is unusable. */
   syncNow(): void {
     const segment = this.#usable();
     const upTo = segment.size;
@@ -199,15 +198,15 @@ export class Wal {
     this.#advanceSynced(segment, upTo);
   }
 
-  /** As {@link syncNow} without blocking; what is written meanwhile needs another sync. One at a time. */
+  /** As {@link syncNow}, in the background. Writes made in the meantime need another sync. */
   sync(): Promise<void> {
     this.#syncing ??= this.#syncOnce();
     return this.#syncing;
   }
 
   /**
-   * Notes in the log how far it is durable and committed, unless a record says so already; itself not synced. To be called
-   * now and then: what was synced and is not noted yet would pass for a torn tail if it were damaged.
+   * Appends an unsynced mark with the synced offset and the commit index, unless a record already has them. Called
+   * periodically, so that recovery can tell corruption of synced records from a torn write.
    */
   mark(commit: number): void {
     const segment = this.#segments.active;
@@ -221,40 +220,39 @@ export class Wal {
     }
   }
 
-  /** Drops entries up to `index`, which a durable snapshot covers. Durable when it returns. */
+  /** Durably compacts the entries up to `index`, which a durable snapshot covers. */
   cut(index: number): void {
     const term = this.#index.term(index);
     if (index <= this.baseIndex || term === undefined) return;
     this.#rebase(BASE, index, term);
   }
 
-  /** Drops all entries: the log now begins after (`index`, `term`), as a durable snapshot says. Durable when it returns. */
+  /** Durably discards all entries. The log continues after the snapshot at (`index`, `term`). */
   restart(index: number, term: number): void {
     this.#rebase(RESTART, index, term);
   }
 
-  /** Removes one segment that {@link cut} or {@link restart} left over; answers whether there are more. Removing takes milliseconds. */
+  /** Deletes one obsolete segment, which takes milliseconds. Returns whether more remain. */
   tidy(): boolean {
     return this.#segments.tidy();
   }
 
-  /** See {@link WalSegments.preallocate}. Throws FileFailed, but not for want of room. */
+  /** See {@link WalSegments.preallocate}. Throws FileFailed, except for a full disk. */
   preallocate(): void {
     if (this.damage === undefined && this.#failed === undefined) this.#segments.preallocate();
   }
 
-  /** Leaves nothing behind the last record; not durable. Throws FileFailed. */
+  /** Truncates the preallocated space, without an fsync. Throws FileFailed. */
   trimPreallocation(): void {
     const { active } = this.#segments;
     if (active !== undefined && this.#failed === undefined) this.#segments.trimPreallocation(active);
   }
 
-  /** Entries are read from the disk from now on; those to come are kept again. */
   forgetCached(): void {
     this.#cache.clear();
   }
 
-  /** Syncs nothing; idempotent. */
+  /** Idempotent. Does not sync. */
   close(): void {
     this.#isClosed = true;
     this.#segments.close();
@@ -267,7 +265,9 @@ export class Wal {
     return this.#segments.active ?? this.#newSegment();
   }
 
-  /** What was read may never have been synced by the process that wrote it: sync it before anything builds on it. */
+  /**
+   * The previous process may not have synced the recovered records, so they are synced before anything relies on them.
+   */
   #syncRecovered(): void {
     const active = this.#segments.active;
     if (active === undefined) return;
@@ -296,7 +296,7 @@ export class Wal {
     this.#watermark.record(segment.number, Math.min(this.#synced, this.#wanted));
   }
 
-  /** A mark or base, behind everything written so far. */
+  /** Appends a record without a payload. */
   #control(type: number, index: number, term: number): void {
     const segment = this.#usable();
     const slab = this.#room(recordSize(0));
@@ -318,7 +318,7 @@ export class Wal {
     if (durably) this.#cuttingOff = false;
   }
 
-  /** After a failed write: what it left behind must not be taken for records later. */
+  /** Truncates the remains of a failed write, so that recovery does not take them for records. */
   #undo(segment: Segment, cause: unknown): void {
     this.#cuttingOff = true;
     try {
@@ -349,7 +349,8 @@ export class Wal {
     if (active.size === SEGMENT_HEADER || active.size + size <= (this.options.segmentBytes ?? SEGMENT_BYTES)) {
       return active;
     }
-    // Marks too: the next segment's header tells the chain at the very end of this one, behind which there must be nothing.
+    // Marks are synced too, because the next segment's header continues the checksum chain from the very end of this
+    // one.
     this.#cuttingOff ||= this.#segments.trimPreallocation(active);
     this.#wanted = active.size;
     this.syncNow();
@@ -387,7 +388,7 @@ export class Wal {
     return this.#slab;
   }
 
-  /** Puts entry `from`, and those before `to` that come with the same read, into `into`; answers how many bytes their records take. */
+  /** Adds the entries from `from` that one read yields to `into`. Returns the size of their records. */
   #load(from: number, to: number, maxBytes: number, into: WalEntry[]): number {
     const { file } = this.#segments.of(this.#index.segment(from));
     const cached = this.#cache.first;

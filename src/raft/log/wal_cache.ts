@@ -1,6 +1,6 @@
-/** The newest entries of the log, in memory: as many as asked for, and not too many bytes. */
+/** Caches the newest entries of the log, limited by count and by bytes. */
 
-/** An entry as the log keeps it. `kind` (0 to 15) is the caller's. */
+/** A stored entry. The caller defines `kind`, from 0 to 15. */
 export interface WalEntry {
   readonly index: number;
   readonly term: number;
@@ -8,11 +8,11 @@ export interface WalEntry {
   readonly payload: Uint8Array;
 }
 
-/** Enough for a follower that gets entries in larger pieces; memory that is used again soon costs less than fresh one. */
+/** Enough for a follower that receives entries in batches. A small cache lets the allocator reuse memory quickly. */
 const MAX_BYTES = 1024 * 1024;
 
 export class WalCache {
-  /** Entries of consecutive indexes from `#first` on; those before `#skip` are gone. */
+  /** Consecutive entries. The slots before `#skip` are empty. */
   #entries: (WalEntry | undefined)[] = [];
   #skip = 0;
   #bytes = 0;
@@ -22,7 +22,7 @@ export class WalCache {
     this.#maxEntries = maxEntries;
   }
 
-  /** The oldest entry's index; infinite without entries. */
+  /** The oldest entry's index, or Infinity if the cache is empty. */
   get first(): number {
     return this.#entries[this.#skip]?.index ?? Infinity;
   }
@@ -32,7 +32,7 @@ export class WalCache {
     return first === undefined || index < first ? undefined : this.#entries[this.#skip + index - first];
   }
 
-  /** Adds the entry behind the last one. */
+  /** Adds the entry that follows the last one. */
   add(entry: WalEntry): void {
     if (this.#maxEntries === 0) return;
     this.#entries.push(entry);

@@ -1,23 +1,22 @@
 /**
- * The bytes of the write-ahead log. A segment is a file `00000001.wal`: one header, then records back to back. All numbers are
- * little-endian; a record's payload is followed by zeros up to a multiple of 8.
+ * The format of the write-ahead log. A segment is a file such as `00000001.wal` with one header and consecutive
+ * records. Numbers are little-endian, and payloads are padded with zeros to a multiple of 8 bytes.
  *
  *     segment header (48 bytes)
  *      0 "STANRAFT"   8 u32 format   12 u32 segment number   16 cluster identity (16; zeros: none yet)
- *     32 u32 chain at the end of the segment before   36 u32 1 if the log has a sync watermark   40 u32 0
+ *     32 u32 chain at the end of the previous segment   36 u32 1 if the log has a sync watermark   40 u32 0
  *     44 u32 CRC-32C of bytes 0 to 44
  *
  *     record (40 bytes and the payload)
  *      0 u8 'R'  1 u8 0xa5  2 u8 version  3 u8 type   4 u32 payload length
  *      8 u64 index            16 u64 term
- *     24 u32 synced: everything before this offset of this segment was on the disk when the record was written
+ *     24 u32 synced: the segment was durable up to this offset when the record was written
  *     28 u32 CRC-32 (zlib) of the payload; in records of version 1 its CRC-32C
  *     32 u32 CRC-32C of bytes 0 to 32   36 u32 chain: CRC-32C of (previous chain, bytes 32 to 36)
  *
- * An entry whose index is not above the last one's replaces everything from that index on: nothing is ever overwritten.
- * A mark says how far the log is durable (`synced`) and committed (`index`). A base says that the log now begins after
- * (`index`, `term`), which it held: entries up to there are gone. After a restart the log begins there, too, and every
- * entry written before it is gone.
+ * Nothing is overwritten: an entry whose index already exists supersedes all entries from that index on. A mark records
+ * how far the log is durable (`synced`) and committed (`index`). A base record compacts the entries up to (`index`,
+ * `term`). A restart record discards all earlier entries, and the log continues after (`index`, `term`).
  */
 import { fromHalves } from "../../protocol/units.ts";
 import { crc32c, payloadChecksum } from "../wire/mod.ts";
@@ -25,12 +24,11 @@ import { crc32c, payloadChecksum } from "../wire/mod.ts";
 export const SEGMENT_HEADER = 48;
 export const RECORD_HEADER = 40;
 export const FORMAT = 1;
-/** Type of a mark, of a base, of a restart, and of the first of 16 kinds of entries. */
+/** The record types: mark, base, restart, and the first of 16 kinds of entries. */
 export const MARK = 1;
 export const BASE = 2;
 export const RESTART = 3;
 export const ENTRY = 16;
-/** A record's payload is never longer: 128 MiB. */
 export const MAX_PAYLOAD = 128 * 1024 * 1024;
 
 const MAGIC = new TextEncoder().encode("STANRAFT");
@@ -45,7 +43,7 @@ export interface SegmentHeader {
   readonly hasWatermark?: boolean;
 }
 
-/** A record as read. Its payload stands at `start`, `length` bytes long. */
+/** A decoded record. Its payload is the `length` bytes at `start`. */
 export interface WalRecord {
   type: number;
   index: number;
@@ -53,7 +51,7 @@ export interface WalRecord {
   synced: number;
   start: number;
   length: number;
-  /** What the next record chains to. */
+  /** The chain value that the next record continues. */
   chain: number;
 }
 
@@ -77,7 +75,6 @@ function getU53(bytes: Uint8Array, at: number): number {
   return fromHalves(getU32(bytes, at), getU32(bytes, at + 4));
 }
 
-/** The bytes of a segment header. */
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(SEGMENT_HEADER);
   bytes.set(MAGIC, 0);
@@ -90,7 +87,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-/** Reads a segment header; a text says what is wrong with it. */
+/** Returns the header, or a text that says why it is invalid. */
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   if (bytes.length < SEGMENT_HEADER) return "segment header cut off";
   if (!MAGIC.every((byte, i) => bytes[i] === byte)) return "not a log segment";
@@ -100,7 +97,7 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | string {
   return getU32(bytes, 36) === 1 ? { ...header, hasWatermark: true } : header;
 }
 
-/** Bytes a record takes in the log with this payload. */
+/** Returns the size of a record with this payload. */
 export function recordSize(payloadLength: number): number {
   return RECORD_HEADER + ((payloadLength + 7) & ~7);
 }
@@ -139,8 +136,8 @@ function chained(chain: number, bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Reads the record at `at` of `bytes` into `into`; `false` when there is no whole and sound record, whatever chain it
- * belongs to. Compare with {@link chainFits} whether it follows the one before.
+ * Decodes the record at `at` into `into`. Returns false unless it is complete and its checksums match. Use {@link
+ * chainFits} to check that it follows the previous record.
  */
 export function readRecord(bytes: Uint8Array, at: number, end: number, into: WalRecord): boolean {
   if (at + RECORD_HEADER > end) return false;
@@ -169,7 +166,7 @@ export function chainFits(bytes: Uint8Array, at: number, chain: number): boolean
 
 const found: WalRecord = { type: 0, index: 0, term: 0, synced: 0, start: 0, length: 0, chain: 0 };
 
-/** Whether `bytes[start, end)` is a sound record of this very entry, and nothing else. */
+/** Whether `bytes[start, end)` is exactly one valid record, which holds this entry. */
 export function holdsEntry(bytes: Uint8Array, start: number, end: number, index: number, term: number): boolean {
   return readRecord(bytes, start, end, found) && start + recordSize(found.length) === end && found.index === index &&
     found.term === term;

@@ -1,4 +1,4 @@
-/** Where each entry of the log stands: parallel arrays from the first index kept to the last. */
+/** Locates each entry of the log, in parallel arrays. */
 
 const FIRST_SLOTS = 1024;
 
@@ -7,7 +7,7 @@ export class WalIndex {
   baseIndex = 0;
   baseTerm = 0;
   #count = 0;
-  /** Entries cut off at the front that still take room in the arrays. */
+  /** The number of compacted entries that still occupy slots at the front of the arrays. */
   #skip = 0;
   #segments = new Uint32Array(FIRST_SLOTS);
   #offsets = new Float64Array(FIRST_SLOTS);
@@ -27,13 +27,13 @@ export class WalIndex {
     return index > this.baseIndex && index <= this.lastIndex;
   }
 
-  /** The term of an entry held, or of the base; `undefined` otherwise. */
+  /** Returns the term of an entry or of the base, or `undefined`. */
   term(index: number): number | undefined {
     if (index === this.baseIndex) return this.baseTerm;
     return this.has(index) ? this.#termAt(this.#slot(index)) : undefined;
   }
 
-  /** What such an array answers is a floating number to the engine, and so would be whatever keeps it. */
+  /** V8 represents an element of a Float64Array as a double, which would spread to every field that stores it. */
   #termAt(slot: number): number {
     return Math.trunc(this.#terms[slot]!);
   }
@@ -55,7 +55,7 @@ export class WalIndex {
     return this.#kinds[this.#slot(index)]!;
   }
 
-  /** Adds the entry behind the last one; `segment`, `offset` and `length` say where its stored payload is. */
+  /** Adds the entry that follows the last one. `segment`, `offset` and `length` locate its payload. */
   add(term: number, kind: number, segment: number, offset: number, length: number): void {
     const slot = this.#skip + this.#count;
     if (slot === this.#segments.length) {
@@ -75,7 +75,7 @@ export class WalIndex {
     if (index < this.lastIndex) this.#count = Math.max(0, index - this.baseIndex);
   }
 
-  /** Moves the base: entries up to `index` go. An earlier base says nothing: its segments are gone already. */
+  /** Moves the base to `index`. An earlier base is ignored, because its segments are already deleted. */
   rebase(index: number, term: number): void {
     if (index < this.baseIndex) return;
     const gone = Math.min(index - this.baseIndex, this.#count);
@@ -94,7 +94,7 @@ export class WalIndex {
     this.baseTerm = term;
   }
 
-  /** For a scan that begins in the middle: the first entry found is `index`. */
+  /** Starts the index at `index`, for a scan whose first segments were deleted. */
   startAt(index: number): void {
     this.restart(index - 1, 0);
   }

@@ -1,17 +1,16 @@
-/** Reading entries back from a segment: what stands close together comes with one read, and every record is checked. */
+/** Reads entries from a segment. Adjacent records share one read, and every record is verified. */
 import { FileFailed, type OpenFile } from "../../ports/files.ts";
 import { holdsEntry, RECORD_HEADER, recordSize } from "./wal_format.ts";
 import type { WalIndex } from "./wal_index.ts";
 
-/** One read brings this many bytes at most, unless the first record alone is longer: views of them keep all of them. */
+/** Limits one read, unless its first record is larger, because a view of one payload retains the whole buffer. */
 const RUN_BYTES = 256 * 1024;
-/** So much between two records, marks for instance, is read along. */
+/** A gap up to this size between two records, such as marks, is read along with them. */
 const MAX_GAP = 1024;
 
 /**
- * The stored payloads, views of one buffer, of entry `from` and of those up to, not including, `to` that stand behind it in
- * `file`; no more once their records pass `maxBytes`, but at least one. Ends early before a damaged one. Throws FileFailed where
- * the first one is damaged, or cannot be read.
+ * Returns the stored payloads of the adjacent entries in `[from, to)` that fit into `maxBytes`, but at least one, as
+ * views of one buffer. Stops before a corrupt entry. Throws FileFailed if the first entry is corrupt or unreadable.
  */
 export function readRun(file: OpenFile, index: WalIndex, from: number, to: number, maxBytes: number): Uint8Array[] {
   const start = index.offset(from) - RECORD_HEADER;
@@ -23,7 +22,7 @@ export function readRun(file: OpenFile, index: WalIndex, from: number, to: numbe
     const payload = index.offset(at) - start;
     const length = index.length(at);
     const end = payload + recordSize(length) - RECORD_HEADER;
-    // What was sound when it was written, or when the log was opened, need not be any more: others would get it as sound.
+    // A record may have been corrupted since the log was opened, and must not be replicated as valid.
     if (end > got || !holdsEntry(bytes, payload - RECORD_HEADER, end, at, index.term(at)!)) {
       if (at > from) break;
       throw new FileFailed("other", file.path, `entry ${at} of the cluster log is damaged in ${file.path}`);
@@ -48,7 +47,7 @@ function runLength(index: WalIndex, from: number, to: number, maxBytes: number):
   return next - from;
 }
 
-/** Where the record of an entry ends in its segment. */
+/** Returns the offset at which an entry's record ends. */
 function endOf(index: WalIndex, at: number): number {
   return index.offset(at) - RECORD_HEADER + recordSize(index.length(at));
 }

@@ -1,7 +1,7 @@
 /**
- * Reads a log's segments back. Zeros behind the last record are room for more. A record that is not sound is a torn tail,
- * and cut, unless something after it proves that it was on the disk once: a later record or mark whose `synced` lies behind
- * it, or a later segment. Then the log is damaged: nothing is cut, and the caller must not vote with it.
+ * Recovers a log from its segments. Zeros after the last record are preallocated space. An invalid record is truncated
+ * as a torn write, unless a later segment or a later record's `synced` proves that it was durable. In that case the log
+ * is corrupt: nothing is truncated, and the node must not vote with it.
  */
 import type { Files } from "../../ports/files.ts";
 import { isBefore, type SyncWatermark } from "./sync_watermark.ts";
@@ -19,7 +19,7 @@ import {
 } from "./wal_format.ts";
 import { WalIndex } from "./wal_index.ts";
 
-/** Where the log can no longer be read, though it once was on the disk. */
+/** The position from which a log that was durable is unreadable. */
 export interface WalCorruption {
   readonly path: string;
   readonly offset: number;
@@ -30,19 +30,19 @@ export interface RecoveredSegment {
   readonly number: number;
   readonly path: string;
   readonly size: number;
-  /** Where the file ends; nothing but zeros is behind `size`. */
+  /** The file size. Only zeros follow `size`. */
   readonly end: number;
 }
 
 export interface RecoveredWal {
   readonly index: WalIndex;
-  /** Ascending; the last one is written on. */
+  /** In ascending order. The last one is active. */
   readonly segments: RecoveredSegment[];
-  /** The chain that the next record goes on from. */
+  /** The chain value that the next record continues. */
   readonly chain: number;
-  /** The highest commit index that a mark told. */
+  /** The highest commit index recorded in a mark. */
   readonly commit: number;
-  /** Bytes cut off as a torn tail. */
+  /** The size of the torn write that was truncated. */
   readonly torn: number;
   /** Whether the last segment says that the log has a sync watermark. */
   readonly hasWatermark: boolean;
@@ -51,12 +51,11 @@ export interface RecoveredWal {
 
 const NAME = /^(\d{8})\.wal$/;
 
-/** The path of segment `number`. */
 export function segmentPath(directory: string, number: number): string {
   return `${directory}/${String(number).padStart(8, "0")}.wal`;
 }
 
-/** Reads all segments of `directory`, cutting a torn tail off. */
+/** Reads all segments of `directory` and truncates a torn write. */
 export function recoverWal(files: Files, directory: string): RecoveredWal {
   return new Recovery(files, directory).run();
 }
@@ -79,9 +78,9 @@ class Recovery {
   #commit = 0;
   #torn = 0;
   #hasWatermark = false;
-  /** The first segments were removed: what is said about entries in them makes no sense until the newest base is read. */
+  /** The first segments were deleted, so gaps in the indexes are expected until the newest base record is read. */
   #pruned = false;
-  /** The newest base that a record told. */
+  /** The index of the newest base or restart record. */
   #told = 0;
   #damage: WalCorruption | undefined;
 
@@ -133,8 +132,8 @@ class Recovery {
   }
 
   /**
-   * A segment's header is synced before its first record: without one there is nothing to lose in the last segment, which
-   * is removed. What is written goes on behind the one before, whose end may be torn as well.
+   * Deletes the last segment if it has neither a valid header nor records, because a header is synced before the first
+   * record. Writing continues in the previous segment, whose end may be torn too.
    */
   #isUnfinished(number: number): boolean {
     const path = segmentPath(this.directory, number);
@@ -148,7 +147,7 @@ class Recovery {
     return true;
   }
 
-  /** Takes in sound records; returns the offset behind the last one. */
+  /** Indexes the valid records. Returns the offset after the last one. */
   #readRecords(path: string, number: number, bytes: Uint8Array): number {
     const record: WalRecord = { type: 0, index: 0, term: 0, synced: 0, start: 0, length: 0, chain: 0 };
     let at = SEGMENT_HEADER;
@@ -227,13 +226,13 @@ class Recovery {
   }
 }
 
-/** Whether there are only zeros from `start` on, or nothing. */
+/** Whether all bytes from `start` on are zero. */
 function isZero(bytes: Uint8Array, start: number): boolean {
   for (let at = start; at < bytes.length; at++) if (bytes[at] !== 0) return false;
   return true;
 }
 
-/** The offset of a sound record after `at` that says that `at` was durable when it was written. */
+/** Returns the offset of a valid later record which proves that the bytes at `at` were durable. */
 function provenDurable(bytes: Uint8Array, at: number): number | undefined {
   const record: WalRecord = { type: 0, index: 0, term: 0, synced: 0, start: 0, length: 0, chain: 0 };
   for (let next = at + 8; next < bytes.length; next += 8) {

@@ -1,7 +1,4 @@
-/**
- * The files that a log is made of, oldest first: the last one is written to, those that a snapshot made needless are
- * removed one by one.
- */
+/** The segment files of a log, oldest first. The last one is active, and obsolete ones are deleted one at a time. */
 import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER, type SegmentHeader } from "./wal_format.ts";
 import { type RecoveredSegment, segmentPath } from "./wal_recovery.ts";
@@ -9,25 +6,25 @@ import { type RecoveredSegment, segmentPath } from "./wal_recovery.ts";
 export interface Segment {
   readonly number: number;
   readonly file: OpenFile;
-  /** Bytes written, the header's among them. */
+  /** The bytes written, including the header. */
   size: number;
-  /** Where the file ends: zeros stand behind what is written. */
+  /** The file size, including preallocated zeros. */
   end: number;
 }
 
-/** So many zeros are written at once. */
+/** The unit of preallocation. */
 const FILLING = new Uint8Array(256 * 1024);
 
 export class WalSegments {
   readonly #files: Files;
   readonly #directory: string;
   readonly #kept: Segment[] = [];
-  /** No longer needed, oldest first; a later start would pass over them. */
+  /** The obsolete segments, oldest first. Recovery would skip their entries. */
   readonly #doomed: Segment[] = [];
-  /** Of the active segment, when it was last looked at. */
+  /** The size of the active segment at the last check. */
   #sizeBefore = 0;
 
-  /** Opens those that were found. Throws FileFailed. */
+  /** Opens the recovered segments. Throws FileFailed. */
   constructor(
     files: Files,
     directory: string,
@@ -40,7 +37,7 @@ export class WalSegments {
     }
   }
 
-  /** Where to write; `undefined` before the first. */
+  /** The segment to write to; `undefined` while there is none. */
   get active(): Segment | undefined {
     return this.#kept[this.#kept.length - 1];
   }
@@ -50,12 +47,12 @@ export class WalSegments {
     return [...this.#doomed, ...this.#kept].reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** The segment of this number, which must be kept. */
+  /** Returns the segment with this number, which must not be obsolete. */
   of(number: number): Segment {
     return this.#kept[number - this.#kept[0]!.number]!;
   }
 
-  /** Begins the next segment; its header is durable when it returns. Throws FileFailed; then nothing is left of it. */
+  /** Creates the next segment with a durable header. Throws FileFailed after removing the file. */
   begin(header: Omit<SegmentHeader, "number">): Segment {
     const number = (this.active?.number ?? 0) + 1;
     const path = segmentPath(this.#directory, number);
@@ -75,8 +72,8 @@ export class WalSegments {
   }
 
   /**
-   * Keeps zeros behind what the active segment holds: a sync is quicker where a file does not grow. To be called now and
-   * then. Who writes nothing needs none, and who writes much has used them up before they are worth it.
+   * Appends zeros to the active segment, because an fsync is faster if the file size does not change. Called
+   * periodically. An idle log needs no zeros, and a busy one would overwrite them before they pay off.
    */
   preallocate(): void {
     const { active } = this;
@@ -95,7 +92,7 @@ export class WalSegments {
     }
   }
 
-  /** Takes zeros behind `segment` away; answers whether there were any. Not durable before the next sync. */
+  /** Truncates the preallocated zeros, without an fsync. Returns whether there were any. */
   trimPreallocation(segment: Segment): boolean {
     if (segment.end === segment.size) return false;
     segment.file.truncate(segment.size);
@@ -103,12 +100,12 @@ export class WalSegments {
     return true;
   }
 
-  /** Those before `number` are not needed any more. */
+  /** Marks the segments before `number` as obsolete. */
   keepFrom(number: number): void {
     while (this.#kept[0]!.number < number) this.#doomed.push(this.#kept.shift()!);
   }
 
-  /** Removes one that is not needed; answers whether there are more. Removing takes milliseconds. */
+  /** Deletes one obsolete segment, which takes milliseconds. Returns whether more remain. */
   tidy(): boolean {
     const segment = this.#doomed.shift();
     if (segment === undefined) return false;
@@ -118,7 +115,7 @@ export class WalSegments {
     return this.#doomed.length > 0;
   }
 
-  /** Syncs nothing; idempotent. */
+  /** Idempotent. Does not sync. */
   close(): void {
     for (const segment of [...this.#doomed, ...this.#kept]) segment.file.close();
   }

@@ -1,6 +1,6 @@
 /**
- * Who is there: every node of a cluster answers a question on one subject. A start asks before it forms or joins
- * anything; a leader keeps asking, so that two clusters under one name find each other.
+ * Discovers the processes of a cluster, which all reply on one subject. A starting node surveys them before it founds
+ * or joins a cluster. A leader keeps surveying, so that two clusters with the same name detect each other.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -8,57 +8,57 @@ import { bool, bytes, type Message, message, string, uint64 } from "../../protoc
 import type { Millis } from "../../protocol/units.ts";
 import { crc32c, discoverySubject } from "../wire/mod.ts";
 
-/** What a node says of itself, in questions and answers alike. */
+/** A node's description of itself, sent in both requests and replies. */
 export const Presence = message({
   nodeId: string(1),
   incarnation: string(2),
   boot: string(3),
-  /** Empty while there is none. */
+  /** Empty while the cluster has none. */
   identity: string(4),
   term: uint64(5),
   leader: string(6),
-  /** Sorted initial list. */
+  /** The sorted founder list. */
   founders: string(7),
-  /** The members as this node knows them, sorted; only once `identity` is known. This list and others: `node_list.ts`. */
+  /** The sorted members, once `identity` is known. `node_list.ts` defines the format of the lists. */
   members: string(8),
-  /** Started with `-cluster_bootstrap` and still looking around. */
+  /** The node was started with `-cluster_bootstrap` and is still surveying. */
   bootstrapping: bool(9),
-  /** Milliseconds since its start: of two processes with one name, the younger one gives way. */
+  /** The milliseconds since the process started. Of two processes with the same id, the younger one exits. */
   age: uint64(10),
   lastIndex: uint64(11),
-  /** Not a member, and waiting to be added. */
+  /** The node is not a member and waits to be added. */
   waiting: bool(12),
   lastTerm: uint64(13),
-  /** Its log may lack what it had acknowledged: it does not vote. */
+  /** The node does not vote, because its log may lack acknowledged entries. */
   distrusted: bool(14),
-  /** What its state hashes to, as of two entries; zeros from releases that do not count it. */
+  /** The state digests at two indexes; zeros from releases without digests. */
   roundIndex: uint64(15),
   roundDigest: uint64(16),
   index: uint64(17),
   digest: uint64(18),
-  /** Of a leader: the member whose state went its own way and that has to stop. */
+  /** From a leader: the member whose state has diverged and that must stop. */
   toStop: string(19),
-  /** How its digests are counted. */
+  /** The digest scheme. */
   scheme: uint64(21),
-  /** Its wall clock, Unix milliseconds. */
+  /** The wall clock in Unix milliseconds. */
   wall: uint64(20),
-  /** Whether it has a state to take over from another make of servers (1), or knows that this is done (2). */
+  /** 1 if the node has a Go server's state to import, 2 if it knows that the import is done. */
   inheritance: uint64(22),
-  /** How far the log goes that it was left, and the members that this one names, sorted. */
+  /** The end of the Go server's log, followed by that log's sorted members. */
   formerIndex: uint64(23),
   formerTerm: uint64(24),
   formerMembers: string(25),
-  /** How many its store holds; only while it knows no leader. */
+  /** The number of stored messages; reported only while the node knows no leader. */
   messages: uint64(26),
-  /** The names of those of `members` that vote. */
+  /** The ids of the voters among `members`. */
   voters: string(27),
-  /** Where its status page is; empty where it has none, or does not know how others reach it. */
+  /** The status page URL; empty if there is none or its public address is unknown. */
   statusPage: string(28),
-  /** How to reach it directly; empty from nodes that have no such links. */
+  /** The link offer; empty from nodes without direct links. */
   link: bytes(29),
-  /** What it finds wrong; of a leader: in the whole cluster. Empty: nothing, or from releases that do not tell. */
+  /** The node's health problems, or the whole cluster's if it leads. Empty from releases that do not report them. */
   findings: string(30),
-  /** Which operations it knows: `OPERATIONS_VERSION`; 0 from releases that do not say so. */
+  /** The node's `OPERATIONS_VERSION`; 0 from releases that do not report it. */
   operations: uint64(31),
 });
 export type Presence = Message<typeof Presence>;
@@ -71,10 +71,13 @@ export class Discovery {
   readonly #heard: (other: Presence, isAnswer: boolean) => void;
   readonly #subscription: BusSubscription;
   #asked = 0;
-  /** This process's boot id, once it was needed. */
+  /** This process's boot id, cached on first use. */
   #boot: string | undefined;
 
-  /** Answers questions from now on; `heard` is told of every process that asks, or answers a question just asked. */
+  /**
+   * Starts to reply to surveys. `heard` receives the presence of every process that asks, or replies to a current
+   * survey.
+   */
   constructor(
     bus: MessageBus,
     clock: Clock,
@@ -90,7 +93,7 @@ export class Discovery {
     this.#subscription = bus.subscribe(this.#subject, (inbound) => this.#answer(inbound));
   }
 
-  /** Asks all processes, every `interval` for `duration`, and answers with the last word of each, by boot id. */
+  /** Asks all processes every `interval` for `duration`. Returns the last reply of each, by boot id. */
   async survey(
     duration: Millis,
     enough: (found: ReadonlyMap<string, Presence>) => boolean = () => false,
@@ -125,22 +128,22 @@ export class Discovery {
     return found;
   }
 
-  /** Whether the process with this boot id answers when it is asked now. */
+  /** Whether the process with this boot id replies to a survey now. */
   async answers(boot: string): Promise<boolean> {
     return (await this.survey(ANSWER_TIMEOUT, (so) => so.has(boot))).has(boot);
   }
 
-  /** What this process says of itself. */
+  /** This process's presence. */
   get self(): Presence {
     return this.#self();
   }
 
-  /** Asks all processes once; answers go to `inbox`. */
+  /** Asks all processes once. The replies go to `inbox`. */
   ask(inbox: string): void {
     this.#bus.publishRequest(bytesOf(this.#subject), bytesOf(inbox), withChecksum(this.#self()));
   }
 
-  /** Tells all processes what this one is, and asks nothing. */
+  /** Announces this process's presence without asking for replies. */
   tell(): void {
     this.#bus.publish(bytesOf(this.#subject), withChecksum(this.#self()));
   }
@@ -165,7 +168,7 @@ export class Discovery {
     this.#heard(other, false);
   }
 
-  /** `undefined` for what is no presence, and for this process's own. */
+  /** Returns `undefined` for a malformed presence and for this process's own. */
   #decode(inbound: Inbound): Presence | undefined {
     const { buffer, payloadStart, payloadEnd } = inbound;
     const start = payloadStart + CHECKSUM_BYTES;
@@ -180,9 +183,9 @@ export class Discovery {
 }
 
 const encoder = new TextEncoder();
-/** Somebody who is there answers within this time. */
+/** A live process replies within this time. */
 const ANSWER_TIMEOUT: Millis = 200;
-/** Bytes of the CRC-32C that goes before a presence: a damaged one must not be taken for another cluster's. */
+/** A CRC-32C precedes each presence, so that a corrupt one is not taken for another cluster's. */
 const CHECKSUM_BYTES = 4;
 
 function withChecksum(presence: Presence): Uint8Array {
@@ -201,12 +204,12 @@ function bytesOf(subject: string): Uint8Array {
   return encoder.encode(subject);
 }
 
-/** Whether identity `a` is younger than `b`: identities begin with the time they were drawn at. */
+/** Whether identity `a` is younger than `b`. An identity begins with its creation time. */
 export function younger(a: string, b: string): boolean {
   return a > b;
 }
 
-/** 32 hexadecimal digits: 48 bits of Unix milliseconds and 80 bits of chance. */
+/** Returns 32 hexadecimal digits: 48 bits of Unix milliseconds and 80 random bits. */
 export function drawIdentity(wallMillis: number, fill: (bytes: Uint8Array) => void): string {
   const random = new Uint8Array(10);
   fill(random);

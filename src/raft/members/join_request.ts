@@ -1,4 +1,4 @@
-/** The request to become a member, and its answer; and the node that asks until it is taken in. */
+/** The join request and its reply, and the loop that repeats the request until the node is accepted. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -6,7 +6,7 @@ import { int32, type Message, message, string, uint64 } from "../../protocol/sch
 import type { Millis } from "../../protocol/units.ts";
 import { crc32c, joinSubject } from "../wire/mod.ts";
 
-/** Fields 1 and 2 are what a Go node sends; it leaves the rest out and is told that it cannot join. */
+/** A Go node sends only fields 1 and 2, and is told that it cannot join. */
 export const JoinRequest = message({
   nodeId: string(1),
   address: string(2),
@@ -14,33 +14,33 @@ export const JoinRequest = message({
   incarnation: string(4),
   boot: string(5),
   identity: string(6),
-  /** CRC-32C of the request with 0 here; 0 from a Go node. */
+  /** The CRC-32C of the request with this field set to 0. A Go node sends 0. */
   sum: uint64(7),
 });
 export type JoinRequest = Message<typeof JoinRequest>;
 
-/** Field 1 as in the reference: empty is success. Code `refused`: for good; `retry`: for now. */
+/** Field 1 is the Go server's, and is empty on success. The code `refused` is permanent and `retry` is temporary. */
 export const JoinReply = message({ error: string(1), code: string(2), identity: string(3) });
 export type JoinReply = Message<typeof JoinReply>;
 
 export const JOIN_VERSION = 1;
 const ANSWER_TIMEOUT: Millis = 1000;
-/** Between two requests; the pause doubles. */
+/** The first pause between two requests. It doubles after each. */
 const FIRST_PAUSE: Millis = 50;
 const LONGEST_PAUSE: Millis = 1000;
-/** A node that is not taken in says so this often. */
+/** A node that has not been accepted logs a warning this often. */
 const WARNING_INTERVAL: Millis = 10_000;
 
-/** Who wants to join. */
+/** The node that wants to join. */
 export interface Applicant {
   readonly nodeId: string;
   readonly incarnation: string;
   readonly boot: string;
-  /** Of the cluster that it knows itself to be of; empty: of none. */
+  /** The identity of the cluster that the node belongs to, or empty. */
   readonly identity: string;
 }
 
-/** Asks once; `undefined` when no leader answers. */
+/** Sends one request. Returns `undefined` if no leader replies. */
 export async function requestMembership(
   bus: MessageBus,
   clusterId: string,
@@ -65,7 +65,9 @@ export interface JoinDependencies {
   readonly clusterId: string;
 }
 
-/** Asks until a leader has taken the node in, `enough` says so, or it is refused for good: the answer is the reason then. */
+/**
+ * Repeats the request until the node is accepted or `enough` returns true. Returns the reason of a permanent refusal.
+ */
 export async function joinCluster(
   { bus, clock, log, clusterId }: JoinDependencies,
   applicant: () => Applicant,
@@ -87,7 +89,7 @@ export async function joinCluster(
   return undefined;
 }
 
-/** What {@link JoinRequest} has to have as its sum: a request that was damaged on the way must not name another node. */
+/** Returns the checksum of a {@link JoinRequest}, which keeps a corrupt request from naming another node. */
 export function sumOf(request: JoinRequest): number {
   return crc32c(JoinRequest.encode({ ...request, sum: 0 }));
 }

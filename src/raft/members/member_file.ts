@@ -1,63 +1,62 @@
 /**
- * Who this node is in its cluster, kept beside the log as a small text that operators can read: written whole under
- * another name, synced, and renamed. It exists before anything else does, so that a join or a first start that was
- * interrupted goes on where it stopped.
+ * The member record: this node's identity in its cluster, as a small readable file that is replaced atomically. It is
+ * created before any other file, so that an interrupted join or first start can resume.
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
 import { replaceFile } from "../../ports/whole_file.ts";
 import { crc32c } from "../wire/mod.ts";
 
 /**
- * What this node remembers of itself. The fields from `removedAt` on are facts of their own, not the phases of one life: a
- * node that was removed may distrust its log and doubt its store, and a snapshot may arrive while it does.
+ * The fields from `removedAt` on are independent flags, not phases. For example, a removed node may distrust its log
+ * and have an unverified store while a snapshot arrives.
  */
 export interface MemberRecord {
   readonly clusterId: string;
   readonly nodeId: string;
-  /** Drawn when this directory was made: a node that lost it is not the member it was. */
+  /** Drawn when the directory was created. A node that has lost it is no longer the same member. */
   readonly incarnation: string;
-  /** 32 hexadecimal digits; empty while the cluster has none that this node knows. */
+  /** 32 hexadecimal digits; empty until this node knows the cluster's identity. */
   readonly identity: string;
-  /** The first voters, this node among them; empty for a node that joins. */
+  /** The initial voters, including this node. Empty for a node that joins. */
   readonly founders: readonly string[];
-  /** The membership entry that took this node out; 0: none did. */
+  /** The index of the entry that removed this node, or 0. */
   readonly removedAt: number;
-  /** The machine's boot at the last start, when the log is not synced; else empty. */
+  /** The machine's boot id at the last start if `sync` is off, otherwise empty. */
   readonly machineBoot: string;
-  /** Whether the last stop was orderly. */
+  /** Whether the last shutdown was clean. */
   readonly stopped: boolean;
-  /** The log may lack what this node had acknowledged, and no leader has brought it in step since: it does not vote. */
+  /** The log may lack acknowledged entries and no leader has repaired it yet, so this node does not vote. */
   readonly distrusted: boolean;
   /** Meaningful while `distrusted`: the lost entries were fsynced, so absent members are awaited without a timeout. */
   readonly lostSynced?: true | undefined;
   /**
-   * `due`: this node's state went its own way, and the next start begins anew. `begun`: it has, and what the store
-   * holds is to be emptied. Absent otherwise.
+   * `due`: the state has diverged, and the next start discards it. `begun`: the Raft state is discarded, and the store
+   * still has to be emptied.
    */
   readonly renewal?: "due" | "begun" | undefined;
   /**
-   * The store may hold what does not belong to this log: the log is new and the store is not, or a snapshot's installation
-   * was cut short. What the store holds is compared with other nodes' before it is kept.
+   * The store is unverified: the log is newer than the store, or the installation of a snapshot was interrupted. Its
+   * messages are kept only if other nodes hold the same.
    */
   readonly doubtful: boolean;
-  /** This record is a new incarnation's: log, vote and snapshots beside it are the former one's and have to be set aside. */
+  /** This record belongs to a new incarnation, and the old log, vote and snapshots still have to be quarantined. */
   readonly settingAside: boolean;
-  /** Identities that the cluster had before its membership was forced: a store that knows one of them belongs here. */
+  /** The cluster's identities before its membership was forced. A store with one of them belongs to this cluster. */
   readonly former: readonly string[];
-  /** The membership is being forced; interrupted, that has to be done again before this node may start. */
+  /** The membership is being forced. After an interruption, that must be repeated before the node can start. */
   readonly forcing: boolean;
   /**
-   * What a server of another make left here is to be taken over (`open`); has been, and its files are to be set aside
-   * (`ended`); or all of that is done (`settled`). Absent where there was none.
+   * A Go server's state is still to be imported (`open`), is imported but its files are not yet archived (`ended`), or
+   * both are done (`settled`). Absent if there was none.
    */
   readonly inheritance?: "open" | "ended" | "settled" | undefined;
 }
 
 const FORMAT = 1;
-/** What records of earlier builds lack. */
+/** Defaults for the fields that records of earlier releases lack. */
 const LATER_FIELDS = { doubtful: false, settingAside: false, former: [], forcing: false } as const;
 
-/** The record of a node that has no past. */
+/** Returns the record of a node without state. */
 export function newMember(clusterId: string, nodeId: string, incarnation: string): MemberRecord {
   return {
     clusterId,
@@ -73,7 +72,7 @@ export function newMember(clusterId: string, nodeId: string, incarnation: string
   };
 }
 
-/** Reads the record; `undefined` when there is none. Throws FileFailed naming what is wrong. */
+/** Returns the record, or `undefined` if there is none. Throws FileFailed if it is corrupt. */
 export function readMember(files: Files, path: string): MemberRecord | undefined {
   if (!files.exists(path)) return undefined;
   const file = files.open(path, { mode: "read" });
@@ -96,7 +95,7 @@ export function readMember(files: Files, path: string): MemberRecord | undefined
   return { ...LATER_FIELDS, ...record };
 }
 
-/** Writes the record durably. Throws FileFailed; the old one is then still there. */
+/** Writes the record durably. Throws FileFailed, after which the old record is intact. */
 export function writeMember(files: Files, path: string, record: MemberRecord): void {
   const body = JSON.stringify({ format: FORMAT, ...record }, undefined, 2) + "\n";
   const bytes = new TextEncoder().encode(body);

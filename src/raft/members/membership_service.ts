@@ -1,4 +1,4 @@
-/** Answers requests to join, and the operator's requests to add and remove nodes. Only the leader does. */
+/** On the leader, handles join requests and the operator's requests to add and remove nodes. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MemberChange } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -18,21 +18,20 @@ export interface MembershipServiceDependencies {
   readonly nodeId: string;
   readonly boot: string;
   readonly allowAddRemoveNode: boolean;
-  /** Asks the core for a change; only while this node leads. */
+  /** Requests a change from the core. Called only while this node leads. */
   change(change: MembershipChange): ChangeResult;
   status(): ReturnType<Raft["status"]>;
-  /** Whether this node leads. */
   leads(): boolean;
-  /** The incarnation under which a node that is no member was heard lately. */
+  /** Returns the incarnation with which a non-member was recently seen. */
   contacted(nodeId: string): string | undefined;
   stopped(): boolean;
 }
 
-/** What passes: a new leader, for one, has not heard yet who is alive. */
+/** The temporary refusals. A new leader, for example, does not know yet which members are alive. */
 const PASSING_REASONS = new Set(["change pending", "term not committed", "transferring", "quorum at risk"]);
-/** How long a change may wait for what passes, and then as long again for a majority. */
+/** A change waits this long for temporary refusals to end, and as long again for its commit. */
 const CHANGE_TIMEOUT: Millis = 2000;
-/** A member that was not heard for so long may be replaced by one of the same name that waits. */
+/** A member that has been silent for this long may be replaced by a waiting node with the same id. */
 const SILENCE_TICKS = 200;
 
 export class MembershipService {
@@ -45,9 +44,7 @@ export class MembershipService {
     this.#subscriptions = [parts.bus.subscribe(joinSubject(parts.clusterId), (inbound) => this.#join(inbound))];
   }
 
-  /**
-   * Opens or closes the operator's requests: a node that does not lead does not listen, so that asking there fails at once.
-   */
+  /** Only the leader subscribes to the operator's requests, so that they fail at once if there is no leader. */
   serve(leading: boolean): void {
     const { operators, clusterId, allowAddRemoveNode } = this.#parts;
     if (!allowAddRemoveNode || leading === this.#operators.length > 0) return;
@@ -74,9 +71,9 @@ export class MembershipService {
     } catch {
       return;
     }
-    // This node asked before it came to lead.
+    // This node sent the request before it became leader.
     if (request.boot === this.#parts.boot) return;
-    // Damaged on the way: it asks again.
+    // The request was corrupted in transit; the node will repeat it.
     if ((request.version !== 0 || request.sum !== 0) && request.sum !== sumOf(request)) return;
     void this.#takeIn(request, reply);
   }
@@ -115,7 +112,7 @@ export class MembershipService {
     });
   }
 
-  /** What an operator wants; answers why it was not done. */
+  /** Executes an operator's request. Returns the reason for a refusal. */
   async order(what: MemberChange, id: string, force: boolean): Promise<string | undefined> {
     const error = await this.#serveOperator(what, id, force);
     if (error !== undefined) this.#parts.log.error(`Error ${what} node ${JSON.stringify(id)}: ${error}`);
@@ -131,7 +128,7 @@ export class MembershipService {
     }
     if (!isNodeId(id)) return Promise.resolve("invalid node ID");
     const incarnation = this.#parts.contacted(id);
-    // The member may be gone, and another incarnation of it wait: then that is the one that is meant.
+    // If the member is silent and another incarnation is waiting, the operator means that one.
     const isSilent = peers.some((peer) => peer.id === id && peer.silentTicks > SILENCE_TICKS);
     const another = incarnation !== undefined && incarnation !== member?.incarnation;
     if (member !== undefined && !(isSilent && another)) return Promise.resolve(undefined);
@@ -141,14 +138,14 @@ export class MembershipService {
     return this.#change({ kind: "add", id, incarnation: incarnation ?? "" });
   }
 
-  /** Answers when the change is committed (`undefined`) or with why it is not. */
+  /** Resolves with `undefined` when the change is committed, or with the reason why it is not. */
   async #change(change: MembershipChange): Promise<string | undefined> {
     const { clock } = this.#parts;
     const end = clock.now() + CHANGE_TIMEOUT;
     for (;;) {
       const result = this.#parts.change(change);
       if (result.kind === "unchanged") {
-        // What was asked for twice may be on its way still.
+        // A repeated request may find its change appended but not yet committed.
         const { membership, hardState } = this.#parts.status();
         return await this.#committed(membership.index, hardState.term, end + CHANGE_TIMEOUT);
       }

@@ -1,7 +1,6 @@
 /**
- * Which nodes belong together: who is there, joining and leaving, this node's own record.
- * Knows node ids, incarnations and the identity of the cluster.
- * Must not know: logs, terms, or what is replicated.
+ * Cluster membership: discovery, joining, removal, and this node's member record. This folder deals with node ids,
+ * incarnations and the cluster identity. It does not depend on logs, terms or replicated data.
  */
 export { Discovery, drawIdentity, Presence, younger } from "./discovery.ts";
 export { type Applicant, joinCluster, requestMembership } from "./join_request.ts";

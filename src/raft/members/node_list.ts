@@ -1,9 +1,6 @@
-/**
- * Lists of nodes in one text, as nodes tell them to each other. A node ID may hold anything: what would end it there is written
- * as `%` and two hexadecimal digits.
- */
+/** Encodes lists of nodes as text. A node id may contain any character, so separators are percent-encoded. */
 
-/** One member: a node's name and its incarnation. */
+/** Encodes one member's id and incarnation. */
 export function memberText(id: string, incarnation: string): string {
   return `${escaped(id)}=${incarnation}`;
 }
@@ -16,7 +13,7 @@ export function listedIds(text: string): string[] {
   return text === "" ? [] : text.split(",").map((id) => id.replace(/%([0-9A-F]{2})/g, (_, digits) => charOf(digits)));
 }
 
-/** Which incarnation a list of members has under `id`; `undefined` when it is none of them. */
+/** Returns the incarnation that a member list has for `id`, or `undefined`. */
 export function listedIncarnation(members: string, id: string): string | undefined {
   const start = `${escaped(id)}=`;
   return members.split(",").find((member) => member.startsWith(start))?.slice(start.length);

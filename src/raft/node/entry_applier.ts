@@ -1,4 +1,4 @@
-/** Hands committed entries to the replica, one after the other, and answers those who proposed them. */
+/** Applies committed entries to the replica in order, and resolves their proposals. */
 import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
@@ -13,37 +13,37 @@ import { decodeReplies } from "./reply_records.ts";
 import { ROUND_ENTRIES } from "./state_digests.ts";
 
 export interface ApplierEvents {
-  /** Everything up to this entry is applied: `count` more entries, which hold `bytes`. */
+  /** The entries up to this one are applied. `count` and `bytes` describe those since the last call. */
   applied(entry: Entry, count: number, bytes: number): void;
   /** Reports the outcomes of an entry's operations, before their proposer gets them. */
   decided?(entry: Entry, operations: readonly Operation[], outcomes: readonly Outcome[]): void;
   /** Reports an entry that lists answered requests. */
   replied?(entry: Entry, keys: readonly RequestKey[]): void;
-  /** The store is about to remove what this entry deletes: no node can fetch it from here any more. */
+  /** The entry at `index` is about to delete a channel, which other nodes then cannot fetch from this one. */
   deleting(index: number): void;
-  /** The state of a predecessor's cluster is this one's from here on. Answers `false` when this server stops first. */
+  /** Applies the imported state of a Go cluster. Returns false if this server stops first. */
   inherit(payload: Uint8Array): Promise<boolean>;
-  /** The store takes nothing now, for this reason; `undefined`: it does again. */
+  /** The store is full for this reason, or has space again if the reason is `undefined`. */
   full(reason: StoreFailed | undefined): void;
-  /** An entry cannot be applied: this node's state cannot be trusted any more. */
+  /** An entry cannot be applied, so this node's state can no longer be trusted. */
   failed(error: unknown): void;
 }
 
-/** An entry and the operations in it. */
+/** An entry and its decoded operations. */
 interface Applied {
   readonly entry: Entry;
   readonly operations: readonly Operation[];
 }
 
 const RETRY_INTERVAL: Millis = 500;
-/** So much is applied with one flush of the store at most. */
+/** Limits what is applied with one flush of the store. */
 const RUN_ENTRIES = 256;
 const RUN_BYTES = 1024 * 1024;
-/** Entries that no client waits for are applied after so long at the latest, or when so much has come together. */
+/** A follower applies entries after this delay, or sooner once `MAX_BATCH_BYTES` have accumulated. */
 const MAX_BATCH_DELAY: Millis = 50;
 const MAX_BATCH_BYTES = 256 * 1024;
 
-/** What operators are told meanwhile. */
+/** Returns the log line for a full store. */
 export function fullStoreText(reason: StoreFailed): string {
   return `the store takes nothing now; it is tried again until it does: ${reason.message}`;
 }
@@ -55,12 +55,12 @@ export class EntryApplier {
   readonly #events: ApplierEvents;
   #queue: Entry[] = [];
   #next = 0;
-  /** There was no room for all of it: it is tried again as it was, for part of it may be done. */
+  /** The run that found the store full. It is retried unchanged, because part of it may have been applied. */
   #unfinished: readonly Applied[] | undefined;
-  /** Set while entries are gathered; and what they hold. */
+  /** Cancels the timer that ends the current batch. */
   #gathering: Cancel | undefined;
   #batchedBytes = 0;
-  /** The store took nothing at the last try. */
+  /** Whether the store was full at the last attempt. */
   #isFull = false;
   #running = false;
   #held = true;
@@ -86,12 +86,12 @@ export class EntryApplier {
     this.membership = membership;
   }
 
-  /** The last entry that was applied, while the state is as of that one: nothing is being applied, and nothing holds. */
+  /** The applied index while the applier is idle and not held, so that the state is exactly at that index. */
   get idleAt(): number | undefined {
     return this.#running || this.#held || this.#stopped ? undefined : this.#applied;
   }
 
-  /** The last entry that was applied; the state may be ahead. */
+  /** The applied index. The state may already include part of later entries. */
   get applied(): number {
     return this.#applied;
   }
@@ -101,7 +101,7 @@ export class EntryApplier {
     this.hurry();
   }
 
-  /** As {@link push}, for a node that does not lead: what clients did may wait for more of its kind. */
+  /** As {@link push}, on a follower. No client waits for it, so entries are applied in batches. */
   gather(entries: readonly Entry[]): void {
     for (const entry of entries) {
       this.#queue.push(entry);
@@ -113,7 +113,7 @@ export class EntryApplier {
     this.#gathering ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => this.hurry());
   }
 
-  /** Applies what was gathered: a client or a reader may wait for it from now on. */
+  /** Applies the batched entries now, because a client or a read may be waiting. */
   hurry(): void {
     this.#gathering?.();
     this.#gathering = undefined;
@@ -121,7 +121,7 @@ export class EntryApplier {
     if (this.#next < this.#queue.length) this.#run();
   }
 
-  /** Applies nothing more until {@link release}; answers when nothing is being applied. */
+  /** Pauses the applier until {@link release}. Resolves when no entry is being applied. */
   hold(): Promise<void> {
     this.#held = true;
     return this.#running ? new Promise((resolve) => this.#idle.push(resolve)) : Promise.resolve();
@@ -132,7 +132,7 @@ export class EntryApplier {
     this.#run();
   }
 
-  /** While held: the state is a snapshot's now, which covers what was waiting up to there. */
+  /** A snapshot has replaced the state while the applier was held. Drops the queued entries that it covers. */
   replaced({ index, membership }: SnapshotMark): void {
     this.membership = membership;
     this.#unfinished = undefined;
@@ -144,7 +144,7 @@ export class EntryApplier {
     this.#advanceApplied(index);
   }
 
-  /** Answers when everything up to `index` is applied, or nothing is applied any more. */
+  /** Resolves when the entries up to `index` are applied or the applier has stopped. */
   reached(index: number): Promise<void> {
     this.hurry();
     if (this.#applied >= index || this.#stopped) return Promise.resolve();
@@ -165,7 +165,7 @@ export class EntryApplier {
     void this.#loop();
   }
 
-  /** Leaves the synchronous path only where the replica takes its time. */
+  /** Stays synchronous unless the replica returns a promise. */
   async #loop(): Promise<void> {
     try {
       while (this.#next < this.#queue.length && !this.#held && !this.#stopped) {
@@ -208,7 +208,7 @@ export class EntryApplier {
     for (const { index, resolve } of waiting) if (index <= applied) resolve();
   }
 
-  /** The next entry, or several that hold nothing but messages: these are stored with one flush. */
+  /** Returns the next entry, or several that hold only publishes and can share one flush. */
   #nextRun(): Applied[] {
     const run: Applied[] = [];
     let bytes = 0;
@@ -221,13 +221,13 @@ export class EntryApplier {
       if (run.length > 0 && !onlyMessages) break;
       run.push({ entry, operations });
       bytes += entryBytes(entry);
-      // Nodes compare their states there.
+      // Nodes compare their digests at these indexes.
       if (!onlyMessages || entry.index % ROUND_ENTRIES === 0) break;
     }
     return run;
   }
 
-  /** A promise when it takes time; it answers whether the run is done, or has to be tried again. */
+  /** Returns a promise if the run is asynchronous. It resolves to false if the run has to be retried. */
   #apply(run: readonly Applied[]): Promise<boolean> | undefined {
     const { entry } = run[0]!;
     switch (entry.kind) {
@@ -290,7 +290,7 @@ export class EntryApplier {
     }
   }
 
-  /** What the store had no room for took no effect, and is applied when there is room again. */
+  /** Operations that found the store full had no effect, and are retried until there is space. */
   async #waitForSpace(error: unknown): Promise<boolean> {
     if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
     if (!this.#isFull) this.#events.full(error);

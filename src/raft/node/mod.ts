@@ -1,7 +1,6 @@
 /**
- * One running node: the loop around the core, what is agreed on its way to the replica, snapshots taken and installed.
- * Knows entries as bytes, the replica's port, and the digests of its state.
- * Must not know: how a node starts, joins or is watched, or what operations mean.
+ * One running node: the loop around the core, the application of committed entries, and snapshots. It treats entries as
+ * bytes and uses the replica through its port. It does not depend on how a node starts, joins or is monitored.
  */
 export { EntryApplier, fullStoreText } from "./entry_applier.ts";
 export { leadershipLost, PendingCommit, Proposals } from "./proposals.ts";

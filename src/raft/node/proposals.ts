@@ -1,12 +1,10 @@
-/** What this node proposed and waits for: who asked, by the index where it stands in the log. */
+/** Tracks this node's pending proposals by log index. */
 import { NotAgreed } from "../../ports/journal.ts";
 import { Text } from "../../protocol/errors.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 
-/**
- * The outcome of a request is unknown: this node does not lead any more, and the next leader may still have it agreed upon.
- */
+/** The outcome is unknown: this node has lost its leadership, and the next leader may still commit the entry. */
 export function leadershipLost(): NotAgreed {
   return new NotAgreed("unknown", Text.leadershipLost);
 }
@@ -17,7 +15,7 @@ interface Waiting {
   readonly answer: PendingCommit;
 }
 
-/** Collects the outcomes of the entries that one commit became. */
+/** Collects the outcomes of the entries that one commit was split into. */
 export class PendingCommit {
   readonly promise: Promise<readonly Outcome[]>;
   #resolve: (outcomes: readonly Outcome[]) => void = () => {};
@@ -45,7 +43,7 @@ export class PendingCommit {
 
 export class Proposals {
   readonly #operations = new Map<number, Waiting>();
-  /** Index and term of this node's own reports: it knows what they say. */
+  /** The terms of this node's own delivery reports, by index. It does not apply them again. */
   readonly #reports = new Map<number, number>();
 
   add(index: number, term: number, operations: readonly Operation[], answer: PendingCommit): void {
@@ -56,16 +54,13 @@ export class Proposals {
     this.#reports.set(index, term);
   }
 
-  /** The operations of an entry that this node proposed in this life; `undefined` for others'. */
+  /** Returns the operations of a pending proposal, which need no decoding, or `undefined`. */
   operations(index: number, term: number): readonly Operation[] | undefined {
     const waiting = this.#operations.get(index);
     return waiting?.term === term ? waiting.operations : undefined;
   }
 
-  /**
-   * The entry at `index` of `term` was applied: answers the request that waits for it, also if another entry took its
-   * place.
-   */
+  /** Resolves the proposal at `index`, or rejects it if an entry of another term has replaced it. */
   applied(index: number, term: number, outcomes: readonly Outcome[]): void {
     const waiting = this.#operations.get(index);
     if (waiting === undefined) return;
@@ -74,21 +69,21 @@ export class Proposals {
     else waiting.answer.failed(leadershipLost());
   }
 
-  /** A snapshot came in place of the entry: it is agreed upon, but its outcome on this node is unknown. */
+  /** A snapshot covers the entry, so it is committed but its outcome is unknown here. */
   replaced(index: number, term: number): void {
     this.isOwnReport(index, term);
     this.#operations.get(index)?.answer.failed(leadershipLost());
     this.#operations.delete(index);
   }
 
-  /** Whether the report at `index` is this node's own; asked once. */
+  /** Whether the report at `index` is this node's own. It can be asked only once. */
   isOwnReport(index: number, term: number): boolean {
     const mine = this.#reports.get(index) === term;
     this.#reports.delete(index);
     return mine;
   }
 
-  /** Nobody knows what becomes of what is still waiting. Own reports stay known: they may come back as committed. */
+  /** Rejects all pending proposals. Own reports stay known, because they may still be committed. */
   abandon(error: NotAgreed): void {
     const waiting = [...this.#operations.values()];
     this.#operations.clear();

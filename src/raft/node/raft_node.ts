@@ -1,6 +1,5 @@
 /**
- * The loop around the core: inputs go in as they come; once a turn, what the core owes is written, sent and applied.
- * Knows no operations: entries are bytes here.
+ * Drives the core. Inputs are stepped as they arrive; once per turn, the core's output is written, sent and applied.
  */
 import { AtTurnEnd, type Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -33,26 +32,26 @@ import { type Activity, Ticker } from "./ticker.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
-/** So many heartbeats go out in the time after which a follower misses its leader: the interval follows from the option. */
+/** The heartbeat interval is the heartbeat timeout divided by this number. */
 const HEARTBEATS_PER_TIMEOUT = 10;
-/** Ticks that followers whom no majority needs wait for entries, at most. */
+/** The longest delay, in ticks, for followers outside the fastest quorum. */
 const APPEND_DELAY = 3;
-/** A leader hands over after so many syncs in a row that take longer than its lease. */
+/** A leader transfers its leadership after this many consecutive fsyncs that exceed its lease. */
 const SLOW_SYNC_LIMIT = 3;
-/** So long after one turn the next one need not wait for the end of the process's turn. */
+/** If the last turn is at least this old, the next one need not wait for the end of the event loop's turn. */
 const TURN_INTERVAL: Millis = 0.5;
-/** Every so many ticks a file of the log that is no longer needed is removed: not all at once. */
+/** One obsolete segment is deleted every so many ticks. */
 const CLEANUP_TICKS = 5;
-/** After so many ticks with nothing to do, some ten seconds, no entries are kept in memory. */
+/** After this many idle ticks, about ten seconds, the entry caches are released. */
 const RESTING_TICKS = 100;
 
-/** Messages after which an election may come. */
+/** The messages that may precede an election. */
 const ELECTION_MESSAGES: ReadonlySet<Message["kind"]> = new Set(["pre-vote", "vote", "goodbye", "timeout now"]);
 
 export interface NodeEvents {
-  /** Role, term or leader changed. Before anything that follows from it. */
+  /** The role, term or leader has changed. Raised before any consequence of the change. */
   role(change: RoleChange): void;
-  /** After each turn: whether this node leads and has applied its term's first entry. */
+  /** Raised after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void;
   membership(membership: MembershipAt): void;
   identity(identity: string): void;
@@ -87,21 +86,21 @@ export class RaftNode {
   #turnedAt: Millis = -Infinity;
   #stopped = false;
   readonly #ticker: Ticker;
-  /** The newest commit index known; noted in the log now and then, so that a start knows how much must be there. */
+  /** The commit index. It is recorded in the log periodically, so that recovery knows which entries must exist. */
   #commit = 0;
-  /** What {@link #commit} was at the last tick. */
+  /** The commit index at the last tick. */
   #commitAtTick = 0;
   #lastTicket: Ticket = 0;
-  /** To be told once what was written up to a ticket is durable. */
+  /** The identity to report once the write `after` is durable. */
   #identity: { readonly identity: string; readonly after: Ticket } | undefined;
   #tickCount = 0;
-  /** In a row without anything to do. */
+  /** Consecutive idle ticks. */
   #restingTicks = 0;
-  /** Syncs in a row that took longer than a lease. */
+  /** Consecutive fsyncs that exceeded the lease. */
   #slowSyncs = 0;
   #disks = { log: "ok" as DiskState, store: "ok" as DiskState };
   readonly #reads = new Map<number, (index: number | undefined) => void>();
-  /** When the leader was last heard. */
+  /** The time of the leader's last message. */
   leaderContactAt: Millis;
 
   constructor(parts: NodeDependencies) {
@@ -141,14 +140,14 @@ export class RaftNode {
     });
   }
 
-  /** Begins to live; committed entries go to `applying`. */
+  /** Starts the node. Committed entries go to `applier`. */
   start(applier: EntryApplier): void {
     this.#applier = applier;
     this.#ticker.start();
     this.schedule();
   }
 
-  /** A message came in; before {@link start} it is lost, as if this node were not there yet. */
+  /** Steps a message. Messages before {@link start} are dropped. */
   receive(message: Message): void {
     if (this.#stopped || this.#applier === undefined) return;
     if (message.from === this.raft.leader) this.leaderContactAt = this.#parts.clock.now();
@@ -175,19 +174,19 @@ export class RaftNode {
     this.schedule();
   }
 
-  /** Entry `index` is committed: notes that durably, unless the disk is full. Throws FileFailed. */
+  /** Durably records that entry `index` is committed, unless the disk is full. Throws FileFailed. */
   persistCommitIndex(index: number): void {
     const { wal } = this.#parts.directory;
     wal.mark(Math.min(index, this.#writer.writtenThrough));
     wal.syncNow();
   }
 
-  /** Whether this leader may speak for the cluster at this moment: no other node may lead yet. */
+  /** Whether this node leads and holds the lease. */
   get mayServe(): boolean {
     return this.raft.leading && this.#parts.clock.now() / TICK_INTERVAL < this.raft.leaseUntil;
   }
 
-  /** Confirms leadership with a majority; the index from which on this node's state is fresh, or `undefined`. */
+  /** Confirms the leadership with a quorum. Resolves with the read index, or `undefined` on failure. */
   read(): Promise<number | undefined> {
     if (this.#stopped) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -196,7 +195,7 @@ export class RaftNode {
     });
   }
 
-  /** Whether there is no room on the disk of the log or the store. */
+  /** Whether the disk of the log or of the store is full. */
   get isDiskFull(): boolean {
     return this.#disks.log === "full" || this.#disks.store === "full";
   }
@@ -208,7 +207,7 @@ export class RaftNode {
     return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
   }
 
-  /** How the disk below the log or the store does. */
+  /** Reports the health of the log's or the store's disk. */
   setDisk(which: "log" | "store", state: DiskState): void {
     this.#disks[which] = state;
     const { log, store } = this.#disks;
@@ -216,7 +215,7 @@ export class RaftNode {
     this.schedule();
   }
 
-  /** A leader whose disk is slower than its lease, again and again, hands over to a node whose disk is not. */
+  /** A leader whose fsyncs repeatedly exceed its lease transfers its leadership to a node with a healthy disk. */
   #slowSync(took: Millis): void {
     const { log, options } = this.#parts;
     log.warn(`cluster log: the disk took ${Math.round(took)} ms to sync`);
@@ -230,8 +229,8 @@ export class RaftNode {
   }
 
   /**
-   * The disk does not answer, and this node stands still until it does: whoever leads has no lease from now on. If that is
-   * `lasting`, it steps down, and says nothing but that: all else may build on what the disk has not done.
+   * The disk is stalled, so a leader's lease is void. If the stall is `lasting`, the leader steps down and sends only
+   * its goodbye, because any other message may depend on an unfinished write.
    */
   diskStalled(lasting: boolean): void {
     if (this.raft.role !== "leader") return;
@@ -241,7 +240,7 @@ export class RaftNode {
     this.#parts.transport.push();
   }
 
-  /** Gives the core an input, and answers what that answers; what the core owes after it is done in this turn. */
+  /** Passes an input to the core, returns the result, and schedules a turn. */
   update<T>(run: (raft: Raft) => T): T {
     this.#ticker.alert();
     const result = run(this.raft);
@@ -249,32 +248,29 @@ export class RaftNode {
     return result;
   }
 
-  /** Once the input of this turn is handled, does what the core owes. */
+  /** Schedules a turn for when the current input has been handled. */
   schedule(): void {
     if (this.#turning || this.#stopped || this.#applier === undefined) return;
     this.#nextTurn.schedule();
   }
 
-  /**
-   * What came together has been handed in: does what the core owes, at once where nothing was done a moment ago. Otherwise
-   * more may come in this turn, and shares a sync.
-   */
+  /** Ends a batch of inputs. The turn runs at once unless one has just run; then further inputs may share its fsync. */
   endBatch(): void {
     if (this.#nextTurn.isDue && this.#parts.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
   }
 
-  /** As {@link endBatch}, for answers. */
+  /** As {@link endBatch}, for replies from other nodes. */
   endReplies(): void {
     this.#endWait();
     this.endBatch();
   }
 
-  /** With little under way a client waits for just what came now: does at once what the core owes. */
+  /** Under light load a client is waiting for exactly this input, so the turn runs at once. */
   #endWait(): void {
     if (this.#nextTurn.isDue && this.raft.isLightlyLoadedLeader) this.turn();
   }
 
-  /** Does now what the core owes. */
+  /** Performs the core's pending work now. */
   turn(): void {
     this.#nextTurn.cancel();
     if (this.#stopped || this.#turning) return;
@@ -296,7 +292,7 @@ export class RaftNode {
     if (this.raft.hasReady) this.schedule();
   }
 
-  /** Stops at once; what was written is synced. */
+  /** Stops after syncing the log. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -313,7 +309,7 @@ export class RaftNode {
     this.#abandonReads();
   }
 
-  /** A log that is not trusted stays so over a restart. */
+  /** Persists the distrust, so that it survives a restart. */
   #persistTrust(): void {
     const { directory, options } = this.#parts;
     const distrusted = this.raft.mayLackEntries;
@@ -327,14 +323,14 @@ export class RaftNode {
     this.#lastTicket = Math.max(this.#lastTicket, ready.ticket);
     if (ready.identity !== undefined) this.#identity = { identity: ready.identity, after: this.#lastTicket };
     const leads = this.raft.role === "leader";
-    // Followers write at the same time as their leader; what speaks of a vote waits until that is durable, here as there.
+    // Entries are sent before the leader writes them, so that all disks work in parallel. Votes wait for their write.
     this.#send(ready.messages);
     if (leads) this.#parts.transport.push();
     this.#writer.write(ready, !leads);
     this.#reportIdentity();
     this.#writer.sync(!leads);
     this.#sendDurable();
-    // A leader waits for what a follower has to say of this: before anything is applied.
+    // The leader is waiting for the acknowledgement, so it is sent before anything is applied.
     if (!leads) this.#send(this.raft.takeMessages());
     this.#parts.transport.push();
     if (ready.membership !== undefined) events.membership(ready.membership);
@@ -346,7 +342,7 @@ export class RaftNode {
     this.#commit = ready.commit;
   }
 
-  /** Whoever leads, or may soon, applies what it has at once. */
+  /** A leader or candidate applies entries at once; a follower batches them. */
   #apply(committed: readonly Entry[]): void {
     if (this.raft.role !== "follower") this.#applier!.push(committed);
     else if (committed.length > 0) this.#applier!.gather(committed);
@@ -360,7 +356,10 @@ export class RaftNode {
     }
   }
 
-  /** A member that knows its cluster without a log has lost it: the log that tells it is durable first. */
+  /**
+   * The identity is reported only once its entry is durable, because an identity without a log means that the log was
+   * lost.
+   */
   #reportIdentity(): void {
     if (this.#identity === undefined || this.#identity.after > this.#writer.durable) return;
     const { identity } = this.#identity;
@@ -411,7 +410,7 @@ export class RaftNode {
     return activity;
   }
 
-  /** Who needs entries from now on reads them from the disk. */
+  /** Releases the caches; entries are read from disk on demand. */
   #forgetCached(): void {
     this.raft.forgetCached();
     this.#parts.directory.wal.forgetCached();
@@ -424,7 +423,7 @@ export class RaftNode {
     if (this.raft.leader === "") return "alone";
     if (wasBusy) return "busy";
     if (this.raft.role === "leader") return this.raft.hasUncommitted ? "busy" : "idle";
-    // A heartbeat that is missing may be the first of many.
+    // A missed heartbeat may be the first sign of a failed leader.
     const isHeard = clock.now() - this.leaderContactAt < 3 * options.heartbeatTimeout / HEARTBEATS_PER_TIMEOUT;
     return isHeard ? "idle" : "alone";
   }

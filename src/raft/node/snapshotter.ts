@@ -1,7 +1,4 @@
-/**
- * Takes snapshots of this node when its log has grown, and puts another node's in place of its own state when it is too
- * far behind.
- */
+/** Takes a snapshot when the log has grown, and installs another node's snapshot when this node is too far behind. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -27,17 +24,17 @@ export interface SnapshotterDependencies {
   readonly random: Random;
   readonly log: Log;
   readonly digests: StateDigests;
-  /** By the part of the log that is known to be committed. */
+  /** Considers only the committed part of the log. */
   readonly isDeleted: IsDeleted;
   pinned(): { readonly index: number; readonly term: number } | undefined;
-  /** The state is another node's now. */
+  /** Another node's snapshot has replaced the state. */
   installed(): void;
   stopped(): boolean;
   failed(error: unknown): void;
 }
 
 const RETRY_INTERVAL: Millis = 1000;
-/** A snapshot that fails is tried again after a second, then two, at most after this. */
+/** A failed snapshot is retried after one second, with the interval doubling up to this limit. */
 const MAX_RETRY_INTERVAL: Millis = 60_000;
 
 export class Snapshotter {
@@ -47,13 +44,13 @@ export class Snapshotter {
   #bytes = 0;
   #bytesLimit = 0;
   #entriesLimit = 0;
-  /** As of which entry the state is that is being restored, or was last. */
+  /** The index of the state that is being restored, or was restored last. */
   wantedIndex = 0;
   #isTaking = false;
   #isUsable = false;
   #replacing: Promise<void> = Promise.resolve();
   #isVerifying = false;
-  /** When one that failed may be tried again, whatever has been applied since. */
+  /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
 
@@ -70,8 +67,8 @@ export class Snapshotter {
   }
 
   /**
-   * Brings the replica to the newest snapshot, in the background where messages have to be fetched: until then this node
-   * stands for no election and applies nothing.
+   * Restores the newest snapshot, fetching missing messages in the background. Until it is done, this node neither
+   * campaigns nor applies entries.
    */
   async recover(): Promise<void> {
     try {
@@ -81,14 +78,15 @@ export class Snapshotter {
     }
   }
 
-  /** The state is as of the newest snapshot, or a later entry. */
+  /** Whether the state is at the newest snapshot or later. */
   get isUsable(): boolean {
     return this.#isUsable;
   }
 
   /**
-   * For this node's own snapshot: its messages were durable before it was, so that where a sound store lacks them, and the
-   * log deletes their channel, that was done before this start. No node may give them out any more, and none needs them.
+   * The message source for this node's own snapshot. Its messages were durable before the snapshot was. If an intact
+   * store lacks them and the log deletes their channel, that deletion was applied before this start, so they are not
+   * needed.
    */
   get ownSource(): MessageSource {
     const { backfill, isDeleted, directory, replica } = this.#parts;
@@ -99,7 +97,7 @@ export class Snapshotter {
     };
   }
 
-  /** `false` when that was interrupted, or has been done before. */
+  /** Returns false if it was interrupted or has already been done. */
   async #restoreOwn(): Promise<boolean> {
     if (this.#isUsable) return false;
     const { directory, node, replica } = this.#parts;
@@ -117,7 +115,7 @@ export class Snapshotter {
     return !directory.member.doubtful || await this.#untilDone(() => this.#markVerified());
   }
 
-  /** The state is what some snapshot, or the beginning, says: entries may be applied to it. */
+  /** The state now equals a snapshot or the empty state, so entries may be applied to it. */
   #becomeUsable(): void {
     const { directory, node, applier, log } = this.#parts;
     this.#isUsable = true;
@@ -127,7 +125,7 @@ export class Snapshotter {
     applier.release();
   }
 
-  /** One after the other: two states that replaced this one at once would be mixed. */
+  /** Serialises replacements of the state, which would otherwise mix two states. */
   #exclusively<T>(run: () => Promise<T>): Promise<T> {
     const mine = this.#replacing.then(run);
     this.#replacing = mine.then(() => {}, () => {});
@@ -135,8 +133,8 @@ export class Snapshotter {
   }
 
   /**
-   * A node that has caught up has applied all there is: what its store holds besides is none of this cluster's. Until then
-   * a start would look at everything again.
+   * Deletes the unverified data once this node has caught up, because whatever the state does not know then is not this
+   * cluster's. Until that is done, every start verifies the store again.
    */
   async endDoubt(): Promise<void> {
     if (this.#isVerifying) return;
@@ -152,13 +150,13 @@ export class Snapshotter {
     this.#isVerifying = false;
   }
 
-  /** The store holds what belongs to this node's state, and that for certain. */
+  /** Durably records that the store matches this node's state. */
   async #markVerified(): Promise<void> {
     await this.#parts.replica.settle();
     this.#parts.directory.updateMember({ doubtful: false });
   }
 
-  /** Entries up to this one were applied: takes a snapshot when enough came together. */
+  /** Counts applied entries, and takes a snapshot when a threshold is reached. */
   applied(entry: Entry, count: number, bytes: number): void {
     this.#entries += count;
     this.#bytes += bytes;
@@ -168,7 +166,7 @@ export class Snapshotter {
     void this.take(entry.index);
   }
 
-  /** Takes a snapshot of the state as of `index`, the last entry applied. Failing leaves everything as before. */
+  /** Takes a snapshot at `index`, the applied index. A failure changes nothing. */
   async take(index: number): Promise<void> {
     const { directory, replica, node, applier, log } = this.#parts;
     const term = directory.wal.term(index);
@@ -183,13 +181,13 @@ export class Snapshotter {
       await replica.settle();
       if (this.#parts.stopped()) return;
       await directory.snapshots.write({ mark, state }, this.#parts.pinned);
-      // Another node's may have been installed meanwhile.
+      // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;
       log.debug(`took snapshot ${index} of ${state.length} bytes`);
       if (this.#parts.stopped()) return;
       node.update((raft) => raft.snapshotTaken(mark, this.#trailingAfter()));
-      // A state that this node came to by itself knows no channel whose messages are in doubt.
+      // A state that this node built from the log contains no unverified channel.
       if (directory.member.doubtful) void this.endDoubt();
     } catch (error) {
       log.error(`Unable to take a snapshot: ${(error as Error).message}`);
@@ -212,7 +210,7 @@ export class Snapshotter {
     return index;
   }
 
-  /** Though nothing more may come to be applied: the log is to be cut all the same. */
+  /** Retries even if no more entries are applied, so that the log is still compacted. */
   #retryLater(after: Millis): void {
     const { clock, applier, stopped } = this.#parts;
     clock.wakeAt(clock.now() + after, () => {
@@ -223,14 +221,14 @@ export class Snapshotter {
     });
   }
 
-  /** The leader says that this node needs a snapshot: fetches it and puts it in place of what is here. */
+  /** Fetches and installs the snapshot that the leader has announced. */
   async install(from: NodeId, mark: SnapshotMark): Promise<void> {
     const { log, transfer, backfill } = this.#parts;
     try {
       log.notice(`fetching snapshot ${mark.index} from node ${JSON.stringify(from)}`);
       const snapshot = await transfer.fetch(mark, from);
       if (snapshot === undefined || this.#parts.stopped()) return this.#giveUp();
-      // What this node's own snapshot may still lack is not needed any more.
+      // The messages that this node's own snapshot lacks are no longer needed.
       if (!this.#isUsable) backfill.interrupt();
       await this.#exclusively(() => this.#replaceBy(snapshot));
     } catch (error) {
@@ -243,7 +241,7 @@ export class Snapshotter {
     const { mark } = snapshot;
     await applier.hold();
     if (!node.update((raft) => raft.mayInstall(mark))) return this.#resume();
-    // Cut short, this leaves a store that is partly one state's and partly the other's.
+    // An interruption leaves a store with parts of both states.
     directory.updateMember({ doubtful: true });
     replica.doubt();
     this.wantedIndex = mark.index;
@@ -251,7 +249,7 @@ export class Snapshotter {
     await replica.settle();
     transfer.finish();
     await directory.snapshots.write(snapshot, this.#parts.pinned);
-    // The next start goes on from it: the log of a node that has stopped is not written to any more.
+    // A stopped node must not write its log. The next start resumes from the snapshot.
     if (this.#parts.stopped()) return;
     directory.updateMember({ doubtful: false });
     this.#lastIndex = mark.index;
@@ -276,13 +274,13 @@ export class Snapshotter {
     this.#resume();
   }
 
-  /** With the state that is here; where there is none yet, with getting it. */
+  /** Resumes with the current state, or with its recovery if there is none yet. */
   #resume(): void {
     if (this.#isUsable) this.#parts.applier.release();
     else void this.recover();
   }
 
-  /** Tries until it succeeds; `false` when this server stops first, or something newer took its place. */
+  /** Retries until `run` succeeds. Returns false if this server stops or a newer snapshot supersedes the work. */
   async #untilDone(run: () => unknown): Promise<boolean> {
     for (;;) {
       try {
@@ -296,7 +294,7 @@ export class Snapshotter {
     }
   }
 
-  /** Not on all nodes at once: each waits up to half as long again. */
+  /** Raises the thresholds at random by up to half, so that the nodes do not take snapshots at the same time. */
   #drawLimits(): void {
     const { options, random } = this.#parts;
     const spread = 1 + random.below(1000) / 2000;

@@ -1,21 +1,21 @@
-/** What this node's state hashed to lately, by the entry it had applied. */
+/** The recent digests of this node's state, by applied index. */
 
-/** Every node knows its digest at the multiples of this index, however it cuts its work. */
+/** Every node records its digest at the multiples of this index, however it batches entries. */
 export const ROUND_ENTRIES = 256;
-/** So many rounds are remembered: a follower may lag so far behind and still be compared. */
+/** The number of rounds remembered, which bounds how far a follower may lag and still be compared. */
 const ROUNDS_KEPT = 256;
 
-/** What one node tells the others: digests as of a round index and as of its last applied entry. Zeros: unknown. */
+/** The digests that a node reports: at a round index and at its applied index. Zeros mean unknown. */
 export interface DigestMarks {
   readonly roundIndex: number;
   readonly roundDigest: number;
   readonly index: number;
   readonly digest: number;
-  /** How they are counted; only digests of one scheme are compared. */
+  /** Only digests of the same scheme are compared. */
   readonly scheme: number;
 }
 
-/** Of a node that has no state. */
+/** The marks of a node without state. */
 export const NO_MARKS: DigestMarks = { roundIndex: 0, roundDigest: 0, index: 0, digest: 0, scheme: 0 };
 
 export class StateDigests {
@@ -30,7 +30,7 @@ export class StateDigests {
     this.#scheme = scheme;
   }
 
-  /** Everything up to `index` is applied, and the state hashes to `digest`; 0: not known. */
+  /** Records the digest at the applied index `index`. A digest of 0 is unknown. */
   note(index: number, digest: number): void {
     this.#index = index;
     this.#digest = digest;
@@ -56,7 +56,7 @@ export class StateDigests {
     };
   }
 
-  /** Whether another node's state is this one's: `unknown` where both have no digest in common. */
+  /** Compares another node's digests with this node's. The result is `unknown` if they have no index in common. */
   compare(theirs: DigestMarks): { readonly result: "equal" | "different" | "unknown"; readonly index: number } {
     const pairs = [
       { index: theirs.index, ours: this.#at(theirs.index), digest: theirs.digest },

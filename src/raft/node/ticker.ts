@@ -1,20 +1,17 @@
-/**
- * When a node looks at the clock: often while an election may come, seldom while all is calm, and as seldom as its leader
- * is heard while there is nothing else to do.
- */
+/** Adapts the tick rate: fast while an election may be near, slower under a stable leader, and slowest while idle. */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-/** While all is calm, at most; heartbeats are twice as far apart. */
+/** The longest interval under a stable leader. It is at most half the heartbeat interval. */
 const CALM_INTERVAL: Millis = 30;
-/** With nothing to do but to listen, at most. */
+/** The longest interval while idle. */
 const IDLE_INTERVAL: Millis = 100;
-/** While there is no leader, or something was said about one: rivals in an election are a few ticks apart. */
+/** The interval without a leader or after an election message, when rival candidates are only a few ticks apart. */
 const ALERT_INTERVAL: Millis = 10;
-/** How long something said about the leader counts. */
+/** How long an election message keeps the rate high. */
 const ALERT_DURATION: Millis = 500;
 
-/** `alone`: no leader is heard; `idle`: one is, or this node leads, and nothing else happens. */
+/** `alone`: no leader is in contact. `idle`: a leader exists and nothing is being committed. */
 export type Activity = "alone" | "busy" | "idle";
 
 export class Ticker {
@@ -26,7 +23,10 @@ export class Ticker {
   #cancel: Cancel = () => {};
   #isIdle = false;
 
-  /** `tick` answers how things are. A pause of `stall` would count as one in which the process stood still. */
+  /**
+   * `tick` returns the node's activity. The interval stays below `stall`, which the core would take for a process
+   * pause.
+   */
   constructor(clock: Clock, heartbeatTimeout: Millis, stall: Millis, tick: () => Activity) {
     this.#clock = clock;
     const busy = Math.max(ALERT_INTERVAL, Math.min(CALM_INTERVAL, heartbeatTimeout / 20));
@@ -35,13 +35,13 @@ export class Ticker {
     this.#tick = tick;
   }
 
-  /** Ticks at once, and from now on. */
+  /** Ticks at once and then periodically. */
   start(): void {
     this.#isRunning = true;
     this.#run();
   }
 
-  /** An election may come: ticks often for a while. */
+  /** Raises the tick rate for a while, because an election may be near. */
   alert(): void {
     const now = this.#clock.now();
     const wasCalm = now >= this.#alertUntil;
@@ -51,7 +51,7 @@ export class Ticker {
     this.#wakeAfter("alone");
   }
 
-  /** There is something to do. */
+  /** Leaves the idle rate, because there is work. */
   hurry(): void {
     if (!this.#isIdle || !this.#isRunning) return;
     this.#cancel();

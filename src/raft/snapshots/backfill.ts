@@ -1,6 +1,6 @@
 /**
- * Messages that this node lacks, from the nodes that have them: in answers of bounded size, resumable at any point, from
- * whoever answers. And whether other nodes hold the same as this one's store.
+ * Fetches missing messages from any node that has them, in bounded and resumable chunks. It also verifies this node's
+ * stored messages against other nodes'.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { MessageSink, MessageSource, Replica } from "../../ports/journal.ts";
@@ -12,30 +12,30 @@ import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 
 export interface BackfillDependencies {
   readonly client: BulkClient;
-  /** This node's own. */
+  /** This node's replica. */
   readonly replica: Pick<Replica, "readMessages">;
   readonly clock: Clock;
   readonly log: Log;
   stopped(): boolean;
-  /** As of which entry the state is that messages are fetched for. */
+  /** Returns the index of the state for which messages are fetched. */
   wantedIndex(): number;
-  /** Is told which messages are gone for good. */
+  /** Receives a description of messages that are permanently lost. */
   lost?(text: string): void;
-  /** Option `proceed_on_restore_failure`: after a while go on with what there is. */
+  /** Option `proceed_on_restore_failure`: after a while, continue without the unreachable messages. */
   readonly proceedOnFailure: boolean;
 }
 
-/** Whether a channel is known to be deleted by what follows the state that is being restored. */
+/** Whether an entry after the restored state is known to delete the channel. */
 export type IsDeleted = (channel: string, incarnation: number) => boolean;
 
 const RETRY_INTERVAL: Millis = 500;
 const PIECE_BYTES = 512 * 1024;
-/** So often others are waited for that have not applied what is wanted; where nobody leads they may never do. */
+/** The rounds to wait for nodes that have not applied the wanted index. Without a leader they may never apply it. */
 const WAIT_ROUNDS = 20;
-/** Who gave no answer for the same messages so often is asked only when nobody else has them. */
+/** A node that failed to reply this often for the same messages is asked only if no other node has them. */
 const MAX_SILENCES = 5;
 
-/** This server stops, or gets a newer state: what it was fetching is not needed any more. */
+/** The fetch is no longer needed, because this server stops or installs a newer state. */
 export class Abandoned extends Error {
   override readonly name = "Abandoned";
 }
@@ -46,11 +46,11 @@ interface Holder {
   readonly last: Sequence;
 }
 
-/** Who could not help with the next message. */
+/** The nodes that failed to supply the next message. */
 class Failures {
-  /** They had nothing there, though they should: it may have expired while it was read. */
+  /** The nodes that skipped a message which they claimed to hold. It may have expired during the read. */
   readonly jumped = new Set<string>();
-  /** How often somebody was asked in vain: it may be damaged there. */
+  /** The unanswered requests per node. The message may be corrupt there. */
   readonly #silences = new Map<string, number>();
 
   of(id: string): number {
@@ -70,7 +70,7 @@ class Failures {
 
 export class Backfill implements MessageSource {
   readonly #parts: BackfillDependencies;
-  /** Grows when what was asked for is not needed any more. */
+  /** Incremented to abandon the current fetches. */
   #generation = 0;
 
   constructor(parts: BackfillDependencies) {
@@ -117,14 +117,14 @@ export class Backfill implements MessageSource {
       }
       const begin = holder?.first ?? to + 1;
       if (begin > next) {
-        // A node that has come as far lacks only what has expired for all.
+        // A node that has reached `to` lacks only messages that have expired everywhere.
         if (holders.some(({ last }) => last >= to)) await into.expired(begin);
         else this.#reportLost(channel, next, begin - 1);
         next = begin;
       }
       if (holder === undefined) return;
       const end = Math.min(to, holder.last);
-      // One that still says it holds what it did not give has lost it.
+      // A node that still claims a message which it did not supply has lost it.
       const hole = jumped.has(holder.id) ? next : 0;
       const drained = await this.#drain(holder, channel, incarnation, { from: next, to: end, hole }, into);
       if (drained.next > next) failures.clear();
@@ -140,13 +140,13 @@ export class Backfill implements MessageSource {
     this.#parts.lost?.(lost);
   }
 
-  /** The entries behind the state delete the channel: as good as if everything in it had expired. */
+  /** A later entry deletes the channel, so its messages are treated as expired. */
   async #deleted(channel: string, to: Sequence, into: MessageSink): Promise<void> {
     this.#parts.log.debug(`channel ${JSON.stringify(channel)} was deleted since: its messages are not needed`);
     await into.expired(to + 1);
   }
 
-  /** What is being fetched or compared for a state that is not needed any more ends with {@link Abandoned}. */
+  /** Ends the current fetches and comparisons with {@link Abandoned}. */
   interrupt(): void {
     this.#generation++;
   }
@@ -161,12 +161,12 @@ export class Backfill implements MessageSource {
     const generation = this.#generation;
     for (let rounds = 0; !this.#isOver(generation); rounds++) {
       const { holders, complete, deleted } = await this.#holders(channel, incarnation);
-      // Others may have come less far, and wait for this node: what they have tells whose messages these are.
+      // The other nodes may be behind this one. The messages that they do have still show whose these are.
       const holder = holders.find((one) => one.last >= last) ?? holders.find((one) => one.last >= first);
       const verdict = holder === undefined
         ? undefined
         : await this.#compare(holder, channel, incarnation, first, Math.min(last, holder.last));
-      // Where there is no other node to ask, none holds anything else.
+      // Without other nodes, nothing can contradict the store.
       if (verdict ?? this.#parts.client.others.length === 0) {
         log.notice(`${what} is kept: ${verdict === true ? "other nodes hold the same" : "no other node can tell"}`);
         return true;
@@ -181,7 +181,7 @@ export class Backfill implements MessageSource {
     throw new Abandoned("stopped while comparing messages");
   }
 
-  /** `undefined` when the other node stopped answering. */
+  /** Returns `undefined` if the other node stops replying. */
   async #compare(
     holder: Holder,
     channel: string,
@@ -189,7 +189,7 @@ export class Backfill implements MessageSource {
     first: Sequence,
     last: Sequence,
   ): Promise<boolean | undefined> {
-    // What is older than anything that is left elsewhere would be evicted next.
+    // Messages that are older than everything on other nodes would be evicted next anyway.
     if (holder.first > last) return false;
     for (let next = Math.max(first, holder.first); next <= last;) {
       const request = { what: "digest", channel, incarnation, from: next, to: last, max: DIGEST_BYTES } as const;
@@ -203,7 +203,7 @@ export class Backfill implements MessageSource {
     return true;
   }
 
-  /** `undefined` for what cannot be read: it agrees with nothing. */
+  /** Returns `undefined` for unreadable messages, which match nothing. */
   async #ownDigest(channel: string, from: Sequence, to: Sequence): Promise<number | undefined> {
     try {
       const { next, digest } = await digestOf(this.#parts.replica, channel, from, to, Infinity);
@@ -215,8 +215,8 @@ export class Backfill implements MessageSource {
   }
 
   /**
-   * Hands out what one node holds, in order; answers the next sequence wanted, early when the node stops answering, or
-   * lacks a message (`jumped`). At `hole` it may: there is nothing.
+   * Fetches one node's messages in order, and returns the next sequence wanted. It returns early if the node stops
+   * replying or skips a message (`jumped`). A gap at `hole` is accepted as a loss.
    */
   async #drain(
     holder: Holder,
@@ -239,7 +239,7 @@ export class Backfill implements MessageSource {
       if (typeof body !== "object") break;
       const after = body.number();
       if (after <= next) break;
-      // The next piece is on its way while this one is stored.
+      // The next chunk is requested while this one is stored.
       if (after <= to) answer = ask(after);
       while (!body.done) {
         const sequence = body.number();
@@ -256,8 +256,8 @@ export class Backfill implements MessageSource {
   }
 
   /**
-   * Who holds something of a channel; whether every other member has answered; whether one knows that it was deleted. Where
-   * one `suffices` nobody waits for the others: they may be gone, and a leader for this node.
+   * Asks which nodes hold part of a channel, whether all members replied, and whether one knows that it was deleted. It
+   * returns at the first holder that `suffices`, because the others may be down while a leader waits for this node.
    */
   async #holders(
     channel: string,
@@ -267,7 +267,7 @@ export class Backfill implements MessageSource {
   ): Promise<{ holders: Holder[]; complete: boolean; deleted: boolean }> {
     const { client } = this.#parts;
     const holders: Holder[] = [];
-    // Alone there is no other node to wait for.
+    // A single node has no one to wait for.
     let complete = true;
     let deleted = false;
     await new Promise<void>((resolve, reject) => {
@@ -286,15 +286,15 @@ export class Backfill implements MessageSource {
   }
 }
 
-/** Whether somebody who has not failed yet holds these messages. */
+/** Returns a test for a node that holds these messages and has not failed yet. */
 function hasAll(from: Sequence, to: Sequence, failures: Failures): (holder: Holder) => boolean {
   return ({ id, first, last }) => first <= from && last >= to && failures.of(id) === 0;
 }
 
 /**
- * Which node to read on from; `failuresOf` says which could not help with `next`. A node that holds everything up to the
- * end has applied all that the reader needs: what it has no more has expired for all. Otherwise only all members together
- * know what is left.
+ * Chooses the node to read from next; `failuresOf` counts a node's failures at `next`. A node that has reached `to`
+ * lacks only messages that have expired everywhere. Without such a node, all members must reply before a gap is
+ * accepted.
  */
 function chooseHolder(
   holders: readonly Holder[],

@@ -1,4 +1,4 @@
-/** Asks other nodes for snapshots and messages, and knows which nodes to ask. */
+/** Requests snapshots and messages from other nodes. */
 import type { Millis } from "../../protocol/units.ts";
 import type { MembershipAt, SnapshotMark } from "../core/mod.ts";
 import type { ByteReader, Transport } from "../wire/mod.ts";
@@ -8,9 +8,7 @@ export interface BulkClientDependencies {
   readonly transport: Pick<Transport, "ask">;
   readonly clusterId: string;
   readonly nodeId: string;
-  /**
-   * The members as far as this node knows: before it knows its cluster, those that another process named, rightly or not.
-   */
+  /** Returns the membership that this node knows. Before it knows its cluster, that list is unverified. */
   membership(): MembershipAt;
   /** Empty when unknown. */
   leader(): string;
@@ -21,14 +19,14 @@ const ANSWER_TIMEOUT: Millis = 2000;
 
 export class BulkClient {
   readonly #parts: BulkClientDependencies;
-  /** The snapshot that another node told of last: it may know more of the cluster than this node does. */
+  /** The snapshot that was announced last. Its membership may be newer than this node's. */
   announced: SnapshotMark | undefined;
 
   constructor(parts: BulkClientDependencies) {
     this.#parts = parts;
   }
 
-  /** The leader, and all other members: those that the snapshot names, unless this node knows of changes behind that. */
+  /** The leader and all other members, from the announced snapshot unless this node knows a later membership. */
   get others(): readonly string[] {
     const known = this.#parts.membership();
     const isNewer = this.announced !== undefined && this.announced.index >= known.index;
@@ -37,7 +35,10 @@ export class BulkClient {
     return [...new Set(ids)].filter((id) => id !== "" && id !== this.#parts.nodeId);
   }
 
-  /** `gone`: not there (any more). `deleted`: by agreement, for good. `undefined`: no answer. */
+  /**
+   * Returns `gone` if the node does not have the data, `deleted` after a committed deletion, and `undefined` without a
+   * reply.
+   */
   async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | undefined> {
     const { transport, clusterId } = this.#parts;
     const identity = this.#parts.identity() || (this.announced?.identity ?? "");

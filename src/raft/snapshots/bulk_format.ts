@@ -1,17 +1,16 @@
 /**
- * Requests for bulk data between nodes, and their answers.
+ * The format of bulk requests between nodes and of their replies.
  *
  *     request: u32 CRC-32C of the rest, text cluster id, text identity, u8 what, then
- *       1 snapshot: varint index, varint term, varint offset, varint largest answer
- *       2 holding:  text channel, varint incarnation, varint entry up to which the answering state has to have come, or
- *                   nothing for any
- *       3 messages: text channel, varint incarnation, varint from, varint to, varint largest answer
- *       4 digest:   text channel, varint incarnation, varint from, varint to, varint bytes to look at
- *     answer:  u32 CRC-32C of the rest, u8 status, then
+ *       1 snapshot: varint index, varint term, varint offset, varint largest reply
+ *       2 holding:  text channel, varint incarnation, optional varint index that the node must have applied
+ *       3 messages: text channel, varint incarnation, varint from, varint to, varint largest reply
+ *       4 digest:   text channel, varint incarnation, varint from, varint to, varint bytes to hash
+ *     reply:   u32 CRC-32C of the rest, u8 status, then
  *       snapshot: varint total size, bytes · holding: varint first, varint last
  *       messages: varint next sequence, then for each message: varint sequence, varint length, bytes
  *       digest:   varint next sequence, u32 digest of the messages before it
- *       gone:     u8 1 where the channel was deleted by agreement, so that no node has or needs its messages; else nothing
+ *       gone:     u8 1 if the channel's deletion is committed, so that no node needs its messages; otherwise nothing
  */
 import { Malformed } from "../../protocol/varint.ts";
 import { ByteReader, ByteWriter, crc32c } from "../wire/mod.ts";
@@ -28,7 +27,7 @@ export type BulkRequest =
     readonly what: "holding";
     readonly channel: string;
     readonly incarnation: number;
-    /** Who has not applied this entry yet is to wait with the answer; absent: nobody is. */
+    /** A node that has not applied this index yet does not reply. */
     readonly asOf?: number;
   }
   | {
@@ -41,7 +40,7 @@ export type BulkRequest =
   };
 
 const WHAT = ["snapshot", "holding", "messages", "digest"] as const;
-/** `gone`: not here (any more). `refused`: another cluster. */
+/** `gone`: this node does not have the data. `refused`: the request is from another cluster. */
 const STATUS = ["ok", "gone", "refused"] as const;
 export type BulkStatus = (typeof STATUS)[number];
 
@@ -62,7 +61,7 @@ export function encodeRequest(clusterId: string, identity: string, request: Bulk
   return summed(into);
 }
 
-/** The checksum goes in front: a channel's damaged name would be one that was deleted. */
+/** Prepends the checksum. Without it, a corrupt channel name would be reported as deleted. */
 function summed(into: ByteWriter): Uint8Array {
   into.setU32(0, into.checksum(4, into.length));
   return into.take();
@@ -85,7 +84,7 @@ export function decodeRequest(bytes: Uint8Array): { clusterId: string; identity:
   return { ...head, request: { what, ...channel, ...range, max: from.number() } };
 }
 
-/** An answer under construction. */
+/** Builds a reply. */
 export class BulkReply {
   readonly writer = new ByteWriter();
 

@@ -1,4 +1,4 @@
-/** Serves snapshots and messages to nodes that lack them: any node does, whatever its role. */
+/** Serves snapshots and messages to nodes that lack them. Every node does so, whatever its role. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -19,16 +19,16 @@ export interface BulkServiceDependencies {
   readonly lifetimes: Pick<ChannelLifetimes, "view">;
   readonly clock: Clock;
   identity(): string;
-  /** The state is as of this entry, or a later one; 0 while it is none. */
+  /** Returns a lower bound of the state's index, or 0 while there is no usable state. */
   stateIndex(): number;
-  /** Grows with what this node does for clients. */
+  /** Returns a counter that grows with this node's work for clients. */
   work(): number;
 }
 
-/** What cannot be read here is not answered: the node that asks turns to another one. */
+/** A request for unreadable data gets no reply, so the requester tries another node. */
 function unreadable(): void {}
 
-/** `deleted`: by agreement. */
+/** `deleted` means that the deletion is committed. */
 type Absence = "gone" | "deleted";
 
 function gone(how: Absence): Uint8Array {
@@ -39,7 +39,7 @@ function gone(how: Absence): Uint8Array {
 
 type RangeRequest = Extract<BulkRequest, { what: "messages" | "digest" }>;
 
-/** Kept free in an answer for its own fields. */
+/** The space in a reply that is reserved for its own fields. */
 const REPLY_OVERHEAD_BYTES = 2048;
 
 export class BulkService {
@@ -47,7 +47,7 @@ export class BulkService {
   readonly #subscription: BusSubscription;
   readonly #pace: Pace;
   #closed = false;
-  /** The snapshot that is being served, as sent. */
+  /** The encoded snapshot that is being served. */
   #image: { readonly index: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
 
   constructor(parts: BulkServiceDependencies) {
@@ -79,11 +79,11 @@ export class BulkService {
       if (request.what === "holding") this.#answer(reply, request);
       else this.#answerInTime(reply, request);
     } catch {
-      // not a request: the node that asks turns to another one
+      // The request is malformed, so the requester tries another node.
     }
   }
 
-  /** While clients are served, pieces are small and wait for their turn. */
+  /** While clients are being served, chunks are small and throttled. */
   #answerInTime(reply: Uint8Array, request: Exclude<BulkRequest, { what: "holding" }>): void {
     const { clock } = this.#parts;
     const wait = this.#pace.wait(clock.now());
@@ -114,7 +114,7 @@ export class BulkService {
         return this.#snapshot(request.index, request.term, request.offset, request.max);
       case "holding": {
         const stateIndex = this.#parts.stateIndex();
-        // What it lacks may stand in its log, and be stored any moment.
+        // The missing messages may be in this node's log and about to be stored.
         if (stateIndex > 0 && stateIndex < (request.asOf ?? 0)) throw new Error("the state has not come that far yet");
         const holding = this.#holding(request.channel, request.incarnation);
         if (typeof holding === "string") return gone(holding);
@@ -150,8 +150,8 @@ export class BulkService {
   }
 
   /**
-   * What this node has of a channel. A state that has not come to the channel yet cannot tell whose messages the store
-   * holds, but the log may. Throws where no node can: the answer comes once the state is there.
+   * Returns what this node holds of a channel. If the state has not reached the channel's creation, the log may show
+   * whose messages the store holds. Throws if neither can, so that the request is answered after a retry.
    */
   #holding(channel: string, incarnation: number): { first: number; last: number } | Absence {
     const { replica, lifetimes } = this.#parts;

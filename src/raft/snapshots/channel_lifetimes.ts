@@ -1,28 +1,28 @@
 /**
- * Which channels the log makes and deletes. A node that was started again may hold in its store what entries brought that
- * it has yet to apply again; and a state may name a channel that a later entry deletes.
+ * Finds the creations and deletions of channels in the log. After a restart, the store may hold messages of entries
+ * that are not yet reapplied, and a state may contain a channel that a later entry deletes.
  */
 import { decodeOperations } from "../../protocol/operation_codec.ts";
 import type { Wal } from "../log/mod.ts";
 import { kindNumber } from "../wire/mod.ts";
 
 const OPERATIONS = kindNumber("operations");
-/** Deletions stand alone in their entries: larger ones need not be read. A name has 255 bytes at most. */
+/** A deletion is alone in its entry and a name has at most 255 bytes, so larger entries need not be read. */
 const MAX_DELETION_BYTES = 1024;
 
 /**
- * What a log tells of an incarnation that a state does not know yet.
- * - `none`: the log does not make it, so that its messages cannot have been stored here.
- * - `only`: the log makes it and no channel of its name is deleted: what is stored under the name is of this one.
- * - `unclear`: what is stored under the name may be of this one, or of another one.
+ * What the log says about an incarnation that the state does not know yet.
+ * - `none`: the log does not create it, so its messages cannot be in this store.
+ * - `only`: the log creates it and deletes no channel of that name, so the stored messages are this incarnation's.
+ * - `unclear`: the stored messages may belong to this incarnation or to another.
  */
 export type LogView = "none" | "only" | "unclear";
 
 export class ChannelLifetimes {
   readonly #wal: () => Wal;
-  /** By name: the incarnations that entries delete, and where. */
+  /** Maps a channel name to its deleted incarnations and the indexes of their deletions. */
   #deletions = new Map<string, Map<number, number>>();
-  /** Entries up to this one were read, while it has this term, and the log begins there. */
+  /** The last entry scanned. The scan is valid while that entry keeps its term. */
   #to = 0;
   #term: number | undefined;
   #base = 0;
@@ -32,15 +32,15 @@ export class ChannelLifetimes {
   }
 
   /**
-   * The entry that asks to delete the channel; `undefined`: none in the log does. It may not be committed, or find the channel
-   * in use. Throws FileFailed.
+   * Returns the index of the entry that deletes the channel, or `undefined`. That entry may be uncommitted, or be
+   * refused because the channel is in use. Throws FileFailed.
    */
   deletion(channel: string, incarnation: number): number | undefined {
     this.#read();
     return this.#deletions.get(channel)?.get(incarnation);
   }
 
-  /** Of an incarnation that the state as of the log's entries up to `after` does not know. Throws FileFailed. */
+  /** Classifies an incarnation that the state at index `after` does not know. Throws FileFailed. */
   view(channel: string, incarnation: number, after: number): LogView {
     const wal = this.#wal();
     if (incarnation > wal.lastIndex) return "none";
@@ -58,7 +58,7 @@ export class ChannelLifetimes {
     return decodeOperations(entry!.payload).some((each) => each.kind === "create channel" && each.channel === channel);
   }
 
-  /** Reads what was appended since the last time; everything, when the log does not go on from there. */
+  /** Scans the entries appended since the last call, or the whole log if it was truncated. */
   #read(): void {
     const wal = this.#wal();
     if (this.#to < wal.baseIndex || this.#to > wal.lastIndex || wal.term(this.#to) !== this.#term) {
@@ -71,7 +71,7 @@ export class ChannelLifetimes {
     this.#term = wal.term(this.#to);
   }
 
-  /** What the log does not hold any more. */
+  /** Drops the deletions that were compacted. */
   #forget(base: number): void {
     this.#base = base;
     for (const [channel, deletions] of this.#deletions) {

@@ -1,19 +1,19 @@
-/** What two nodes compare to learn whether they hold the same messages, without sending them. */
+/** A digest with which two nodes compare their messages without transferring them. */
 import type { Replica } from "../../ports/journal.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { crc32c } from "../wire/mod.ts";
 
-/** So many bytes of messages are looked at for one answer at most: a few milliseconds' work. */
+/** Limits the bytes hashed for one reply to a few milliseconds of work. */
 export const DIGEST_BYTES = 1024 * 1024;
 
-/** Over the messages from `from` up to, not including, `next`. */
+/** The digest of the messages in `[from, next)`. */
 export interface Digest {
   readonly next: Sequence;
   /** CRC-32C over each message's sequence (u32, u32), length (u32) and checksum (u32), in order. */
   readonly digest: number;
 }
 
-/** At least one message is looked at, and no more once they pass `maxBytes`. */
+/** Hashes messages until they exceed `maxBytes`, but at least one. */
 export async function digestOf(
   replica: Pick<Replica, "readMessages">,
   channel: string,

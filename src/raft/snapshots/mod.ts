@@ -1,7 +1,6 @@
 /**
- * Snapshots: where they are kept, and how they and their messages come from other nodes.
- * Knows the directory of snapshots and the requests for bulk data.
- * Must not know: when one is taken or installed, elections, or what a snapshot's state means.
+ * Stores snapshots, and transfers snapshots and their messages between nodes. This folder does not decide when one is
+ * taken or installed, and does not interpret its state.
  */
 export { Abandoned, Backfill, type IsDeleted } from "./backfill.ts";
 export { BulkClient } from "./bulk_client.ts";

@@ -1,24 +1,21 @@
-/**
- * How fast bulk data leaves a node: as fast as it is asked for while nothing else happens, and a bounded share while
- * clients are being served, so that a node which is filled up does not slow them down.
- */
+/** Throttles bulk transfers while this node serves clients, so that a node that catches up does not slow them down. */
 import type { Millis } from "../../protocol/units.ts";
 
-/** Bytes a second while clients are served: about a tenth of what a processor can do. */
+/** Bytes per second while clients are served: about a tenth of one CPU. */
 export const BUSY_RATE = 16 * 1024 * 1024;
-/** Pieces are smaller then: other messages wait less long behind one. */
+/** Chunks are smaller then, so that other messages wait less behind one. */
 export const BUSY_PIECE_BYTES = 64 * 1024;
-/** Clients were served in this time: it counts as busy. */
+/** The node counts as busy for this long after it has served a client. */
 const BUSY_DURATION: Millis = 100;
 
 export class Pace {
   readonly #work: () => number;
   #seen: number;
   #movedAt: Millis = -Infinity;
-  /** When the next piece may leave. */
+  /** The earliest time for the next chunk. */
   #freeAt: Millis = -Infinity;
 
-  /** `work` grows with whatever the node does for clients. */
+  /** `work` returns a counter that grows with the node's work for clients. */
   constructor(work: () => number) {
     this.#work = work;
     this.#seen = work();
@@ -34,12 +31,12 @@ export class Pace {
     return now - this.#movedAt < BUSY_DURATION;
   }
 
-  /** How long the next piece has to wait. */
+  /** Returns how long the next chunk has to wait. */
   wait(now: Millis): Millis {
     return this.busy(now) ? Math.max(0, this.#freeAt - now) : 0;
   }
 
-  /** A piece of so many bytes leaves. */
+  /** Records that a chunk of this size was sent. */
   left(now: Millis, bytes: number): void {
     this.#freeAt = Math.max(now, this.#freeAt) + bytes * 1000 / BUSY_RATE;
   }

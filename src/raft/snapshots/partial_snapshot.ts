@@ -1,6 +1,6 @@
 /**
- * A snapshot that is on its way, kept beside the others as `<term>-<index>.partial`, so that its transfer goes on after a
- * restart. Nothing is synced: what a power loss spoils is found out by its checksum, and asked for again.
+ * A partly fetched snapshot, stored as `<term>-<index>.partial` so that its transfer resumes after a restart. Nothing
+ * is synced: checksums reveal what a power loss corrupts, and that part is fetched again.
  *
  *     0 u32 total size of the snapshot   4 u32 CRC-32C of bytes 0 to 4   then pieces: u32 length, u32 CRC-32C, bytes
  */
@@ -11,16 +11,16 @@ import { crc32c } from "../wire/mod.ts";
 const HEAD_BYTES = 8;
 
 export class PartialSnapshot {
-  /** Bytes that are here, from the beginning. */
+  /** The number of bytes fetched. */
   size = 0;
-  /** Of the whole; 0: not known yet. */
+  /** The size of the whole snapshot, or 0 while it is unknown. */
   total = 0;
   /** Allocated once for the whole snapshot, because joining pieces would double the peak memory. */
   #bytes = new Uint8Array(0);
   #at = 0;
   #file: OpenFile | undefined;
 
-  /** Takes up what an earlier process left of this snapshot; what it left of others is removed. */
+  /** Resumes an earlier process's transfer of this snapshot, and deletes the remains of other transfers. */
   constructor(
     readonly files: Files,
     readonly directory: string,
@@ -39,10 +39,7 @@ export class PartialSnapshot {
     return this.total > 0 && this.size >= this.total;
   }
 
-  /**
-   * Adds the next piece. A total that is not the one of the pieces before means another image: begins anew then, without
-   * it.
-   */
+  /** Adds the next piece. A different total means a different image, so the transfer restarts without this piece. */
   add(total: number, piece: Uint8Array): void {
     if ((this.total !== 0 && this.total !== total) || this.size + piece.length > total) return this.restart();
     const isFirst = this.total === 0;
@@ -55,14 +52,14 @@ export class PartialSnapshot {
     });
   }
 
-  /** Everything so far was of no use. */
+  /** Discards everything fetched so far. */
   restart(): void {
     this.size = this.total = this.#at = 0;
     this.#bytes = new Uint8Array(0);
     this.#guard(() => this.#file?.truncate(0));
   }
 
-  /** All bytes that are here. */
+  /** Returns the bytes fetched so far. */
   bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.size);
   }
@@ -105,7 +102,7 @@ export class PartialSnapshot {
     this.#at += bytes.length;
   }
 
-  /** Without room on the disk the transfer goes on; only a restart begins anew. */
+  /** If the file cannot be written, the transfer continues in memory and cannot be resumed after a restart. */
   #guard(run: () => void): void {
     try {
       run();
@@ -115,13 +112,13 @@ export class PartialSnapshot {
       try {
         this.files.remove(`${this.directory}/${this.#name}`);
       } catch {
-        // A file that cannot be removed either is found out when it is read.
+        // If the file cannot be removed either, its checksums protect the next reader.
       }
     }
   }
 }
 
-/** Removes what was left of transfers. Throws FileFailed. */
+/** Deletes the files of partial transfers. Throws FileFailed. */
 export function removePartials(files: Files, directory: string, which: (name: string) => boolean = () => true): void {
   for (const { name } of files.list(directory)) {
     if (name.endsWith(".partial") && which(name)) files.remove(`${directory}/${name}`);

@@ -1,4 +1,4 @@
-/** Messages that this node holds and cannot read, from the first of the others that can. */
+/** Fetches messages that this node holds but cannot read from the first node that can. */
 import type { Recalled } from "../../ports/journal.ts";
 import type { MessageVisitor } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -13,7 +13,7 @@ export interface WantedMessages {
   readonly to: Sequence;
 }
 
-/** What one node says. `silent`: it may have them all the same. */
+/** One node's reply. A `silent` node may still have the messages. */
 type Answer =
   | {
     readonly kind: "messages";
@@ -22,7 +22,7 @@ type Answer =
   | { readonly kind: "none"; readonly next: Sequence }
   | { readonly kind: "silent" };
 
-/** Hands out as many as come in one piece without a gap between them, from the first one wanted on. */
+/** Delivers the consecutive messages from the first one wanted that one chunk holds. */
 export async function recall(
   client: Pick<BulkClient, "ask" | "others">,
   wanted: WantedMessages,
@@ -45,7 +45,7 @@ export async function recall(
   return { kind: "lost", next: Math.min(wanted.to + 1, ...nexts) };
 }
 
-/** The first messages that come; `undefined` when all have answered without any. */
+/** Returns the first reply that has messages, or `undefined` if none has. */
 function firstWith(
   answers: readonly Promise<Answer>[],
 ): Promise<Extract<Answer, { kind: "messages" }>["messages"] | undefined> {
@@ -73,9 +73,9 @@ async function askOne(
   if (holding === undefined) return { kind: "silent" };
   if (typeof holding !== "object") return { kind: "none", next: to + 1 };
   const first = holding.number();
-  // One that lags behind gets them from the log yet.
+  // A lagging node will still receive them from the log.
   if (holding.number() < from) return { kind: "silent" };
-  // One that answers, but not this, cannot read them either.
+  // A node that replies to other requests but not to this one cannot read them either.
   if (typeof piece !== "object") return { kind: "none", next: Math.max(first, from + 1) };
   let next = piece.number();
   const messages = [];

@@ -1,26 +1,26 @@
 /**
- * Which snapshot a start goes on from, where the store lacks messages that the newest one names: the log behind an
- * older one may still hold them, else other nodes have to. Where there are none, what is lost is told.
+ * Chooses the snapshot to start from if the store lacks messages of the newest one. The log after an older snapshot may
+ * still hold them; otherwise other nodes must. A single node reports the loss.
  */
 import type { Lack } from "../../ports/journal.ts";
 import type { Snapshot } from "./snapshots.ts";
 
 export interface SnapshotChoice {
-  /** `undefined`: the log is applied from its beginning. */
+  /** `undefined` means that the log is applied from its beginning. */
   readonly snapshot: Snapshot | undefined;
   /** For the start report. */
   readonly disagreed: string;
-  /** Nothing is left that holds it. */
+  /** Whether no copy of the messages is left. */
   readonly isLost?: boolean;
   readonly done: string;
 }
 
-/** More channels are only counted. */
+/** Further channels are counted but not named. */
 const MAX_NAMED_CHANNELS = 20;
 
 /**
- * `found`: sound snapshots, newest first, not empty. `baseIndex`: the log begins behind it. `isAlone`: no other node can help.
- * Answers `undefined` where the newest one does, as nothing lacks.
+ * `found` holds the valid snapshots, newest first, and is not empty. The log begins after `baseIndex`. `isAlone` is
+ * true for a single node. Returns `undefined` if the store has all messages of the newest snapshot.
  */
 export function chooseSnapshot(
   found: readonly Snapshot[],
@@ -46,7 +46,7 @@ export function chooseSnapshot(
     const done = "what the store lacks is fetched from other nodes before this one may lead";
     return { snapshot: newest, disagreed, done };
   }
-  // The further back, the more of it is still in the log.
+  // The older the snapshot, the more of the messages are replayed from the log.
   const oldest = usable.at(-1) ?? newest;
   const done = `neither the log nor another node holds what the store lacks, it is lost: ${
     named(lacking(oldest.state))

@@ -1,4 +1,4 @@
-/** Fetches a snapshot from a node that has it, in answers of bounded size; a transfer that was cut short goes on later. */
+/** Fetches a snapshot from another node in bounded chunks. An interrupted transfer is resumed. */
 import type { Log } from "../../ports/log.ts";
 import type { SnapshotMark } from "../core/mod.ts";
 import type { BulkClient } from "./bulk_client.ts";
@@ -14,19 +14,18 @@ export interface SnapshotTransferDependencies {
 }
 
 const PIECE_BYTES = 512 * 1024;
-/** A snapshot that is fetched is no larger: 1 GiB. */
 const MAX_SNAPSHOT_BYTES = 1024 * 1024 * 1024;
 
 export class SnapshotTransfer {
   readonly #parts: SnapshotTransferDependencies;
-  /** What is here of the snapshot that is, or was, being fetched. */
+  /** The fetched part of the current or last snapshot. */
   #partial: PartialSnapshot | undefined;
 
   constructor(parts: SnapshotTransferDependencies) {
     this.#parts = parts;
   }
 
-  /** A snapshot's bytes, verified; `undefined` when no node has it any more. Goes on where an earlier call stopped. */
+  /** Returns the verified snapshot, or `undefined` if no node has it any more. Resumes an earlier attempt. */
   async fetch(mark: SnapshotMark, from: string): Promise<Snapshot | undefined> {
     const { index, term } = mark;
     const { client, clusterId, log } = this.#parts;
@@ -51,7 +50,7 @@ export class SnapshotTransfer {
     return undefined;
   }
 
-  /** It is here, and its file beside the others: what was kept of its transfer is not needed any more. */
+  /** Releases the transfer's state once the snapshot is installed. */
   finish(): void {
     this.#partial?.close();
     this.#partial = undefined;
@@ -64,7 +63,7 @@ export class SnapshotTransfer {
     return this.#partial = new PartialSnapshot(files, directory, index, term);
   }
 
-  /** Whether the rest could be had from this node. */
+  /** Fetches the rest from this node. Returns whether the snapshot is complete. */
   async #complete(id: string, partial: PartialSnapshot): Promise<boolean> {
     const { index, term } = partial;
     for (let failures = 0; failures < 3 && !this.#parts.stopped() && !partial.isWhole;) {

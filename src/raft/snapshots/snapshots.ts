@@ -1,6 +1,6 @@
 /**
- * Snapshots on the disk: one file each, written whole under another name, synced, verified and renamed; the newest few
- * are kept. The state inside is the replica's, without messages.
+ * Stores each snapshot in one file, which is written under a temporary name, synced, verified and renamed. The newest
+ * few are kept. A snapshot holds the replica's state without messages.
  *
  *     0 "STANSNAP"   8 u32 format   12 u32 length of the head   16 u32 CRC-32C of the head   20 head, then the state
  *     head: text cluster id, varint index, varint term, varint index of the membership, membership, text identity,
@@ -27,7 +27,7 @@ export interface Snapshot {
   readonly state: Uint8Array;
 }
 
-/** The bytes of a snapshot, as stored (when not sealed) and as sent. */
+/** Encodes a snapshot as it is sent, and as it is stored without encryption. */
 export function encodeSnapshot(clusterId: string, snapshot: Snapshot, sealed = false): Uint8Array {
   return joined([encodeHeader(clusterId, snapshot, sealed), snapshot.state]);
 }
@@ -77,7 +77,7 @@ export function decodeSnapshot(bytes: Uint8Array, clusterId: string): Snapshot &
 }
 
 export class Snapshots {
-  /** Paths of those that could not be read: they stand for nothing, however new they are. */
+  /** The paths of unreadable snapshots, which do not count towards those that are kept. */
   readonly #unreadable = new Set<string>();
 
   constructor(
@@ -88,11 +88,14 @@ export class Snapshots {
     makeDurableDirectory(files, directory);
   }
 
-  /** The snapshots that are whole, newest first; `unreadable` gets a line for each that is not. Throws FileFailed, and StartFailed when the key does not fit. */
+  /**
+   * Returns the valid snapshots, newest first, and reports the others to `unreadable`. Throws FileFailed, or
+   * StartFailed for a wrong key.
+   */
   sound(unreadable: (line: string) => void): Snapshot[] {
     const sound: Snapshot[] = [];
     const found = this.#list();
-    // A run that was killed before it could sync the directory may have left one: the log is cut on the strength of it.
+    // A killed process may have left a snapshot whose directory entry is not durable, and compaction will rely on it.
     if (found.length > 0) this.files.syncDirectory(this.directory);
     for (const { index, term } of found) {
       try {
@@ -106,7 +109,7 @@ export class Snapshots {
     return sound;
   }
 
-  /** Throws FileFailed or Malformed; StartFailed when the key does not fit. */
+  /** Throws FileFailed, Malformed, or StartFailed for a wrong key. */
   read(index: number, term: number): Snapshot {
     const path = this.path(index, term);
     const { mark, state, sealed } = decodeSnapshot(this.#readAll(path), this.options.clusterId);
@@ -124,9 +127,8 @@ export class Snapshots {
   }
 
   /**
-   * Writes a snapshot durably, then removes all but the newest few and what `pinned` tells. Nothing waits for the disk
-   * meanwhile. Rejects with FileFailed, or Malformed when what was written is not what comes back; nothing has
-   * changed then.
+   * Writes a snapshot durably without blocking on the fsync, then deletes all but the newest few and the `pinned` one.
+   * Rejects with FileFailed, or with Malformed if the file reads back differently; nothing has changed then.
    */
   async write(snapshot: Snapshot, pinned: () => { index: number; term: number } | undefined): Promise<void> {
     const { mark } = snapshot;
@@ -175,7 +177,7 @@ export class Snapshots {
     try {
       this.files.remove(path);
     } catch {
-      // the error that led here says more
+      // The original error is the more useful one.
     }
   }
 

@@ -1,7 +1,7 @@
 /**
- * A cluster that lost its majority for ever is set up anew from what is left, offline and by the operator's word: the
- * first node of the list goes on with all that its log holds, alone, under another identity; the others of the list give
- * up their logs and join it. Whoever was lost can never come back as what it was.
+ * Rebuilds a cluster that has permanently lost its majority, offline and at the operator's request. The first node of
+ * the list continues alone with its whole log under a new identity. The other listed nodes discard their logs and join
+ * it. A lost node can never return as its old incarnation.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Files } from "../../ports/files.ts";
@@ -28,8 +28,8 @@ export interface ForcedMembershipPorts {
 }
 
 /**
- * The journal of a node whose membership is to be forced: starting it does that, on this node's disk alone. `members`: the
- * nodes that are left, the one to go on first. Throws StartFailed, also while the directory is in use.
+ * Returns a journal whose start forces the membership on this node's disk. `members` lists the surviving nodes,
+ * beginning with the one whose log is kept. Throws StartFailed, also if the directory is in use.
  */
 export function openForcedMembership(
   options: RaftOptions,
@@ -119,8 +119,8 @@ class ForcedMembership implements BaseJournal {
   }
 
   /**
-   * The majority of another make's cluster is lost: what this node was left is all there is. Interrupted, it is done again,
-   * as the predecessor's files stay until the end.
+   * A Go cluster has lost its majority, so this node's Go log is imported alone. The Go server's files stay until the
+   * end, so an interrupted import can be repeated.
    */
   async #inherit(predecessor: Predecessor, replica: Replica): Promise<void> {
     const directory = this.#directory;
@@ -137,7 +137,7 @@ class ForcedMembership implements BaseJournal {
     await applyPredecessor(predecessor, replica, log);
     const state = await replica.snapshot();
     await replica.settle();
-    // Its own log begins behind the snapshot.
+    // This node's own log begins after the snapshot.
     directory.wal.restart(1, Math.max(1, predecessor.term));
     await directory.replacePast(identity, state);
     await replica.belongTo(identity);
@@ -148,7 +148,7 @@ class ForcedMembership implements BaseJournal {
     );
   }
 
-  /** Everything in the log counts: no other node is left to say what was agreed upon. */
+  /** Applies the whole log, because no other node is left to say what was committed. */
   async #goOn(identity: string, replica: Replica): Promise<void> {
     const directory = this.#directory;
     const { log } = this.#ports;
@@ -166,8 +166,8 @@ class ForcedMembership implements BaseJournal {
 }
 
 /**
- * The same on every node of the list. Older than the one it replaces, as identities count: where both meet, whoever still
- * has the old one stops.
+ * Returns the same identity on every listed node. It is older than the one it replaces, so a node that still has the
+ * old identity stops when the two meet.
  */
 export function forcedIdentity(old: string, members: readonly string[]): string {
   const born = (parseInt(old.slice(0, 12), 16) - 1).toString(16).padStart(12, "0");

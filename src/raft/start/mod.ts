@@ -1,7 +1,6 @@
 /**
- * How a node begins: with others or alone, with a store to repair, without its former log, with a forced membership.
- * Knows the Raft directory and who answers on the network.
- * Must not know: what happens once the node runs.
+ * The ways in which a node starts: with peers or alone, with a store to repair, without its former log, or with a
+ * forced membership. This folder uses the Raft directory and discovery, and does not depend on the running node.
  */
 export { openForcedMembership } from "./forced_membership.ts";
 export { openStoppedNode, type StoppedNode } from "./stopped_node.ts";

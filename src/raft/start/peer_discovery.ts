@@ -1,6 +1,6 @@
 /**
- * How nodes begin that do not know each other's names, only how many they are at least: the first of them by name founds a
- * cluster, and the others join it.
+ * Forms a cluster from nodes that know only their minimum number. The node with the lowest id founds it, and the others
+ * join.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -9,7 +9,7 @@ import type { Discovery } from "../members/mod.ts";
 
 export interface MeetingDependencies {
   readonly nodeId: string;
-  /** More than half of all that there will be, so that no two parts of them found a cluster each. */
+  /** A majority of the final number of nodes, so that no two groups can each found a cluster. */
   readonly least: number;
   readonly discovery: Discovery;
   readonly clock: Clock;
@@ -18,12 +18,12 @@ export interface MeetingDependencies {
 }
 
 const SURVEY_DURATION: Millis = 150;
-/** For so long the same nodes have to be there: whoever came meanwhile knows of the first one before it founds anything. */
+/** The set of nodes must be stable for this long, so that a newcomer sees the founder before the cluster is founded. */
 const SETTLING_TIME: Millis = 1_000;
-/** A node that waits says so this often. */
+/** A waiting node logs its reason this often. */
 const REPORT_INTERVAL: Millis = 10_000;
 
-/** Answers this node if it is to found the cluster, none if it joins one; `undefined`: stopped meanwhile. */
+/** Returns this node's id if it is the founder, an empty list if it joins, or `undefined` if it stops first. */
 export async function meet(parts: MeetingDependencies): Promise<readonly string[] | undefined> {
   const { nodeId, least, discovery, clock, log } = parts;
   let [present, since] = ["", clock.now()];

@@ -1,7 +1,7 @@
 /**
- * How a node whose state is gone or damaged comes back: as another incarnation, which its cluster takes in as a learner.
- * The cluster decides that by a majority before anything changes on this node's disk: its former self counts for nothing
- * from then on. Where no such cluster is found this node must not start.
+ * A node whose state is lost or corrupt rejoins as a new incarnation and a learner. A quorum commits that change, which
+ * ends the old incarnation, before anything changes on this node's disk. If no such cluster is found, the node must not
+ * start.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -24,15 +24,15 @@ export interface RejoinDependencies {
   stopped(): boolean;
 }
 
-/** How long members are looked for: NATS servers may have to find each other first. */
+/** How long the node searches for members. The NATS servers may have to connect first. */
 const SEARCH_DURATION: Millis = 2000;
-/** How long a leader is waited for where members are: all nodes may be starting. */
+/** How long the node waits for a leader once it has found members, which may all be starting. */
 const LEADER_TIMEOUT: Millis = 10_000;
 const RETRY_INTERVAL: Millis = 100;
 
 /**
- * Has the cluster take this node in anew, then begins anew on the disk. Throws StartFailed with what is wrong, why nobody
- * helps, and what the operator can do.
+ * Asks the cluster to accept a new incarnation, then resets the disk. Throws StartFailed with the problem, the reason
+ * why no cluster helped, and the remedy.
  */
 export async function rejoin(directory: RaftDirectory, parts: RejoinDependencies): Promise<void> {
   const { text, remedy, identity } = directory.stateLoss!;
@@ -46,7 +46,7 @@ export async function rejoin(directory: RaftDirectory, parts: RejoinDependencies
   directory.renew(incarnation, identity);
 }
 
-/** Answers `undefined` once the cluster has taken the applicant in, else why it has not. */
+/** Returns `undefined` once the cluster has accepted the applicant, or the reason why it has not. */
 async function findCluster(parts: RejoinDependencies, applicant: Applicant): Promise<string | undefined> {
   const { discovery, clock } = parts;
   const { identity } = applicant;
@@ -73,7 +73,7 @@ async function findCluster(parts: RejoinDependencies, applicant: Applicant): Pro
   return "stopped while starting";
 }
 
-/** A node's own word that it leads: hearsay may be older than the leader's death. */
+/** Only a node's own claim to lead counts, because another node may still name a dead leader. */
 function leaderIn(found: ReadonlyMap<string, Presence>, identity: string): Presence | undefined {
   return [...found.values()].find((one) => one.identity === identity && one.leader === one.nodeId);
 }
@@ -88,7 +88,8 @@ async function askLeader(
   leader: Presence,
 ): Promise<Answer> {
   if (listedIncarnation(leader.members, applicant.nodeId) === "") {
-    // Whoever comes first would be bound as the founder, a voter at once, though its former self may have voted.
+    // The first process would be bound as that founder and could vote at once, although its old incarnation may have
+    // voted.
     const reason = `node ${JSON.stringify(leader.nodeId)} leads, but does not know yet which node ` +
       `${applicant.nodeId} was`;
     return { kind: "retry", reason };

@@ -1,6 +1,6 @@
 /**
- * A node that stored messages while it ran without its cluster. Among others, these would be overruled by what the cluster has
- * agreed upon in their places: only where this node's word is all that counts do they come into the log.
+ * Handles a node that stored messages in standalone mode. In a larger cluster, committed entries would overwrite them,
+ * so they enter the log only if this node is the only member.
  */
 import { StartFailed } from "../../protocol/errors.ts";
 import { shellWord } from "../../protocol/shell_word.ts";

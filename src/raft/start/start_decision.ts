@@ -1,4 +1,4 @@
-/** How a node that has never been in a cluster begins: it forms one with its peers, leads one alone, or joins. */
+/** Decides how a node without state starts: it founds a cluster with its peers, bootstraps one alone, or joins one. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -8,9 +8,9 @@ import type { Discovery, Presence } from "../members/mod.ts";
 import type { CheckedOptions } from "../raft_options.ts";
 import { bootstrapSubject } from "../wire/mod.ts";
 
-/** How long one look around of a node with peers takes: an established cluster answers at once. */
+/** The length of one survey by a node with peers. An established cluster replies at once. */
 const SURVEY_DURATION: Millis = 150;
-/** How long a node looks that would found a cluster without others: NATS servers may have to find each other first. */
+/** How long a node surveys before it founds a cluster without its peers. The NATS servers may have to connect first. */
 const FOUNDING_TIMEOUT: Millis = 2000;
 
 export interface StartDependencies {
@@ -24,11 +24,11 @@ export interface StartDependencies {
 }
 
 export interface StartDecision {
-  /** Of a cluster to be formed; none: join one. */
+  /** The founders of a new cluster; empty if this node joins. */
   readonly founders: readonly string[];
   /**
-   * The term to begin with: of a founder that may have been here before, and has forgotten in which terms it voted or led,
-   * one in which it did not.
+   * The initial term. For a founder that may have lost its disk, it is one in which the founder cannot have voted or
+   * led.
    */
   readonly term: number;
 }
@@ -43,14 +43,13 @@ export async function decideStart(parts: StartDependencies): Promise<StartDecisi
 }
 
 /**
- * Where any node knows a cluster this one has to be taken in: it may have been one of its founders, and have forgotten what
- * it said then. Where none does, all founders have to be there, or silent for a while: who knew would have answered.
+ * If any node knows a cluster, this node must join it, because it may be a founder that has forgotten its votes.
+ * Otherwise all founders must reply or stay silent for a while, in which a node that knew a cluster would have replied.
  */
 async function form({ options, discovery, nodeId, clock }: StartDependencies): Promise<StartDecision> {
   const end = clock.now() + FOUNDING_TIMEOUT;
   for (;;) {
-    // Where others know a cluster they are not answer enough: a process that runs under this node's name has to be heard,
-    // too.
+    // The survey continues even if a cluster is found, to detect another process with this node's id.
     const found = await discovery.survey(SURVEY_DURATION, (so) => allAreNew(so, options.peers));
     const others = [...found.values()];
     if (others.some((one) => one.identity !== "")) return JOIN_DECISION;
@@ -60,7 +59,7 @@ async function form({ options, discovery, nodeId, clock }: StartDependencies): P
   }
 }
 
-/** Whether all of `peers` are there, and none of them knows a cluster: there is no other node to wait for. */
+/** Whether all `peers` have replied and none knows a cluster, so that there is nothing to wait for. */
 function allAreNew(found: ReadonlyMap<string, Presence>, peers: readonly string[]): boolean {
   const names = new Set([...found.values()].filter((one) => one.identity === "").map((one) => one.nodeId));
   return names.size === found.size && peers.every((peer) => names.has(peer));
@@ -90,7 +89,7 @@ async function bootstrap(
   return [nodeId];
 }
 
-/** Tells servers of the reference, which listen here, that this one bootstraps. */
+/** Tells Go servers, which listen on this subject, that this node bootstraps. */
 function announce(bus: MessageBus, clusterId: string, boot: string): void {
   bus.publish(new TextEncoder().encode(bootstrapSubject(clusterId)), new TextEncoder().encode(boot));
 }

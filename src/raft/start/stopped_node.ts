@@ -1,7 +1,4 @@
-/**
- * The journal of a node that is only looked at, or written down for others: it comes to the end of its log, and talks to no
- * other node.
- */
+/** The journal of a node that is inspected or exported offline. It applies its whole log and contacts no other node. */
 import { type Journal, NotAgreed, type Replica, type Role } from "../../ports/journal.ts";
 import type { InheritedState, LogPosition } from "../../ports/predecessor.ts";
 import { StartFailed } from "../../protocol/errors.ts";
@@ -13,24 +10,22 @@ import { notInLog } from "./standalone_store.ts";
 import { refuseCorruptStore } from "./store_repair.ts";
 import { applyPredecessor, applyWholeLog } from "./whole_log.ts";
 
-/** What a stopped node holds. */
+/** The state of a stopped node. */
 export interface StoppedNode {
   readonly nodeId: string;
-  /** Its Raft directory, `<log path>/<cluster id>`. */
+  /** The Raft directory, `<log path>/<cluster id>`. */
   readonly directory: string;
   readonly members: readonly string[];
-  /** Members that receive everything and have no vote yet. */
+  /** The members that have no vote yet. */
   readonly learners: readonly string[];
   readonly term: number;
   readonly last: LogPosition;
   readonly state: InheritedState;
-  /** Whether a Go server left it, and this one has not taken it over. */
+  /** Whether the directory is a Go server's and has not been imported. */
   readonly isGo: boolean;
 }
 
-/**
- * `use`: is called once, before the directory is free again. Throws StartFailed, also while a server uses the directory.
- */
+/** `use` is called once, before the directory is released. Throws StartFailed, also if a server uses the directory. */
 export function openStoppedNode(
   options: RaftOptions,
   ports: ForcedMembershipPorts,

@@ -1,6 +1,5 @@
 /**
- * A store that lacks or cannot use some of what it should hold: repaired from the log or from other nodes, and refused only
- * where there are none.
+ * Repairs a store with missing or corrupt data from the log or from other nodes. Only a single node refuses to start.
  */
 import type { Replica } from "../../ports/journal.ts";
 import { StartFailed } from "../../protocol/errors.ts";
@@ -8,8 +7,8 @@ import { foundersMembership } from "../core/mod.ts";
 import { type RaftDirectory, summarize } from "../disk/mod.ts";
 
 /**
- * Sets damage aside and chooses from which snapshot this node goes on. Throws StartFailed with the store's own text where
- * this node is the only member.
+ * Quarantines corrupt files and chooses the snapshot to start from. Throws StartFailed with the store's text if this
+ * node is the only member.
  */
 export function repairStore(directory: RaftDirectory, replica: Replica): void {
   const { report } = directory;
@@ -25,7 +24,7 @@ export function repairStore(directory: RaftDirectory, replica: Replica): void {
   directory.chooseSnapshot((state) => replica.lacks(state), alone);
 }
 
-/** Where no other node is left that could hold the same: throws StartFailed with the store's own text. */
+/** Throws StartFailed with the store's text if it is corrupt. Called when no other node can supply the data. */
 export function refuseCorruptStore({ damages = [] }: Replica): void {
   for (const { refusal, harmless, setAside } of damages) {
     if (harmless) setAside();
@@ -33,7 +32,7 @@ export function refuseCorruptStore({ damages = [] }: Replica): void {
   }
 }
 
-/** Whether this node is its cluster's only member, as far as it knows; one that is about to join has others. */
+/** Whether this node is the only member, as far as it knows. A node that is about to join is not. */
 export function isAlone({ member, wal, snapshot }: RaftDirectory): boolean {
   const newest = summarize(wal, snapshot).memberships.at(-1) ?? snapshot?.mark.membership;
   const { members } = newest?.membership ?? foundersMembership(member.founders);

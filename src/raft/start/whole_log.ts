@@ -1,7 +1,4 @@
-/**
- * Brings a replica to the end of this node's log, offline: everything in it counts, as no other node is there to say what
- * was agreed upon.
- */
+/** Applies this node's whole log offline. All entries count, because no other node can say what was committed. */
 import type { Clock } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -13,10 +10,10 @@ import { InheritedEntry, inheritedMessages } from "../inheritance/mod.ts";
 import { EntryApplier, fullStoreText, Proposals } from "../node/mod.ts";
 import { entryFrom } from "../wire/mod.ts";
 
-/** So many bytes of entries are read from the log at a time. */
+/** The size of one read from the log. */
 const READ_BYTES = 4 * 1024 * 1024;
 
-/** Answers the membership at the end of the log. Rejects with what applying it threw. */
+/** Returns the membership at the end of the log. Rejects with the error of an entry that cannot be applied. */
 export async function applyWholeLog(
   { wal, snapshot }: RaftDirectory,
   replica: Replica,
@@ -52,7 +49,7 @@ export async function applyWholeLog(
   return applier.membership;
 }
 
-/** Has the replica take over what a predecessor left on this node, whatever other nodes may know. */
+/** Imports this node's Go log into the replica, regardless of other nodes' logs. */
 export async function applyPredecessor(predecessor: Predecessor, replica: Replica, log: Log): Promise<void> {
   const channels = predecessor.state.channels.map(({ name, id, since }) => ({ name, id, since }));
   const entry = { from: "", state: replica.snapshotOf(predecessor.state), channels, messages: [] };
@@ -60,7 +57,7 @@ export async function applyPredecessor(predecessor: Predecessor, replica: Replic
   await replica.restore(entry.state, inheritedMessages(entry, predecessor, true, nobody(log)));
 }
 
-/** No other node is asked: what the store lacks is lost, and said. */
+/** A message source that asks no other node, and logs what the store lacks as lost. */
 function nobody(log: Log): MessageSource {
   return {
     fetch(channel: string, _incarnation: number, from: Sequence, to: Sequence): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * What is wrong in a cluster, the same on every node: members tell their leader what they find, and the leader tells
- * all others, with what it sees itself.
+ * Collects the cluster's health problems. Members report theirs to the leader, which adds its own and announces all, so
+ * that every node shows the same.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
@@ -15,9 +15,9 @@ import { evenVotersWarning } from "./notices.ts";
 
 export interface Findings {
   readonly alarms: readonly string[];
-  /** Why the cluster stores nothing, though a node leads; empty: it does. */
+  /** Why the cluster stores nothing although it has a leader; empty if it works. */
   readonly failure: string;
-  /** Members that do not answer, and for how many seconds. */
+  /** The members that do not respond, with the seconds since their last contact. */
   readonly silent: readonly (readonly [id: NodeId, seconds: number])[];
 }
 
@@ -29,16 +29,16 @@ export interface AlarmDependencies {
   readonly divergence: Divergence;
   readonly membershipWatch: MembershipWatch;
   readonly clocks: Clocks;
-  /** What no node has any more, in words. */
+  /** Descriptions of the data that no node has any more. */
   readonly losses: readonly string[];
 }
 
 const NOTHING: Findings = { alarms: [], failure: "", silent: [] };
-/** A member is missed by its leader after so many ticks of silence. */
+/** The leader reports a member after this many ticks of silence. */
 const MISSED_TICKS = 500;
-/** What others found counts for so long after they have told it. */
+/** Another node's report expires after this long. */
 const LIFETIME: Millis = 5_000;
-/** It is told with every word about who is there. */
+/** The report is part of every presence, so it is cached for this long. */
 const TELLING_INTERVAL: Millis = 500;
 const ALARMS_MAX = 50;
 
@@ -52,12 +52,12 @@ export class Alarms {
     this.#parts = parts;
   }
 
-  /** A member says what it has found. */
+  /** Records a member's report. */
   heard({ nodeId, findings }: Presence): void {
     this.#heard.set(nodeId, { findings: findingsIn(findings), at: this.#parts.clock.now() });
   }
 
-  /** As this node knows them. */
+  /** The cluster's problems as this node knows them. */
   get present(): Findings {
     const { node: { raft }, nodeId } = this.#parts;
     const own = this.#own;
@@ -68,10 +68,10 @@ export class Alarms {
     return { alarms, failure: leading.failure, silent: leading.silent };
   }
 
-  /** For the others: everything where this node leads, else what it has found itself. */
+  /** The report for other nodes: all problems from the leader, and only its own from a follower. */
   get told(): string {
     const { clock, node: { raft }, nodeId } = this.#parts;
-    // That no node leads is over when one hears it that does.
+    // A report that there is no leader would be obsolete as soon as a leader received it.
     if (raft.leader === "") return "";
     if (clock.now() - this.#toldAt < TELLING_INTERVAL) return this.#told;
     this.#toldAt = clock.now();
@@ -90,7 +90,7 @@ export class Alarms {
     const { leader, peers, membership } = node.raft.status();
     const { failure, warnings } = replica.troubles;
     const lost = membershipWatch.lostState;
-    // A leader compares its clock with those of all members, and tells them.
+    // The leader compares all members' clocks with its own and announces the differences.
     const apart = leader === "" || leader === nodeId ? clocks.apartFrom(nodeId) : [];
     return {
       alarms: [
@@ -112,7 +112,7 @@ export class Alarms {
   }
 }
 
-/** Seconds since it was heard; 0 where it answers as it should. */
+/** Returns the seconds since the member's last contact, or 0 if it responds normally. */
 function silenceOf({ silentTicks }: PeerStatus): number {
   return silentTicks > MISSED_TICKS ? Math.round(silentTicks / 100) : 0;
 }
@@ -126,7 +126,7 @@ function peerAlarms(peer: PeerStatus): string[] {
   ];
 }
 
-/** Of another process, maybe of another release. */
+/** Parses the report of another process, which may run another release. */
 function findingsIn(text: string): Findings {
   try {
     const { alarms, failure, silent } = JSON.parse(text || "{}");

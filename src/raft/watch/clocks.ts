@@ -1,27 +1,27 @@
 /**
- * The wall clocks of the members, beside this node's own. Agreement never depends on them; but a leader whose clock is
- * wrong must not let messages expire, nor must one that is misled by another's.
+ * Compares the members' wall clocks. Consensus never depends on them, but a leader must not expire messages if its
+ * clock is wrong or if it was misled by another's.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type NodeId, quorumOf } from "../core/mod.ts";
 
-/** Clocks agree when they differ by no more. */
+/** Clocks agree if they differ by at most this much. */
 const MAX_DIFFERENCE: Millis = 60_000;
-/** What a member said counts for so long. */
+/** A member's reading expires after this long. */
 const READING_LIFETIME: Millis = 5000;
-/** A change of a wall clock against the monotonic one that is worth a line. */
+/** A smaller change of a wall clock against the monotonic clock is not logged. */
 const MIN_JUMP: Millis = 10_000;
-/** A clock that jumped counts again after so long: several may be set at the same moment, one right and one wrong. */
+/** A clock that jumped is distrusted for this long, because several may be set at once, some of them wrongly. */
 const DOUBT: Millis = 60_000;
 
-/** A wall clock as it stands beside this node's monotonic one. */
+/** A wall clock relative to this node's monotonic clock. */
 interface Reading {
-  /** What it showed at monotonic 0: a jump of this node's own clock is noticed at once. */
+  /** The wall time at monotonic time 0, which reveals a jump of this node's own clock at once. */
   readonly base: Millis;
   readonly at: Millis;
-  /** When it was last seen to have jumped. */
+  /** The time of the last observed jump. */
   readonly jumpedAt: Millis;
 }
 
@@ -38,7 +38,7 @@ export class Clocks {
     this.#own = this.#reading(this.#wall);
   }
 
-  /** A member's wall clock shows `wall`, Unix milliseconds; 0 from releases that do not tell. */
+  /** Records a member's wall clock in Unix milliseconds. Releases that do not report it send 0. */
   heard(id: NodeId, wall: Millis): void {
     this.#lookAtOwn();
     if (wall === 0) return;
@@ -54,7 +54,9 @@ export class Clocks {
     }
   }
 
-  /** Whether the clocks of a majority of `voters` agree with that of `self`, this node, within a minute, and none of them jumped lately. */
+  /**
+   * Whether a majority of `voters` are within a minute of this node, `self`, and none of those clocks jumped recently.
+   */
   agree(voters: readonly NodeId[], self: NodeId): boolean {
     this.#lookAtOwn();
     const now = this.#clock.now();
@@ -66,7 +68,7 @@ export class Clocks {
     return agreeing.length >= quorumOf(voters.length);
   }
 
-  /** The members whose clocks do not agree with that of `self`, this node, in words. */
+  /** Describes the members whose clocks disagree with that of this node, `self`. */
   apartFrom(self: NodeId): string[] {
     const now = this.#clock.now();
     return [...this.#others].flatMap(([id, { base, at }]) => {

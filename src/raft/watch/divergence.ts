@@ -1,8 +1,7 @@
 /**
- * Compares the states of the members: the leader hears every member's digest once a second. A member whose state went its
- * own way is told to stop, one at a time and only while a majority agrees with the leader; where a majority agrees
- * otherwise, the leader is the one that stops. A node that stops so gets everything anew when it is started again.
- * Members that tell no digest, because they are of an older release, are left alone.
+ * Detects diverged state. The leader compares every member's digest once per second. It stops diverged members one at a
+ * time, and only while a majority agrees with it; if a majority agrees on another digest, the leader stops itself. A
+ * stopped node fetches its whole state again at its next start. Members of releases without digests are ignored.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -15,23 +14,23 @@ export interface DivergenceDependencies {
   readonly digests: StateDigests;
   readonly clock: Clock;
   readonly log: Log;
-  /** This node's own record. */
+  /** Returns this node's member record. */
   member(): Pick<MemberRecord, "nodeId" | "incarnation" | "identity">;
-  /** Whom this node follows, itself when it leads. */
+  /** Returns the current leader, which may be this node. */
   leader(): { readonly id: NodeId; readonly term: number };
   isMember(id: NodeId, incarnation: string): boolean;
   voters(): readonly NodeId[];
-  /** This node's state is wrong: it must not go on, and has to get everything anew. */
+  /** This node's state is wrong, so it must stop and fetch everything again. */
   diverged(reason: string): void;
 }
 
-/** What a member said counts for so long. */
+/** A comparison expires after this long. */
 const COMPARISON_LIFETIME: Millis = 5000;
 
 interface Comparison {
   readonly result: "equal" | "different";
   readonly incarnation: string;
-  /** Where the states were compared, and what the member's hashed to. */
+  /** The index at which the states were compared. */
   readonly index: number;
   readonly digest: number;
   readonly at: Millis;
@@ -46,7 +45,7 @@ export class Divergence {
     this.#parts = parts;
   }
 
-  /** Somebody said who it is and what its state hashes to. */
+  /** Compares the digests in another node's presence. */
   heard(other: Presence): void {
     const { member, leader, isMember } = this.#parts;
     const { nodeId, incarnation, identity } = member();
@@ -77,7 +76,7 @@ export class Divergence {
     return this.#leads ? this.#recent().filter(([, { result }]) => result === "different").map(([id]) => id) : [];
   }
 
-  /** The member that this leader tells to stop, as {@link memberText}; empty when none. */
+  /** The member that this leader tells to stop, as {@link memberText}, or empty. */
   get memberToStop(): string {
     const { voters, member } = this.#parts;
     if (!this.#leads) return "";

@@ -1,8 +1,8 @@
 /**
- * Notices early that the leader is gone. NATS says that no one listens on the leader's subject: twice when it has been
- * silent for some heartbeats, or once when a direct link to it broke. Or its process stands still: no heartbeat came by way
- * of NATS, and no sign of life over the link, for as long as a lease lasts, so that it has none. Only a hint: it makes an
- * election begin, never decides one.
+ * Detects a failed leader before the election timeout. The leader counts as gone if NATS reports no responders on its
+ * subject: twice after some missed heartbeats, or once after its direct link broke. It also counts as gone if neither
+ * NATS nor the link has carried anything for a whole lease. This is only a hint, which starts an election but never
+ * decides one.
  */
 import { type Cancel, type Clock, sleep } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -12,27 +12,27 @@ import type { Transport } from "../wire/mod.ts";
 export interface LeaderProbeDependencies {
   readonly transport: Transport;
   readonly clock: Clock;
-  /** Absent where there are none. */
+  /** Absent if direct links are disabled. */
   readonly direct: Pick<DirectLinks, "ask" | "silence"> | undefined;
   /** The leader that this node follows; empty when it leads or knows none. */
   leader(): string;
-  /** When the leader was last heard. */
+  /** Returns the time of the leader's last message. */
   heardAt(): Millis;
-  /** Nobody listens where the leader should, or it stands still. */
+  /** The leader has no subscriber or is paused. */
   gone(leader: string): void;
 }
 
-/** After how much silence the leader is asked for, and after how much it has no lease any more. */
+/** The silence after which the leader is probed, and the silence after which its lease has expired. */
 export interface ProbeTimes {
   readonly suspicious: Millis;
   readonly silenced: Millis;
 }
 
-/** How often it is looked again while the leader is silent. */
+/** The probe interval while the leader is silent. */
 const SILENCE_INTERVAL: Millis = 20;
 const PROBE_INTERVAL: Millis = 30;
 const PROBE_TIMEOUT: Millis = 50;
-/** After a link broke NATS is asked this often, and for so long: it may notice a little later. */
+/** The probe interval after a link broke. Probing repeats, because NATS may notice the failure slightly later. */
 const URGENT_INTERVAL: Millis = 10;
 const URGENT_DURATION: Millis = 200;
 
@@ -50,12 +50,12 @@ export class LeaderProbe {
     this.#schedule();
   }
 
-  /** Somebody else is suspicious: looks now. */
+  /** Probes at once, because another node suspects the leader. */
   probe(): void {
     if (!this.#isProbing && !this.#stopped) void this.#probe(this.#parts.leader());
   }
 
-  /** A direct link to `nodeId` broke: that of a process that ends does, but others may, too. */
+  /** A direct link to `nodeId` broke. That happens when its process ends, but also for other reasons. */
   linkBroken(nodeId: string): void {
     if (nodeId === this.#parts.leader() && !this.#isUrgent && !this.#stopped) void this.#probeUrgently(nodeId);
   }
@@ -69,7 +69,7 @@ export class LeaderProbe {
     const { clock, leader, heardAt } = this.#parts;
     const now = clock.now();
     const { suspicious } = this.#times;
-    // Just after the moment from which on it is silent, where it says nothing more.
+    // The next check is just after the moment at which the leader would count as silent.
     const calm = leader() === "" ? now + suspicious : heardAt() + suspicious + 1;
     this.#cancel = clock.wakeAt(this.#isSilent ? now + SILENCE_INTERVAL : Math.max(now + 1, calm), () => {
       if (this.#isSilent) this.#look();
@@ -108,7 +108,7 @@ export class LeaderProbe {
     }
   }
 
-  /** Asks again without waiting for the answer to an earlier question, which a process that is gone may have got. */
+  /** Probes without waiting for earlier probes, which may have been routed to the dead process. */
   async #probeUrgently(leader: string): Promise<void> {
     const { transport, clock } = this.#parts;
     this.#isUrgent = true;

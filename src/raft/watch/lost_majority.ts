@@ -1,21 +1,18 @@
 /**
- * Why no node leads, as far as the answers tell: a node that came back with an empty disk has no vote, and where too many
- * did no majority is ever found again. Says who they are, what is left and where, and the way out.
+ * Explains a lost majority from the nodes' presences. A node that returns with an empty disk has no vote, so too many
+ * of them prevent every election. The text names these nodes, the surviving logs and the remedy.
  */
 import { listedIds, listedIncarnation, type Presence } from "../members/mod.ts";
 import { shellWord } from "../../protocol/shell_word.ts";
 
 export interface LostState {
-  /** For the operator, in whole sentences. */
+  /** The explanation for the operator. */
   readonly text: string;
-  /** Even if all that are silent came back there would be no majority. */
+  /** Whether there would be no majority even if all silent nodes returned. */
   readonly isFinal: boolean;
 }
 
-/**
- * `undefined` while no node that answers has lost anything that is known here. `everybody`: the presences of all, this
- * node's own too.
- */
+/** Returns `undefined` unless a responding node is known to have lost its disk. `everybody` includes this node. */
 export function lostState(everybody: readonly Presence[]): LostState | undefined {
   const left = everybody.filter((one) => one.identity !== "" && !one.waiting).sort(longestLogFirst);
   const [best] = left;
@@ -25,7 +22,7 @@ export function lostState(everybody: readonly Presence[]): LostState | undefined
   const silent = voters.filter((voter) => !answering.has(voter));
   const empty = everybody.filter((one) => one.identity === "");
   const replaced = empty.filter((one) => isReplaced(one, best)).map((one) => one.nodeId);
-  // Replaced containers may have got new names.
+  // Replaced containers may have new names.
   const strangers = empty.filter((one) => listedIncarnation(best.members, one.nodeId) === undefined).map((one) =>
     one.nodeId
   );
@@ -41,14 +38,12 @@ function longestLogFirst(a: Presence, b: Presence): number {
   return further || Number(hasVote(b)) - Number(hasVote(a)) || (a.nodeId < b.nodeId ? -1 : 1);
 }
 
-/** By its own word. */
+/** Whether the node lists itself as a voter. */
 function hasVote({ nodeId, voters }: Presence): boolean {
   return listedIds(voters).includes(nodeId);
 }
 
-/**
- * Whether it has the name of a member whose incarnation was another one: a founder that has not been heard yet has none.
- */
+/** Whether the node has a member's id but another incarnation. An unbound founder has no incarnation yet. */
 function isReplaced({ nodeId, incarnation }: Presence, knowing: Presence): boolean {
   const known = listedIncarnation(knowing.members, nodeId) ?? "";
   return known !== "" && known !== incarnation;

@@ -1,6 +1,6 @@
 /**
- * Looks after this node's place in the cluster, once a second: joins while it has none, and while it leads asks around for
- * another cluster under the same name.
+ * Checks this node's membership once per second. A non-member asks to join, and a leader looks for another cluster with
+ * the same name.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -22,7 +22,7 @@ export interface MembershipWatchDependencies {
   readonly directory: RaftDirectory;
   readonly boot: string;
   isMember(): boolean;
-  /** The store's messages need not be doubted any more. */
+  /** Ends the verification of the store's messages. */
   endDoubt(): Promise<void>;
   stopped(): boolean;
   die(reason: string): void;
@@ -30,11 +30,11 @@ export interface MembershipWatchDependencies {
 
 const ROUND_INTERVAL: Millis = 1000;
 const SURVEY_DURATION: Millis = 200;
-/** A node that waits for something says so this often. */
+/** A waiting node logs a warning this often. */
 const WARNING_INTERVAL: Millis = 10_000;
-/** After so many rounds a lost majority is told without waiting for that. */
+/** A lost majority is logged after this many rounds, without waiting for that interval. */
 const CERTAIN_ROUNDS = 2;
-/** A node that is never idle makes its reserve all the same after so many rounds. */
+/** A node that is never idle grows its reserve anyway after this many rounds. */
 const BUSY_ROUNDS = 30;
 const NOBODY: ReadonlyMap<string, Presence> = new Map();
 
@@ -44,11 +44,11 @@ export class MembershipWatch {
   #warnedAt: Millis;
   #isJoining = false;
   readonly #logComparison: LogComparison;
-  /** As of the latest round. */
+  /** The result of the latest round. */
   #lost: LostState | undefined;
-  /** In how many rounds in a row the majority was lost for good. */
+  /** The consecutive rounds in which the majority was permanently lost. */
   #finalRounds = 0;
-  /** The commit index at the last round, and in how many rounds in a row it had moved. */
+  /** The commit index at the last round. */
   #commit = 0;
   #busyRounds = 0;
 
@@ -66,7 +66,7 @@ export class MembershipWatch {
     this.#cancel();
   }
 
-  /** Why no node leads, where waiting will not help. */
+  /** Why there is no leader, if waiting will not help. */
   get lostState(): string | undefined {
     return this.#parts.node.raft.leader === "" ? this.#lost?.text : undefined;
   }
@@ -89,12 +89,12 @@ export class MembershipWatch {
     this.#cancel = clock.wakeAt(clock.now() + ROUND_INTERVAL, () => void this.#round(false));
   }
 
-  /** A settled leader asks once: whoever does not hear it does so in the next round. */
+  /** A stable leader asks only once, because a node that misses the request receives the next round's. */
   #survey(isSettled: boolean): Promise<Map<string, Presence>> {
     return this.#parts.discovery.survey(SURVEY_DURATION, undefined, isSettled ? SURVEY_DURATION : undefined);
   }
 
-  /** While the disk has nothing else to do: publishers would wait for what is written here. */
+  /** The reserve grows while the disk is idle, so that its writes do not delay publishers. */
   #growReserve(): void {
     const { node, directory } = this.#parts;
     if (directory.reserve.isWhole || node.isDiskFull) return;
@@ -104,7 +104,7 @@ export class MembershipWatch {
     if (this.#busyRounds === 0 || this.#busyRounds > BUSY_ROUNDS) directory.reserve.grow();
   }
 
-  /** It was given a vote, and has applied that: there was nothing more when it was. */
+  /** This node has applied its own promotion to voter, which happens only when it has caught up. */
   #hasCaughtUp(): boolean {
     const { node, directory } = this.#parts;
     const { membership, applied } = node.raft.status();
@@ -116,15 +116,13 @@ export class MembershipWatch {
     return this.#parts.directory.member.identity !== "" && this.#parts.isMember();
   }
 
-  /** Neither a founder nor a member, and the cluster has neither removed it nor is about to. */
+  /** Whether this node is neither a founder nor a member, and was not removed. */
   #mustJoin(): boolean {
     const { directory, node } = this.#parts;
     return !this.#parts.isMember() && directory.member.removedAt === 0 && !node.raft.isBeingRemoved;
   }
 
-  /**
-   * Whoever is of an older cluster under this name is heard by others, too; here only this node's own place is looked at.
-   */
+  /** Checks only this node's own membership. The notices handle an older cluster with the same name. */
   #checkPlace(found: ReadonlyMap<string, Presence>): void {
     const { directory, isMember } = this.#parts;
     const { nodeId, incarnation, identity, removedAt } = directory.member;
@@ -137,7 +135,9 @@ export class MembershipWatch {
     }
   }
 
-  /** By its own log this node is a member; by the leader's another incarnation took its place: an old disk came back. */
+  /**
+   * This node's log lists it as a member, but the leader's has another incarnation, because an old disk was restored.
+   */
   #joinIfReplaced(found: Iterable<Presence>): void {
     const { node, directory } = this.#parts;
     const { nodeId, incarnation, identity } = directory.member;
@@ -150,7 +150,7 @@ export class MembershipWatch {
     }
   }
 
-  /** A cluster exists and this node, in this incarnation, is none of its members. */
+  /** Asks to join an existing cluster of which this incarnation is not a member. */
   async #join(enough = () => this.#hasPlace()): Promise<void> {
     if (this.#isJoining) return;
     this.#isJoining = true;
@@ -162,14 +162,14 @@ export class MembershipWatch {
     if (refusal !== undefined && !stopped()) die(`failed to join Raft group ${clusterId}: ${refusal}`);
   }
 
-  /** Nodes that are just starting may look lost for a moment. */
+  /** Nodes that are just starting may briefly appear lost. */
   #noteLoss(found: ReadonlyMap<string, Presence>): void {
     const { node, discovery } = this.#parts;
     this.#lost = node.raft.leader === "" ? lostState([discovery.self, ...found.values()]) : undefined;
     this.#finalRounds = this.#lost?.isFinal === true ? this.#finalRounds + 1 : 0;
   }
 
-  /** A node without a leader is not silent about it. */
+  /** Logs a periodic warning while there is no leader. */
   #warnWithoutLeader(): void {
     const { clock, log, node, directory } = this.#parts;
     const now = clock.now();

@@ -1,7 +1,6 @@
 /**
- * What a running node keeps an eye on: its leader, its membership, and whether states, clocks and clusters agree.
- * Knows what the members say of themselves.
- * Must not know: the files of a node, or what is replicated.
+ * The monitors of a running node: its leader, its membership, and the agreement of states, clocks and cluster
+ * identities. They use the members' presences, and do not depend on a node's files or on replicated data.
  */
 export { Alarms } from "./alarms.ts";
 export { Clocks } from "./clocks.ts";

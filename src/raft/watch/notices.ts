@@ -1,6 +1,6 @@
 /**
- * What the core and other nodes say that operators should know, or this node must act on: other clusters under the same
- * name, other processes under this node's name, removals. Decides what is told once and what ends this node.
+ * Handles the events that operators must know of or that stop this node: another cluster with the same name, another
+ * process with this node's id, and removals.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -15,19 +15,19 @@ export interface NoticesDependencies {
   readonly clusterId: string;
   readonly directory: RaftDirectory;
   self(): Presence;
-  /** Asks until the process with this boot id has answered, or it is not there. */
+  /** Surveys until the process with this boot id has replied or turns out to be gone. */
   confirm(boot: string): Promise<unknown>;
   isMember(id: string, incarnation: string): boolean;
   checkLeader(): void;
   die(reason: string, exitCode?: number): void;
 }
 
-/** How long a node that contacted this one may be added. */
+/** A node that contacted this one can be added for this long. */
 const CONTACT_LIFETIME: Millis = 60_000;
 const MAX_CONTACTS = 1000;
-/** Who asked for this node's removal gets an answer before it ends. */
+/** A removed node waits this long before it exits, so that the requester gets its reply. */
 const REMOVAL_GRACE: Millis = 50;
-/** Two processes that started so close together are told apart by their boot ids. */
+/** Processes that started within this interval are ordered by their boot ids. */
 const AGE_TOLERANCE: Millis = 200;
 
 export class Notices {
@@ -41,12 +41,12 @@ export class Notices {
     this.#parts = parts;
   }
 
-  /** Something came that was no message for this node. */
+  /** A message was dropped because it is malformed or not for this node. */
   dropped(reason: string): void {
     this.#once(`dropped a message: ${reason}`, (text) => this.#parts.log.warn(text));
   }
 
-  /** Another process says who it is; `isAnswer`: as an answer to what was just asked, so that it lives. */
+  /** Handles another process's presence. `isAnswer` is true if it replies to a current survey and so is alive. */
   heard(other: Presence, isAnswer: boolean): void {
     const self = this.#parts.self();
     if (other.nodeId === self.nodeId) return this.#sameName(other, self, isAnswer);
@@ -59,7 +59,7 @@ export class Notices {
     if (!this.#parts.isMember(other.nodeId, other.incarnation)) this.#remember(other);
   }
 
-  /** The incarnation of a node that is no member and was heard lately. */
+  /** Returns the incarnation with which a non-member was recently seen. */
   contacted(nodeId: string): string | undefined {
     const contact = this.#contacts.get(nodeId);
     return contact !== undefined && this.#parts.clock.now() - contact.at < CONTACT_LIFETIME
@@ -98,7 +98,7 @@ export class Notices {
     }
   }
 
-  /** Told once; a node that is started again after that waits to be added. */
+  /** Handles this node's removal once. After a restart, the node waits to be added again. */
   #removed(index: number): void {
     const { directory, clock, die } = this.#parts;
     if (directory.member.removedAt > 0) return;
@@ -125,7 +125,7 @@ export class Notices {
     this.#once(text, (line) => this.#parts.log.error(`${line}; it has to stop`));
   }
 
-  /** What an earlier process of this very node said may come late: only one that answers is another. */
+  /** A message from an earlier process of this node may arrive late, so only a process that replies is a duplicate. */
   async #confirm(boot: string): Promise<void> {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
@@ -161,7 +161,10 @@ export class Notices {
   }
 }
 
-/** An even number of voters survives no more failures than one voter less. Where somebody is catching up it is not for long. */
+/**
+ * An even number of voters tolerates no more failures than one voter fewer. It is only temporary while a learner
+ * exists.
+ */
 export function evenVotersWarning({ members }: Membership): string[] {
   const voters = votersOf({ members }).length;
   if (voters === 0 || voters % 2 !== 0 || members.length > voters) return [];

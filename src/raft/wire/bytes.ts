@@ -1,12 +1,12 @@
-/** Writes and reads the small fields of Raft's messages and files: one growing buffer, and a cursor over another. */
+/** Writes and reads the fields of Raft's messages and files. */
 import { decodeText, encodeText } from "../../protocol/text.ts";
 import { Malformed, VarintReader, writeVarint } from "../../protocol/varint.ts";
 import { crc32c } from "./checksums.ts";
 
-/** A larger buffer is given back. */
+/** A larger buffer is released after use. */
 const MAX_KEPT_BYTES = 2 * 1024 * 1024;
 
-/** Bytes in hexadecimal digits. */
+/** The hexadecimal digits of each byte. */
 const DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 export class ByteWriter {
@@ -37,7 +37,7 @@ export class ByteWriter {
     for (let i = 0; i < 4; i++) this.#buffer[at + i] = value >>> (8 * i);
   }
 
-  /** 0 to 2^53 - 1. */
+  /** Writes an integer from 0 to 2^53 - 1. */
   number(value: number): void {
     this.#need(10);
     this.#length = writeVarint(this.#buffer, this.#length, value);
@@ -46,7 +46,7 @@ export class ByteWriter {
   text(value: string): void {
     const most = 3 * value.length;
     this.#need(10 + most);
-    // Where the longest possible text has a length of one byte, the text need not be moved once its length is known.
+    // If even the longest encoding has a one-byte length, the text need not be moved afterwards.
     const at = this.#length + (most < 0x80 ? 1 : 10);
     const length = encodeText(value, this.#buffer, at) - at;
     this.#length = writeVarint(this.#buffer, this.#length, length);
@@ -54,13 +54,13 @@ export class ByteWriter {
     this.#length += length;
   }
 
-  /** Bytes with their length before them. */
+  /** Writes length-prefixed bytes. */
   block(value: Uint8Array): void {
     this.number(value.length);
     this.bytes(value);
   }
 
-  /** The bytes that pairs of hexadecimal digits, in small letters, stand for. */
+  /** Writes the bytes of lower-case hexadecimal digits. */
   hex(digits: string): void {
     for (let i = 0; i < digits.length; i += 2) {
       this.byte((digitOf(digits.charCodeAt(i)) << 4) | digitOf(digits.charCodeAt(i + 1)));
@@ -77,14 +77,14 @@ export class ByteWriter {
     return crc32c(this.#buffer, start, end);
   }
 
-  /** A copy of what was written; begins anew. */
+  /** Returns a copy of the written bytes and resets the writer. */
   take(): Uint8Array {
     const bytes = this.#buffer.slice(0, this.#length);
     this.clear();
     return bytes;
   }
 
-  /** What was written, as a view that is good until the next write. Begins anew. */
+  /** Returns the written bytes as a view that is valid until the next write, and resets the writer. */
   view(): Uint8Array {
     const bytes = this.#buffer.subarray(0, this.#length);
     this.#length = 0;
@@ -137,7 +137,7 @@ export class ByteReader {
     return decodeText(this.#bytes, at, at + length);
   }
 
-  /** A view of bytes that have their length before them. */
+  /** Returns a view of length-prefixed bytes. */
   block(): Uint8Array {
     const length = this.number();
     const at = this.#skip(length);
@@ -151,7 +151,7 @@ export class ByteReader {
     return digits;
   }
 
-  /** What is left, as a view. */
+  /** Returns a view of the remaining bytes. */
   rest(): Uint8Array {
     return this.#bytes.subarray(this.#skip(0));
   }

@@ -1,14 +1,13 @@
 /**
- * The checksums of the cluster's log, files and messages: CRC-32C (Castagnoli) for everything small, and for the payloads
- * of entries, which are most of what a cluster writes and sends, the CRC-32 of zlib. The runtime sums that one forty times
- * faster.
+ * The checksums of the cluster's files and messages. Small fields use CRC-32C. Entry payloads, which are most of the
+ * data, use zlib's CRC-32, which the runtime computes forty times faster.
  */
 import { crc32 } from "node:zlib";
 import { crcByTables, crcTables } from "../../protocol/crc_tables.ts";
 
 const TABLES = crcTables(0x82f63b78);
 
-/** The CRC-32C of `bytes[start, end)`, as an unsigned number; `previous` goes on from an earlier piece. */
+/** Returns the unsigned CRC-32C of `bytes[start, end)`, continuing from `previous`. */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
   return crcByTables(TABLES, bytes, start, end, previous);
 }
@@ -20,14 +19,14 @@ export function payloadChecksum(payload: Uint8Array): number {
 
 const known = new WeakMap<Uint8Array, number>();
 
-/** As {@link payloadChecksum}, computed once in the life of `payload`: the bytes must not change. */
+/** As {@link payloadChecksum}, cached per payload. The bytes must not change. */
 export function checksumOf(payload: Uint8Array): number {
   let sum = known.get(payload);
   if (sum === undefined) known.set(payload, sum = payloadChecksum(payload));
   return sum;
 }
 
-/** `sum` was found to be the checksum of `payload`. */
+/** Caches a checksum that has been verified. */
 export function rememberChecksum(payload: Uint8Array, sum: number): void {
   known.set(payload, sum);
 }

@@ -1,10 +1,10 @@
 /**
- * Messages larger than what NATS takes, in pieces.
+ * Splits messages that exceed NATS's `max_payload` into chunks.
  *
- *     0 u32 CRC-32C of the rest   4 u32 0xffffffff (no message's head is so long: tells a piece from a message)
- *     8 8 bytes boot id of the sender   16 text from   varint number of the message   varint piece   varint pieces   bytes
+ *     0 u32 CRC-32C of the rest   4 u32 0xffffffff (an impossible head length, which marks a chunk)
+ *     8 8 bytes boot id of the sender   16 text from   varint number of the message   varint chunk   varint chunks   bytes
  *
- * The pieces of a message arrive in order or the message is lost; nothing is asked for again here.
+ * A message is lost unless its chunks arrive in order. This layer does not retransmit.
  */
 import { joined } from "../../protocol/bytes.ts";
 import { Malformed } from "../../protocol/varint.ts";
@@ -12,18 +12,18 @@ import { ByteReader, ByteWriter } from "./bytes.ts";
 import { crc32c } from "./checksums.ts";
 
 const CHUNK_MARK = 0xffffffff;
-/** More than what a piece needs besides its bytes. */
+/** An upper bound on a chunk's header. */
 const OVERHEAD_BYTES = 512;
-/** An unfinished message holds no more: what a NATS server takes at most (`max_pending`, 64 MiB), and what it is wrapped in. */
+/** The largest NATS message (`max_pending`, 64 MiB) plus its envelopes. */
 const MAX_MESSAGE_BYTES = 65 * 1024 * 1024;
 
-/** Whether these bytes are a piece and not a message. */
+/** Whether these bytes are a chunk rather than a whole message. */
 export function isChunk(bytes: Uint8Array, start = 0): boolean {
   return bytes.length >= start + 8 && bytes[start + 4] === 0xff && bytes[start + 5] === 0xff &&
     bytes[start + 6] === 0xff && bytes[start + 7] === 0xff;
 }
 
-/** Cuts `message` into pieces of at most `limit` bytes. */
+/** Splits `message` into chunks of at most `limit` bytes. */
 export function cutIntoChunks(
   message: Uint8Array,
   from: string,
@@ -58,31 +58,31 @@ interface Unfinished {
   bytes: number;
 }
 
-/** Puts messages together again, one at a time for each sender. */
+/** Reassembles messages, one at a time per sender. */
 export class Reassembly {
   readonly #bySender = new Map<string, Unfinished>();
   readonly #limit: number;
-  /** Messages given up because a piece was missing, or too large. */
+  /** The number of messages dropped for a missing chunk or an excessive size. */
   lost = 0;
 
-  /** Gives up a message of more than `limit` bytes. */
+  /** Messages above `limit` bytes are dropped. */
   constructor(limit = MAX_MESSAGE_BYTES) {
     this.#limit = limit;
   }
 
-  /** How many senders have an unfinished message here. */
+  /** The number of senders with an incomplete message. */
   get senders(): number {
     return this.#bySender.size;
   }
 
-  /** What the unfinished messages hold. */
+  /** The size of the incomplete messages. */
   get bytes(): number {
     let sum = 0;
     for (const { bytes } of this.#bySender.values()) sum += bytes;
     return sum;
   }
 
-  /** Takes a piece (its bytes are kept); the message when it is whole. Throws Malformed. */
+  /** Adds a chunk and retains its bytes. Returns the message once it is complete. Throws Malformed. */
   take(bytes: Uint8Array): Uint8Array | undefined {
     const reader = new ByteReader(bytes);
     if (reader.u32() !== crc32c(bytes, 4)) throw new Malformed("checksum of a piece", 0);
@@ -104,7 +104,7 @@ export class Reassembly {
     return joined(unfinished.pieces);
   }
 
-  /** Drops what is unfinished: the connection was lost. */
+  /** Drops the incomplete messages after a lost connection. */
   clear(): void {
     this.#bySender.clear();
   }

@@ -1,7 +1,6 @@
 /**
- * How Raft messages travel: their bytes, their subjects, in pieces where they are large.
- * Knows the message bus and the largest payload of each peer.
- * Must not know: what a message does to its receiver.
+ * The transport of Raft messages: their encoding, subjects and chunking. It uses the message bus and each peer's
+ * maximum payload, and does not interpret messages.
  */
 export { ByteReader, ByteWriter } from "./bytes.ts";
 export { checksumOf, crc32c, payloadChecksum } from "./checksums.ts";

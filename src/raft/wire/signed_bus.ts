@@ -1,14 +1,13 @@
 /**
- * A connection to NATS on which every message carries a code that only those who know the cluster's secret can make:
- * the first 16 bytes of HMAC-SHA256 over the payload, behind it. What comes without is dropped, so that a client that
- * may publish anywhere cannot speak for a node. It does not hide anything, and a message that is repeated is the same
- * message: Raft takes no harm from that.
+ * A NATS connection that authenticates every message with the cluster's secret, by appending the first 16 bytes of the
+ * payload's HMAC-SHA256. Other messages are dropped, so a client that may publish anywhere cannot impersonate a node.
+ * It neither encrypts nor prevents replays, which Raft tolerates.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { Answer, BusSubscription, Handler, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-/** Bytes that the code takes. */
+/** The length of the authentication code. */
 export const CODE_BYTES = 16;
 
 export class SignedBus implements MessageBus {
@@ -16,7 +15,7 @@ export class SignedBus implements MessageBus {
   readonly #key: Uint8Array;
   readonly #refused: () => void;
 
-  /** `refused` is told of each message that came without the right code. */
+  /** `refused` is called for each message without a valid code. */
   constructor(bus: MessageBus, secret: string, clusterId: string, refused: () => void) {
     this.#bus = bus;
     this.#refused = refused;
@@ -47,7 +46,7 @@ export class SignedBus implements MessageBus {
     return this.#bus.publishRequest(subject, reply, this.#signed(payload));
   }
 
-  /** An answer without the right code is no answer. */
+  /** A reply without a valid code is ignored. */
   async request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
     const answer = await this.#bus.request(subject, this.#signed(payload), timeout);
     if (answer.kind !== "reply" || answer.payload.length === 0) return answer;
@@ -81,7 +80,7 @@ export class SignedBus implements MessageBus {
     return this.#bus.close();
   }
 
-  /** Empty messages say nothing and stay empty: they only find out whether the other node listens. */
+  /** Empty messages stay unsigned, because they only probe for a subscriber. */
   #signed(payload: Uint8Array): Uint8Array {
     if (payload.length === 0) return payload;
     const signed = new Uint8Array(payload.length + CODE_BYTES);

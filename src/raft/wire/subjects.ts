@@ -1,9 +1,10 @@
-/** The NATS subjects of a Raft group: all below one prefix, so that one line of permissions covers them. */
+/** The NATS subjects of a Raft group. They share one prefix, so that one permission covers them. */
 
 const encoder = new TextEncoder();
 
 /**
- * A node's name as one token: letters, digits, `-` and `_` stay, everything else becomes `=` and two hexadecimal digits.
+ * Encodes a node id as one token. Characters other than letters, digits, `-` and `_` become `=` and two hexadecimal
+ * digits.
  */
 export function nodeToken(id: string): string {
   let token = "";
@@ -14,14 +15,14 @@ export function nodeToken(id: string): string {
   return token;
 }
 
-/** What travels to one node: `c` votes and heartbeats, `d` entries, `s` requests for snapshots and messages. */
+/** A node's subjects: `c` for votes and heartbeats, `d` for entries, `s` for snapshot and message requests. */
 export type Lane = "c" | "d" | "s";
 
 export function nodeSubject(clusterId: string, id: string, lane: Lane): string {
   return `_STAN.raft.${clusterId}.n.${nodeToken(id)}.${lane}`;
 }
 
-/** Where every process answers what it is. */
+/** The subject on which every process replies with its presence. */
 export function discoverySubject(clusterId: string): string {
   return `_STAN.raft.${clusterId}.who`;
 }
@@ -38,7 +39,7 @@ export function removeSubject(clusterId: string): string {
   return `_STAN.raft.${clusterId}.node.remove`;
 }
 
-/** Where servers that were started with `-cluster_bootstrap` hear of each other. */
+/** The subject on which servers with `-cluster_bootstrap` detect each other. */
 export function bootstrapSubject(clusterId: string): string {
   return `_STAN.raft.${clusterId}.bootstrap`;
 }

@@ -1,7 +1,7 @@
 /**
- * Raft messages over NATS. Two connections: one for votes and heartbeats, one for entries and bulk, so that the former
- * never wait behind the latter. Entries may take a shorter way to nodes that NATS brings heartbeats or votes from. At most
- * once, in order at best; everything else is the core's concern.
+ * Carries Raft messages over two NATS connections, so that votes and heartbeats never queue behind entries and bulk
+ * data. Entries may use a direct link to a node whose heartbeats or votes arrive over NATS. Delivery is at most once
+ * and may be out of order.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Answer, BusSubscription, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
@@ -11,19 +11,18 @@ import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
 import { type Lane, nodeSubject } from "./subjects.ts";
 import { decodeMessage, encodeMessage, NO_BOOT } from "./wire_format.ts";
 
-/** What a message that came in was found to be. */
 export interface TransportEvents {
-  /** A sound message for this node. */
+  /** A valid message for this node has arrived. */
   message(message: Message): void;
-  /** What was received together has been handed out. */
+  /** All messages of one read have been delivered. */
   batchEnded(): void;
-  /** A message was dropped; worth a line the first time. */
+  /** A message was dropped. */
   dropped(reason: string): void;
 }
 
-/** A way to other nodes besides NATS, which may not be there. */
+/** An optional direct path to other nodes. */
 export interface ShortWay {
-  /** Takes a message along with the next {@link push}; `false` where it cannot. */
+  /** Queues a message for the next {@link push}. Returns false if there is no path. */
   send(to: string, message: Uint8Array): boolean;
   push(): void;
 }
@@ -37,9 +36,9 @@ export interface TransportOptions {
   readonly bulk: MessageBus;
   readonly events: TransportEvents;
   readonly clock: Clock;
-  /** Nodes that NATS brought nothing from for so long are sent everything over NATS. */
+  /** A node from which NATS has carried nothing for this long is sent everything over NATS. */
   readonly silence: Millis;
-  /** Absent where there is none. */
+  /** Absent if direct links are disabled. */
   readonly shortWay?: ShortWay | undefined;
 }
 
@@ -47,11 +46,11 @@ interface Peer {
   readonly subjects: Record<Lane, SubjectBytes>;
   boot: string;
   maxPayload: number;
-  /** When NATS brought a heartbeat or a vote from it, or an answer to one. */
+  /** The time of the node's last heartbeat, vote or reply over NATS. */
   heardAt: Millis;
 }
 
-/** Kept free below NATS' largest payload: subjects and headers count too. */
+/** The space below NATS's `max_payload` that is reserved for subjects and headers. */
 const REPLY_OVERHEAD_BYTES = 1024;
 
 const encoder = new TextEncoder();
@@ -68,7 +67,9 @@ const CONTROL_MESSAGES: ReadonlySet<Message["kind"]> = new Set([
   "removed",
 ]);
 
-/** What means nothing to a process that did not ask; everything else may come from before its start. */
+/**
+ * Replies are meaningless to a process that did not send the request. Other messages may predate the receiver's start.
+ */
 const ANSWER_MESSAGES: ReadonlySet<Message["kind"]> = new Set([
   "pre-vote reply",
   "vote reply",
@@ -96,12 +97,12 @@ export class Transport {
     options.bulk.onBatchEnd(options.events.batchEnded);
   }
 
-  /** Answers when NATS has taken note of the subscriptions. */
+  /** Resolves when NATS has registered the subscriptions. */
   async ready(): Promise<void> {
     await Promise.all([this.#options.control.flush(), this.#options.bulk.flush()]);
   }
 
-  /** Sends a message to its receiver. What cannot be sent now is lost, as anything that NATS drops. */
+  /** Sends a message. One that cannot be sent now is dropped, as NATS itself may do. */
   send(message: Message): void {
     if (this.#closed) return;
     const { clusterId, boot, control, bulk } = this.#options;
@@ -119,37 +120,37 @@ export class Transport {
     }
   }
 
-  /** What was sent goes out now. */
+  /** Flushes the sent messages. */
   push(): void {
     this.#options.shortWay?.push();
     this.#options.control.push?.();
     this.#options.bulk.push?.();
   }
 
-  /** A message came by the short way; `bytes` belongs to it from then on. */
+  /** Handles a message from a direct link, and takes ownership of `bytes`. */
   receive(bytes: Uint8Array): void {
     if (!this.#closed) this.#take(bytes);
   }
 
-  /** Asks a node's service for snapshots and messages. */
+  /** Sends a request to a node's bulk service. */
   ask(id: string, request: Uint8Array, timeout: Millis): Promise<Answer> {
     return this.#options.bulk.request(nodeSubject(this.#options.clusterId, id, "s"), request, timeout);
   }
 
   /**
-   * Whether the node `id` listens: an empty control message is sent as a request, which is never answered, but refused by
-   * NATS where there is no listener.
+   * Checks whether the node `id` is subscribed. It sends an empty request, which a node ignores and NATS refuses if
+   * there are no responders.
    */
   probe(id: string, timeout: Millis): Promise<Answer> {
     return this.#options.control.request(nodeSubject(this.#options.clusterId, id, "c"), new Uint8Array(0), timeout);
   }
 
-  /** What messages hold of which pieces are missing. */
+  /** The size of the incomplete chunked messages. */
   get unfinishedBytes(): number {
     return this.#reassembly.bytes;
   }
 
-  /** Silent from now on; the connections stay. */
+  /** Stops sending and receiving. The connections stay open. */
   close(): void {
     this.#closed = true;
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
@@ -183,7 +184,7 @@ export class Transport {
     if (message.to !== this.#options.nodeId) {
       return this.#options.events.dropped(`message for node ${JSON.stringify(message.to)}`);
     }
-    // Another process of this name: discovery finds out which of the two gives way.
+    // Another process has this node's id. Discovery decides which of the two exits.
     if (message.from === this.#options.nodeId) return;
     const peer = this.#peer(message.from);
     peer.boot = envelope.fromBoot;

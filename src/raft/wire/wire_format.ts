@@ -1,12 +1,13 @@
 /**
- * Raft messages as bytes. All numbers are varints or little-endian; texts are a length and UTF-8.
+ * The encoding of Raft messages. Numbers are varints or little-endian; texts are length-prefixed UTF-8.
  *
  *     0 u32 CRC-32C of bytes 4 to 8 + head   4 u32 length of the head   8 head   then the payloads of entries, back to back
  *     head: u8 format  u8 kind  text cluster id  8 bytes boot id of the sender  8 bytes boot id of the receiver, or zeros
  *           text from  text incarnation  text to  text expected  text identity  text founders  varint term  varint largest NATS payload
- *           then what the kind asks for; for each entry of an append: u8 kind, term, payload length, u32 CRC-32 (zlib) of the payload
+ *           then the kind's fields; for each entry of an append: u8 kind, term, payload length, u32 CRC-32 (zlib) of the payload
  *
- * A payload has its own checksum, so that no byte is summed twice. Messages that exceed what NATS takes travel in chunks.
+ * Each payload has its own checksum, so no byte is hashed twice. Messages above NATS's `max_payload` are sent in
+ * chunks.
  */
 import { Malformed } from "../../protocol/varint.ts";
 import type { Append, Entry, Header, HeartbeatReply, Member, Membership, Message, SnapshotMark } from "../core/mod.ts";
@@ -54,7 +55,7 @@ const ENTRY_KINDS = [
 ] as const satisfies readonly Entry["kind"][];
 const NO_PAYLOAD = new Uint8Array(0);
 
-/** The number under which the log and messages keep a kind of entries. */
+/** Returns the number that represents a kind of entry in the log and in messages. */
 export function kindNumber(kind: Entry["kind"]): number {
   return ENTRY_KINDS.indexOf(kind);
 }
@@ -63,7 +64,7 @@ export function entryKind(entry: Entry): number {
   return kindNumber(entry.kind);
 }
 
-/** What the log keeps of an entry besides index, term and kind. */
+/** Returns what the log stores of an entry besides its index, term and kind. */
 export function entryPayload(entry: Entry): Uint8Array {
   switch (entry.kind) {
     case "operations":
@@ -79,7 +80,7 @@ export function entryPayload(entry: Entry): Uint8Array {
   }
 }
 
-/** An entry as the log kept it. Throws Malformed. */
+/** Decodes a stored entry. Throws Malformed. */
 export function entryFrom(kind: number, index: number, term: number, payload: Uint8Array): Entry {
   const name = ENTRY_KINDS[kind];
   switch (name) {
@@ -142,7 +143,7 @@ function decodeMembership(bytes: Uint8Array): Membership {
 
 const writer = new ByteWriter();
 
-/** The bytes of a message, as a view that is good until the next call. */
+/** Returns the encoded message as a view that is valid until the next call. */
 export function encodeMessage(message: Message, envelope: Envelope): Uint8Array {
   writer.clear();
   writer.u32(0);
@@ -248,13 +249,13 @@ function writeAppend(
   return payloads;
 }
 
-/** Where a message comes from and goes to; enough to decide whether to read on. */
+/** A decoded message and its envelope. */
 export interface Decoded {
   readonly message: Message;
   readonly envelope: Envelope;
 }
 
-/** Reads a message; `bytes` belongs to it from then on. Throws Malformed: damaged, or not for this cluster id. */
+/** Decodes a message and takes ownership of `bytes`. Throws Malformed if it is corrupt or has another cluster id. */
 export function decodeMessage(bytes: Uint8Array, clusterId: string): Decoded {
   const reader = new ByteReader(bytes);
   const sum = reader.u32();
@@ -314,7 +315,7 @@ function readBody(r: ByteReader, kind: Message["kind"], header: Header, bytes: U
     case "heartbeat reply":
       return readHeartbeatReply(r, header, end);
     case "timeout now":
-      // Nodes of earlier versions do not tell it.
+      // Earlier releases omit this field.
       return { kind, ...header, unfinished: r.at < end && r.byte() === 1 };
     case "goodbye":
       return { kind, ...header, guardTicks: r.number() };
@@ -329,7 +330,7 @@ function readBody(r: ByteReader, kind: Message["kind"], header: Header, bytes: U
 
 function readHeartbeat(r: ByteReader, header: Header, end: number): Message {
   const fields = { commit: r.number(), round: r.number(), sentAt: r.number() - 1 };
-  // Nodes of earlier versions do not tell these.
+  // Earlier releases omit these fields.
   const commitTerm = r.at < end ? r.number() : 0;
   return { kind: "heartbeat", ...header, ...fields, commitTerm, successor: r.at < end ? r.text() : "" };
 }

@@ -1,5 +1,6 @@
 /**
- * Channel limits are a cluster's, not a node's: a new leader has its own agreed upon, and a node that has others says so.
+ * Channel limits apply to the whole cluster. A new leader commits its own, and a node with different ones logs a
+ * warning.
  */
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -13,30 +14,30 @@ export interface ClusterLimitsDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly log: Log;
-  /** Those of this node's configuration. */
+  /** The limits in this node's configuration. */
   readonly configured: Limits;
 }
 
 export class ClusterLimits {
   readonly #parts: ClusterLimitsDependencies;
-  /** The limits in force at the last look, and those that were compared with this node's own. */
+  /** The limits in force at the last check. */
   #inForceBefore: unknown;
   #compared: unknown;
 
   constructor(parts: ClusterLimitsDependencies) {
     this.#parts = parts;
-    // The limits that a state begins with were not agreed upon.
+    // The state's initial limits were never committed.
     this.#compared = parts.machine.state.limits;
   }
 
-  /** Has this node's limits agreed upon, if the cluster has others so far: from now on they are all nodes'. */
+  /** Proposes this node's limits, which then apply on all nodes. */
   propose(): void {
     const { journal, configured } = this.#parts;
     const agreed = journal.commit([{ kind: "set limits", ...configured }]);
     if (isLater(agreed)) agreed.catch(() => {});
   }
 
-  /** To be called now and then: warns once limits that are not this node's own have been in force for a while. */
+  /** Warns once when other limits than this node's have been in force for a while. Called periodically. */
   compare(): void {
     const { log, machine, configured } = this.#parts;
     const inForce = machine.state.limits;

@@ -1,7 +1,6 @@
 /**
- * What only a cluster needs when another node begins to lead, so that nothing that clients asked meanwhile is lost.
- * Knows requests and the replica.
- * Must not know how the servers choose a leader.
+ * What a cluster needs at a leader change, so that no client request is lost or executed twice. This folder uses the
+ * request handlers and the replica, and does not depend on how a leader is elected.
  */
 export { ClusterLimits } from "./cluster_limits.ts";
 export { FailoverBuffers } from "./failover_buffers.ts";

@@ -1,6 +1,6 @@
 /**
- * Acknowledgements that may have died with an earlier leader, given again a little each turn: there can be a million of
- * them, and few are waited for.
+ * Repeats the STAN acks that an earlier leader may not have sent. They are sent in slices, because there may be a
+ * million and clients wait for few of them.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
@@ -9,18 +9,18 @@ import { doInSlices } from "../replica/mod.ts";
 
 /** Messages acknowledged in one step. */
 const STEP_MESSAGES = 16;
-/** Steps that are done at once: the younger a publish, the likelier its publisher waits. */
+/** The steps that run at once. Publishers are most likely to be waiting for the newest acks. */
 const FIRST_STEPS = 32;
 
 export interface AgainOptions {
   readonly clock: Clock;
-  /** The requests that clients wait for: the rest comes after them. */
+  /** Resolves when the replayed publishes have their replies. The remaining acks wait for that. */
   readonly answered: Awaitable<void>;
-  /** Whether another server may lead: nothing is acknowledged any more. */
+  /** Whether this server has lost its leadership, which ends the acks. */
   readonly isOver: () => boolean;
 }
 
-/** Acknowledges all of `batches`, which go from old to young, from the youngest on. */
+/** Acknowledges all of `batches`, starting with the last, which is the newest. */
 export async function repeatAcks(
   batches: readonly PackedMessages[],
   acknowledge: (messages: PackedMessages) => void,

@@ -1,7 +1,7 @@
 /**
- * What the store of a new leader holds beyond all that is agreed upon: messages that were agreed upon once, by logs
- * that have lost their ends since, because power was lost without syncing or older logs were put back. They are agreed
- * upon again, so that nothing acknowledged is lost and all nodes hold the same.
+ * A new leader's store may hold messages beyond the committed state. They were committed once, but the logs have since
+ * lost their ends through a power loss without fsync or a restored backup. The leader commits them again, so that no
+ * acknowledged message is lost and all nodes hold the same.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotAgreed } from "../../ports/journal.ts";
@@ -22,16 +22,13 @@ export interface ReproposalDependencies {
   readonly log: Log;
 }
 
-/** Bytes of messages that are proposed at a time. */
+/** The size of one proposal. */
 const BATCH_BYTES = 256 * 1024;
-/** So many empty messages are proposed at a time. */
+/** The number of placeholders in one proposal. */
 const MAX_EMPTY = 1_000;
 const STORE_RETRY_INTERVAL: Millis = 1000;
 
-/**
- * Has the channels' messages agreed upon again; answers when that is done. `stopped`: this server does not lead any
- * more.
- */
+/** Commits the channels' surplus messages again. `stopped` returns true once this server no longer leads. */
 export async function repropose(
   names: readonly string[],
   parts: ReproposalDependencies,
@@ -86,7 +83,7 @@ async function reproposeFrom(
   }
 }
 
-/** When a message was stored; `undefined` where there is none, or none that can be read. */
+/** Returns a message's timestamp, or `undefined` if it is missing or unreadable. */
 async function timeOf(messages: MessageLog, sequence: Sequence): Promise<Nanos | undefined> {
   let time: Nanos | undefined;
   try {
@@ -100,13 +97,13 @@ async function timeOf(messages: MessageLog, sequence: Sequence): Promise<Nanos |
   return time;
 }
 
-/** Stored messages as they were published, but for who did: those of one time together. */
+/** Stored messages with the same timestamp, as a publish without clients. */
 class Batch {
   readonly #groups: { readonly time: Nanos; readonly parts: Uint8Array[] }[] = [];
 
   constructor(readonly channel: string, public next: Sequence) {}
 
-  /** `false` for a message that does not follow on the last one. */
+  /** Returns false if the message does not follow the previous one. */
   add(sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean {
     if (sequence !== this.next) return false;
     const { timestamp, fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
@@ -118,7 +115,7 @@ class Batch {
     return true;
   }
 
-  /** Puts empty messages in the places up to `to`, so that those behind keep theirs. */
+  /** Adds empty placeholders up to `to`, so that later messages keep their sequences. */
   addEmpty(to: Sequence, time: Nanos): void {
     const fields = MsgProto.encode({ subject: this.channel });
     this.#groups.push({ time, parts: Array.from({ length: to - this.next + 1 }, () => fields) });
@@ -132,8 +129,8 @@ class Batch {
 }
 
 /**
- * Whether all of them took effect. While there is no room for them they are tried again: what comes next would take
- * their numbers.
+ * Returns whether all operations took effect. It retries while the log is busy, because later publishes would take
+ * their sequences.
  */
 async function agree(
   operations: readonly Operation[],

@@ -1,6 +1,6 @@
 /**
- * Requests of the last moments to connect, subscribe, unsubscribe and close, as long as this server does not lead: when
- * it does it carries out those that its predecessor did not, and answers those that it carried out without an answer.
+ * Buffers a follower's most recent STAN connect, subscribe, unsubscribe and close requests. As the next leader, it
+ * executes those that its predecessor did not, and replies again to those that it did.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
@@ -9,7 +9,7 @@ import type { Millis } from "../../protocol/units.ts";
 import type { RecentRequests } from "../replica/mod.ts";
 import { ARRIVAL_SKEW, type ClientRequest, copyOf, type RequestLedger } from "../requests/mod.ts";
 
-/** How old a request may be when it is carried out late. Clients wait for two seconds, and an answer takes its time. */
+/** Older requests are not replayed. Clients wait two seconds, and the reply takes time too. */
 const AGE_MAX: Millis = 1_500;
 const REQUESTS_MAX = 10_000;
 const BYTES_MAX = 8 * 1024 * 1024;
@@ -19,7 +19,7 @@ interface Held {
   readonly message: Inbound;
   readonly at: Millis;
   readonly known: ReturnType<ClientRequest["known"]>;
-  /** The client's connection at that time, as far as this node had come. */
+  /** The client's connection when the request arrived, as far as this node knew. */
   readonly connection: unknown;
 }
 
@@ -27,7 +27,7 @@ export class RequestBuffer {
   readonly #clock: Clock;
   readonly #recent: RecentRequests;
   readonly #ledger: RequestLedger;
-  /** A client's present connection; `undefined`: none. */
+  /** Returns a client's current connection, or `undefined`. */
   readonly #connectionOf: (clientId: string) => unknown;
   #held: Held[] = [];
   #bytes = 0;
@@ -46,19 +46,18 @@ export class RequestBuffer {
     this.#connectionOf = parts.connectionOf;
   }
 
-  /** Carries out what was kept, in the order of its arrival. */
+  /** Replays the buffered requests in arrival order. */
   release(): void {
     const held = this.#held.filter(({ message }) => !this.takeRefused(message));
     this.clear();
-    // What may have been carried out before anything is known of it must not be carried out again.
+    // A request whose execution may have been forgotten must not be executed again.
     const oldest = Math.max(this.#clock.now() - AGE_MAX, this.#recent.since + ARRIVAL_SKEW, this.#ledger.since);
     const candidates = held.filter((each) => each.at >= oldest && !this.#isOfEarlier(each)).map((each) => {
       const { request, known } = each;
       return { ...each, isDone: known !== undefined && this.#isDone(request, known.key) };
     });
-    // What a client asked before something that was carried out was refused, by the leader that carried that out; or the
-    // client has connected anew since, and gave it up. One that asked again for the same connection gave up the earlier
-    // request.
+    // A request that precedes an executed one from the same client was refused, or was abandoned when the client
+    // reconnected. A repeated connect request supersedes the earlier one.
     const done = new Map<string, number>();
     const asked = new Map<string, number>();
     candidates.forEach(({ request, known, isDone }, i) => {
@@ -78,28 +77,25 @@ export class RequestBuffer {
     return this.#ledger.takeDecided(stanKey(buffer, replyStart, replyEnd), this.#clock.now());
   }
 
-  /**
-   * Whether it was asked on a connection that has been replaced since: its client does not wait for it any more, and the
-   * new one is not meant.
-   */
+  /** Whether the request came from a connection that has since been replaced. It must not affect the new connection. */
   #isOfEarlier({ request, known, connection }: Held): boolean {
     if (request.connects || connection === undefined) return false;
     const present = this.#connectionOf(known!.clientId);
     return present !== undefined && present !== connection;
   }
 
-  /** A connection is made once, however often it was asked for; of other requests each is one of its own. */
+  /** All copies of a connect request share one execution. Each copy of another request counts separately. */
   #isDone(request: ClientRequest, key: string): boolean {
     return request.connects ? this.#recent.has(key) : this.#recent.take(key);
   }
 
-  /** The state is now another node's: what was held may be in it. */
+  /** A snapshot has replaced the state, and may include the effects of buffered requests. */
   replaced(): void {
     this.#recent.forget(this.#clock.now());
   }
 
   keep(request: ClientRequest, message: Inbound): void {
-    // Nobody waits for an answer.
+    // No client waits for a reply.
     if (message.replyEnd === message.replyStart) return;
     const now = this.#clock.now();
     const copy = copyOf(message);
@@ -114,7 +110,7 @@ export class RequestBuffer {
     if (surplus > 0) this.#held = this.#held.slice(surplus);
   }
 
-  /** Whether the oldest but `before` is not to be kept. */
+  /** Whether the request at position `before` must be evicted once those before it are. */
   #isEvictable(before: number, now: Millis): boolean {
     return this.#held[before]!.at < now - AGE_MAX || this.#held.length - before > REQUESTS_MAX ||
       this.#bytes > BYTES_MAX;

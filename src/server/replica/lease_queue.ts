@@ -1,18 +1,18 @@
 /**
- * What a leader does by itself, in the order in which it was to be done, once it has its lease: after a fail-over that
- * of its predecessor has to end first, and a lease may be late at any time.
+ * Queues a leader's uncommitted actions, in order, until it holds the lease. After a fail-over the predecessor's lease
+ * has to expire first, and a renewal may be late at any time.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-/** How soon to look again whether the lease is there. */
+/** The interval at which the lease is checked. */
 const LEASE_CHECK_INTERVAL: Millis = 10;
-/** Clients do not wait for an answer that comes later than this. */
+/** Clients do not wait longer than this for a reply. */
 const ANSWER_TIMEOUT: Millis = 2_000;
-/** With more than these in the queue answers are left out, as they would be without a leader. */
+/** Further replies are dropped, as they would be without a leader. */
 const MAX_REPLIES = 10_000;
 
-/** Whether this server leads, and whether it has a lease as well. */
+/** Whether this server leads, and whether it also holds the lease. */
 interface Leadership {
   readonly leading: boolean;
   readonly speaking: boolean;
@@ -21,7 +21,7 @@ interface Leadership {
 export class LeaseQueue {
   readonly #leadership: Leadership;
   readonly #clock: Clock;
-  /** With the time after which each is not to be done any more. */
+  /** The queued actions and their deadlines. */
   #waiting = new Map<() => void, Millis>();
   #isTimed = false;
 
@@ -31,19 +31,19 @@ export class LeaseQueue {
   }
 
   /**
-   * Calls `act` now or when the lease is there, never if this server ceases to lead first. One that waits already waits
-   * on.
+   * Calls `act` as soon as this server holds the lease, unless it loses the leadership first. An action is queued only
+   * once.
    */
   run(act: () => void): void {
     this.#run(act, Infinity);
   }
 
-  /** As {@link run}, for an answer to a client; left out where it would come too late, or too many wait. */
+  /** As {@link run}, for a reply to a client. It is dropped if it would be too late or if too many are queued. */
   answer(answer: () => void): void {
     this.#run(answer, this.#clock.now() + ANSWER_TIMEOUT);
   }
 
-  /** This server does not lead any more. */
+  /** Drops the queue, because this server no longer leads. */
   clear(): void {
     this.#waiting.clear();
   }

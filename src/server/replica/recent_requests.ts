@@ -1,24 +1,21 @@
-/**
- * Which requests of clients were carried out lately, by whichever server led: a new leader that holds them too must not
- * carry them out once more.
- */
+/** Remembers the STAN requests that any leader executed recently, so that a new leader does not replay them. */
 import type { Operation } from "../../protocol/operations.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-/** Known for at least this long, and for twice as long at most. Requests are not held as long. */
+/** A request is remembered for one to two times this long, which is longer than it is buffered. */
 const SPAN: Millis = 5_000;
-/** Of each span; more are not remembered, see {@link RecentRequests.since}. */
+/** The limit per span. Beyond it everything is forgotten; see {@link RecentRequests.since}. */
 const REMEMBERED_MAX = 50_000;
 
 export class RecentRequests {
-  /** How often a request was carried out, by key; in the present span and in the one before. */
+  /** The executions per key in the current span. */
   #counts = new Map<string, number>();
   #before = new Map<string, number>();
   #begun: Millis = -Infinity;
-  /** Nothing is known of what was carried out earlier. */
+  /** Executions before this time are unknown. */
   since: Millis = -Infinity;
 
-  /** An operation took effect. */
+  /** Records an operation that took effect. */
   note(operation: Operation, now: Millis): void {
     const key = operationKey(operation);
     if (key === undefined) return;
@@ -31,19 +28,19 @@ export class RecentRequests {
     this.#counts.set(key, (this.#counts.get(key) ?? 0) + 1);
   }
 
-  /** What was carried out up to now is not known any more. */
+  /** Forgets all executions so far. */
   forget(now: Millis): void {
     this.#counts.clear();
     this.#before.clear();
     this.since = now;
   }
 
-  /** Whether a request of this key was carried out. */
+  /** Whether a request with this key was executed. */
   has(key: string): boolean {
     return (this.#counts.get(key) ?? 0) > 0 || (this.#before.get(key) ?? 0) > 0;
   }
 
-  /** As {@link has}, where each time counts for one request. */
+  /** As {@link has}, but consumes one execution. */
   take(key: string): boolean {
     for (const counts of [this.#before, this.#counts]) {
       const count = counts.get(key) ?? 0;
@@ -55,7 +52,7 @@ export class RecentRequests {
   }
 }
 
-/** By what the request behind an operation is known; `undefined` for one that has none which could come twice. */
+/** Returns the key of the request that caused an operation, or `undefined` if no such request is buffered. */
 function operationKey(operation: Operation): string | undefined {
   switch (operation.kind) {
     case "connect":

@@ -1,6 +1,6 @@
 /**
- * A map from byte strings to values that are looked up straight from a receive buffer, without making a string. The
- * entry found last is tried first: most traffic repeats itself.
+ * A map with byte-string keys that are looked up directly in a receive buffer, without creating a string. The last
+ * match is tried first, because most traffic repeats.
  */
 import { sameBytes } from "../../protocol/bytes.ts";
 
@@ -16,7 +16,7 @@ export class ByteTable<T> {
   #last: Entry<T> | undefined;
   #size = 0;
 
-  /** Forgets everything when it would hold more than `limit` entries: it is a cache. */
+  /** This is a cache: it is emptied when it would exceed `limit` entries. */
   constructor(limit: number) {
     this.#limit = limit;
   }

@@ -1,7 +1,6 @@
 /**
- * With partitioning a request may overtake the connect it depends on, because connects are broadcast: requests of
- * unknown clients wait a moment. Clients that did not show up are remembered, so that the next request of theirs fails
- * at once.
+ * With partitioning, connects are broadcast, so a request may overtake its client's connect. Requests of unknown
+ * clients therefore wait briefly. A client that never appears is remembered, so that its next request fails at once.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
@@ -9,10 +8,10 @@ import type { Millis } from "../../protocol/units.ts";
 import { copyOf } from "./inbound.ts";
 
 const CONNECT_TIMEOUT: Millis = 1000;
-/** Failures remembered, and how many of the oldest are forgotten when there are more. */
+/** The limit of remembered clients. The oldest are dropped when it is exceeded. */
 const FAILURES_MAX = 256;
 const FAILURES_DROPPED = 33;
-/** Requests that may wait at a time; more fail at once. */
+/** Further requests fail at once. */
 const WAITING_MAX = 4096;
 
 interface Waiting {
@@ -34,8 +33,8 @@ export class EarlyRequests {
   }
 
   /**
-   * Keeps a copy of a request whose client `key` is unknown, to `retry` it when clients have changed or `giveUp` after
-   * a second. `false`: do not wait for this one.
+   * Keeps a copy of a request of the unknown client `key`, and calls `retry` when the client connects or `giveUp` after
+   * a second. Returns false if the request must not wait.
    */
   wait(
     key: string,
@@ -49,7 +48,7 @@ export class EarlyRequests {
     return true;
   }
 
-  /** A client has registered: requests that waited for it go on, in order. */
+  /** A client has connected, so its waiting requests are retried in order. */
   arrived(...keys: readonly string[]): void {
     for (const key of keys) this.#failed.delete(key);
     const ready = this.#waiting.filter((each) => keys.includes(each.key));
@@ -85,7 +84,7 @@ export class EarlyRequests {
   }
 }
 
-/** What a client that has yet to connect is known by: the connection where a request names one, else the client. */
+/** Identifies a client that has not connected yet by its connection id, or else by its client id. */
 export function earlyRequestKey(connId: string, clientId: string): string {
   return connId === "" ? `client ${clientId}` : `connection ${connId}`;
 }

@@ -1,4 +1,4 @@
-/** Channels that have been idle for too long: deleted a few at a time, so that what others ask for goes in between. */
+/** Deletes channels that have been idle for too long, a few at a time so that client requests are not delayed. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotAgreed } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -8,7 +8,7 @@ import type { Machine } from "../../streaming/mod.ts";
 import type { Outbound } from "../replica/mod.ts";
 import type { Publisher } from "./publisher.ts";
 
-/** Deleted with one agreement at most. */
+/** The deletions per commit. */
 const AT_ONCE = 32;
 
 export interface IdleChannelDependencies {
@@ -29,7 +29,7 @@ export class IdleChannels {
     this.#parts = parts;
   }
 
-  /** Asks for the deletion, when the turn has ended and those before are done. */
+  /** Schedules a deletion for after the current turn and the earlier deletions. */
   delete(channel: DeleteChannel): void {
     this.#waiting.push(channel);
     if (this.#isBusy) return;
@@ -44,7 +44,7 @@ export class IdleChannels {
 
   async #commit(deletions: readonly DeleteChannel[]): Promise<void> {
     const { clock, publisher, journal, machine, outbound, log } = this.#parts;
-    // Behind the publishes received so far: one of them may save its channel.
+    // The publishes received so far are committed first, because one of them may keep its channel alive.
     for (const { channel } of deletions) publisher.flushChannel(channel);
     try {
       await journal.commit(deletions);

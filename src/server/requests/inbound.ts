@@ -1,8 +1,8 @@
-/** What is read from a request before it is handled. */
+/** Helpers that read a request before it is handled. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { Malformed } from "../../protocol/varint.ts";
 
-/** What a declared message can do here. */
+/** The decoder of a declared message. */
 export interface Decoder<T> {
   decode(bytes: Uint8Array, start: number, end: number): T;
 }
@@ -17,7 +17,7 @@ export function decoded<T>(declared: Decoder<T>, message: Inbound): T | undefine
   }
 }
 
-/** A copy of the subject to answer to, or `undefined` when the request has none. */
+/** Returns a copy of the reply subject, or `undefined` if there is none. */
 export function replyTo(message: Inbound): Uint8Array | undefined {
   return message.replyEnd > message.replyStart ? message.buffer.slice(message.replyStart, message.replyEnd) : undefined;
 }

@@ -1,4 +1,4 @@
-/** The channels and clients that publish requests name, found by their bytes: nothing is made for those that are known. */
+/** Looks up the channels and clients of publish requests by their bytes, without allocating for known ones. */
 import { latin1 } from "../../protocol/bytes.ts";
 import { ofStream, Text } from "../../protocol/errors.ts";
 import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
@@ -6,7 +6,7 @@ import { isChannelName } from "../../protocol/subjects.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { ByteTable } from "./byte_table.ts";
 
-/** Names that are looked up without making strings. */
+/** The size of each cache. */
 const TABLE_ENTRIES = 65_536;
 
 export interface KnownClient {
@@ -23,25 +23,25 @@ export class KnownNames {
     this.#machine = machine;
   }
 
-  /** The name in `buffer[start, end)`; `undefined` when no channel can have it. */
+  /** Returns the name in `buffer[start, end)`, or `undefined` if STAN clients cannot publish to it. */
   channelAt(buffer: Uint8Array, start: number, end: number): string | undefined {
     let channel = this.#channels.get(buffer, start, end);
     if (channel !== undefined) return channel;
     channel = new TextDecoder().decode(buffer.subarray(start, end));
     if (!isChannelName(channel)) return undefined;
-    // A stream of many subjects is no channel to streaming clients.
+    // STAN clients cannot publish to an indexed stream.
     if (this.#machine.state.channels.get(channel)?.stream?.index !== undefined) return undefined;
     this.#channels.add(buffer, start, end, channel);
     return channel;
   }
 
-  /** Why no channel can have the name in `buffer[start, end)`. */
+  /** Returns why STAN clients cannot publish to the name in `buffer[start, end)`. */
   refusalAt(buffer: Uint8Array, start: number, end: number): string {
     const { stream } = this.#machine.state.channels.get(new TextDecoder().decode(buffer.subarray(start, end))) ?? {};
     return stream === undefined ? Text.invalidPublishRequest : ofStream(stream.config.name);
   }
 
-  /** Whom the request comes from: by connection id where there is one, else by client id. */
+  /** Returns the request's client, by its connection id if it has one and otherwise by its client id. */
   clientOf(buffer: Uint8Array, request: PubMsgOffsets): KnownClient | undefined {
     const { connIdStart, connIdEnd, clientStart, clientEnd } = request;
     const byConnId = connIdEnd > connIdStart;
@@ -59,12 +59,12 @@ export class KnownNames {
     return entry;
   }
 
-  /** Channels became streams of many subjects. */
+  /** Channels may have become indexed streams. */
   streamsChanged(): void {
     this.#channels.clear();
   }
 
-  /** Clients came or went: what was remembered of them may be wrong. */
+  /** Clients have connected or closed, so the cached ones may be stale. */
   clientsChanged(): void {
     this.#byConnId.clear();
     this.#byClientId.clear();

@@ -1,4 +1,4 @@
-/** Agreement on what has to come after everything that clients were heard to say before. */
+/** Commits operations after everything that was received from clients before. */
 import { type Clock, sleep } from "../../ports/clock.ts";
 import { type Journal, NotAgreed } from "../../ports/journal.ts";
 import type { Operation } from "../../protocol/operations.ts";
@@ -13,11 +13,14 @@ export interface CommitParts {
   readonly clock: Clock;
 }
 
-/** Whoever asked does so again after some seconds. */
+/** Clients retry after a few seconds, so a longer wait is useless. */
 const PATIENCE: Millis = 3_000;
 const PAUSE: Millis = 50;
 
-/** Commits together, behind all publishes received before; waits for room while publishers take it all. Rejects with NotAgreed. */
+/**
+ * Commits the operations after all publishes received so far, and retries while the log is busy. Rejects with
+ * NotAgreed.
+ */
 export async function commit(
   { journal, publisher, clock }: CommitParts,
   operations: readonly Operation[],
@@ -35,8 +38,8 @@ export async function commit(
 }
 
 /**
- * Answers when everything is agreed upon that was admitted or reported of the channel before; `false`: it is not there any
- * more.
+ * Resolves when everything admitted or reported for the channel so far is committed. Returns false if the channel is
+ * gone.
  */
 export async function settle(parts: CommitParts, { name: channel, incarnation }: Channel): Promise<boolean> {
   const [outcome] = await commit(parts, [{ kind: "expire", channel, incarnation, first: 0 }]);

@@ -1,6 +1,6 @@
 /**
- * What publishers are told: that a message is stored, or why not. Refusals are counted, and the log has a line for each.
- * Nothing here makes an object per message that is acknowledged.
+ * Sends acks and refusals to publishers, and counts and logs the refusals. It allocates nothing per acknowledged
+ * message.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal, NotAgreed } from "../../ports/journal.ts";
@@ -22,9 +22,9 @@ import { invalidPublish, type RefusedMessage, refusedPublish } from "./refusal_l
 import { type RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
 import { ReplyLog } from "./reply_log.ts";
 
-/** Answers messages that were published to streams' own subjects. */
+/** Replies to JetStream publishes. */
 export interface PlainAnswers {
-  /** Each channel's outcome, by its place in the batch. */
+  /** `outcomes` holds each channel's outcome, by its place in the batch. */
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void;
   /** Refuses the JetStream publishes of a batch that was not committed. */
   failed(batch: PublishBatch, text: string): void;
@@ -50,10 +50,10 @@ export class PublishAnswers {
   readonly #info: () => ServerInfo;
   readonly replies: ReplyLog;
   readonly refused = new RefusedPublishes();
-  /** Answers those who published to streams' own subjects. */
+  /** Replies to JetStream publishes; absent if JetStream is disabled. */
   plain: PlainAnswers | undefined;
   #ack = new Uint8Array(256);
-  /** The subject acknowledged to last: most acks of a batch go to the same one. */
+  /** The last ack subject, which most acks of a batch share. */
   #ackSubject = new Uint8Array(0);
 
   constructor({ journal, bus, clock, log, refusals, info }: PublishAnswersDependencies) {
@@ -66,7 +66,7 @@ export class PublishAnswers {
     this.replies = new ReplyLog(journal, clock);
   }
 
-  /** Answers a batch that was committed; `outcomes`: of its operations. */
+  /** Replies to a committed batch. `outcomes` belongs to its operations. */
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const results = batch.channels.map((_, place) => batch.outcomeAt(place, outcomes));
     if (batch.plainCount > 0) this.plain?.settled(batch, results);
@@ -74,14 +74,14 @@ export class PublishAnswers {
     this.#acknowledge(batch.packed(), (i) => isRefusal(results[batch.placeOf(i)]!));
   }
 
-  /** Refuses a whole batch, which could not be agreed upon. */
+  /** Refuses a batch that could not be committed. */
   failed(batch: PublishBatch, error: NotAgreed): void {
     const refusal = { kind: "refused", text: error.message, byStore: error.code === "store" } as const;
     if (batch.plainCount > 0) this.plain?.failed(batch, error.message);
     this.#refuseBatch(batch, () => refusal, false);
   }
 
-  /** Acknowledges messages whose publishers may have waited in vain: whose leader is gone. */
+  /** Repeats the acks that an earlier leader may not have sent. */
   again(messages: PackedMessages): void {
     this.#acknowledge(messages, () => false);
   }
@@ -125,7 +125,7 @@ export class PublishAnswers {
     }
   }
 
-  /** Refuses what is no publish request at all. */
+  /** Refuses a request that cannot be decoded. */
   refuseMalformed(message: Inbound, request: PubMsgOffsets): void {
     this.#refusals.error(() => "Unable to unmarshal PubMsg: malformed");
     this.refused.note("invalid", Text.invalidPublishRequest, this.#clock.now());
@@ -133,7 +133,7 @@ export class PublishAnswers {
     if (this.#journal.mayServe) this.#replySender(message, request, Text.invalidPublishRequest)();
   }
 
-  /** Refuses a request that does not join a batch; `request`: where its fields are. */
+  /** Refuses a request before it joins a batch. `request` locates its fields. */
   refuse(message: Inbound, request: PubMsgOffsets, error: string, reason: RefusalReason = "invalid"): void {
     this.refused.note(reason, error, this.#clock.now());
     this.#refusals.error(() => {
@@ -186,7 +186,7 @@ export class PublishAnswers {
   }
 }
 
-/** Whether a message was published to a stream's own subject: it has no client. */
+/** Whether a packed message is a JetStream publish, which has no client. */
 export function isPlain(bounds: Int32Array, mark: number): boolean {
   return bounds[mark + 4] === bounds[mark + 3];
 }
@@ -199,7 +199,7 @@ function textAt(buffer: Uint8Array, start: number, end: number): string {
   return new TextDecoder().decode(buffer.subarray(start, end));
 }
 
-/** What the log tells of a request. */
+/** Returns the fields of a request that the log shows. */
 export function requestedMessage(buffer: Uint8Array, request: PubMsgOffsets): RefusedMessage {
   const { clientStart, clientEnd, guidStart, guidEnd, subjectStart, subjectEnd } = request;
   return {
@@ -209,7 +209,7 @@ export function requestedMessage(buffer: Uint8Array, request: PubMsgOffsets): Re
   };
 }
 
-/** What the log tells of a message of a batch. */
+/** Returns the fields of a packed message that the log shows. */
 function packedMessage({ bytes, bounds }: PackedMessages, mark: number): RefusedMessage {
   return {
     clientId: textAt(bytes, bounds[mark + 3]!, bounds[mark + 4]!),

@@ -1,6 +1,6 @@
 /**
- * A batch of publishes on its way from arrival to acknowledgement: the messages in order of arrival in one buffer, and
- * to which channel each belongs. Buffers are kept from use to use.
+ * A batch of publishes from arrival to acknowledgement. It holds the messages in arrival order in one reusable buffer,
+ * and the channel of each.
  */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
@@ -24,14 +24,14 @@ export class PublishBatch {
   readonly #placeOf = new Map<string, number>();
   /** The channels of the batch in order of first use. */
   readonly channels: string[] = [];
-  /** The places of channels some of whose messages have conditions. */
+  /** The places of the channels that have conditional messages. */
   readonly #conditional = new Set<number>();
-  /** How many of the messages were published to streams' own subjects. */
+  /** The number of JetStream publishes. */
   plainCount = 0;
-  /** When its first message came (monotonic). */
+  /** The monotonic arrival time of the first message. */
   began: Millis = 0;
 
-  /** `capacity`: messages at most, up to 65,535. */
+  /** `capacity` is the maximum number of messages, up to 65,535. */
   constructor(readonly capacity: number) {
     this.#places = new Uint16Array(capacity);
   }
@@ -57,7 +57,7 @@ export class PublishBatch {
     this.#packer.add(buffer, message, replyStart, replyEnd, client);
   }
 
-  /** Adds a message that was published to a stream's own subject; `conditional`: its headers say when it may be stored. */
+  /** Adds a JetStream publish. `conditional` is true if it has preconditions to check. */
   addPlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean): void {
     const place = this.#places[this.#packer.count] = this.#place(channel);
     if (conditional) this.#conditional.add(place);
@@ -71,7 +71,7 @@ export class PublishBatch {
     return this.channels.at(-1) === channel || this.#placeOf.has(channel);
   }
 
-  /** Whether it has messages of the client of that id. */
+  /** Whether the batch has messages from the client with this id. */
   isFrom(client: Uint8Array): boolean {
     const { count, bytes, bounds } = this.#packer.packed();
     for (let mark = 0; mark < count * MARKS; mark += MARKS) {
@@ -91,8 +91,8 @@ export class PublishBatch {
   }
 
   /**
-   * One publish per channel, each after what `before` says has to come first: its creation, or the correction of its time. Valid
-   * until {@link reset}.
+   * Returns one publish per channel, each preceded by the operation that `before` returns: the channel's creation or a
+   * time correction. The result is valid until {@link reset}.
    */
   operations(time: Nanos, before: (channel: string) => CreateChannel | CorrectTime | undefined): Operation[] {
     const packed = this.#packer.packed();
@@ -108,7 +108,7 @@ export class PublishBatch {
     return operations;
   }
 
-  /** What came of the messages of the channel at `place`, given the outcomes of {@link operations}. */
+  /** Returns the outcome for the channel at `place`, given the outcomes of {@link operations}. */
   outcomeAt(place: number, outcomes: readonly Outcome[]): Outcome {
     const at = this.#publishAt[place]!;
     const creation = place === 0 ? (at > 0 ? outcomes[0] : undefined) : outcomes[at - 1];

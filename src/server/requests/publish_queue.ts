@@ -1,36 +1,36 @@
 /**
- * Batches of publishes that wait to be committed. Messages for new channels have some of their own: the files of these take the
- * store a while, and what is for others goes in between. Messages of one channel stay in order.
+ * The batches that wait to be committed. Messages for new channels have their own batches, which alternate with the
+ * others, because creating a channel's files is slow. The messages of one channel stay in order.
  */
 import { PublishBatch } from "./publish_batch.ts";
 
-/** Batches whose buffers are kept for later use, as long as there is some. */
+/** The number of empty batches kept for reuse while publishes arrive. */
 const POOLED_BATCHES = 8;
-/** New channels in one batch at most. */
+/** The limit of new channels per batch. */
 const NEW_CHANNELS = 64;
 
 export class PublishQueue {
   readonly #capacity: number;
   readonly #spare: PublishBatch[] = [];
-  /** For channels that are there; before it those that are full. */
+  /** The open batch for existing channels. The full batches precede it. */
   #known: PublishBatch;
   readonly #full: PublishBatch[] = [];
   #fullSize = 0;
-  /** For new ones; the last one takes more. */
+  /** The batches for new channels, of which the last is open. */
   #new: PublishBatch[] = [];
   #isNewNext = false;
   /** Something was published since the last {@link maintain}. */
   #isUsed = false;
 
-  /** `capacity`: messages in one batch at most. */
+  /** `capacity` is the maximum number of messages per batch. */
   constructor(capacity: number) {
     this.#capacity = capacity;
     this.#known = new PublishBatch(capacity);
   }
 
-  /** The batch that takes the next message into `channel`. */
+  /** Returns the batch that takes the next message for `channel`. */
   batchFor(channel: string, isNew: boolean): PublishBatch {
-    // A channel may be there by now, while messages that came before still wait.
+    // The channel may exist by now while earlier messages for it are still queued.
     const waits = this.#new.length > 0 && this.#new.some((batch) => batch.holds(channel));
     if (!isNew && !waits) return this.#known;
     const last = this.#new.at(-1);
@@ -40,7 +40,7 @@ export class PublishQueue {
     return next;
   }
 
-  /** Nothing more joins `batch`, which was the last to take a message. `false`: it is one for new channels, and goes on. */
+  /** Closes `batch`, which took the last message. Returns false for a batch for new channels, which stays open. */
   close(batch: PublishBatch): boolean {
     if (batch !== this.#known) return false;
     this.#full.push(batch);
@@ -49,19 +49,19 @@ export class PublishQueue {
     return true;
   }
 
-  /** Bytes that wait here. */
+  /** The size of the queued messages. */
   get size(): number {
     let size = this.#fullSize + this.#known.size;
     for (const batch of this.#new) size += batch.size;
     return size;
   }
 
-  /** Whether a batch that waits here is one that `test` looks for. */
+  /** Whether any queued batch passes `test`. */
   some(test: (batch: PublishBatch) => boolean): boolean {
     return test(this.#known) || this.#full.some(test) || this.#new.some(test);
   }
 
-  /** Takes out the next batch; `undefined` when nothing waits. */
+  /** Removes and returns the next batch, if there is one. */
   take(): PublishBatch | undefined {
     const isKnownWaiting = this.#full.length > 0 || this.#known.count > 0;
     this.#isNewNext = this.#new.length > 0 && (!this.#isNewNext || !isKnownWaiting);
@@ -74,20 +74,20 @@ export class PublishQueue {
     return batch;
   }
 
-  /** Takes out the first batch that is full; `undefined` when none is. */
+  /** Removes and returns the first full batch, if there is one. */
   takeFull(): PublishBatch | undefined {
     const batch = this.#full.shift();
     if (batch !== undefined) this.#fullSize -= batch.size;
     return batch;
   }
 
-  /** Called now and then: nothing is kept for later while nobody publishes. */
+  /** Frees the pooled batches while nothing is published. Called periodically. */
   maintain(): void {
     if (!this.#isUsed) this.#spare.length = 0;
     this.#isUsed = false;
   }
 
-  /** The batch is done with. */
+  /** Returns a finished batch to the pool. */
   release(batch: PublishBatch): void {
     batch.reset();
     this.#isUsed = true;

@@ -1,6 +1,6 @@
 /**
- * Publish requests: checked as they arrive, gathered into a batch, committed together, acknowledged in the order of
- * arrival. Nothing here makes an object per message.
+ * Validates publishes as they arrive, commits them in batches, and acknowledges them in arrival order. It allocates
+ * nothing per message.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
@@ -32,16 +32,16 @@ import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
 import type { ReplyLog } from "./reply_log.ts";
 
-/** A batch is closed at this size whatever its count, so that no entry of a replicated log grows large. */
+/** A batch is closed at this size regardless of its count, which keeps log entries small. */
 const BATCH_BYTES = 512 * 1024;
-/** Acknowledgements of so few messages, with nothing else under way, do not wait for the end of the turn. */
+/** The acks of a batch this small are flushed at once if no other batch is in flight. */
 const FEW_MESSAGES = 4;
-/** What sequence, timestamp and the redelivery fields add to a message when it is delivered, at most. */
+/** An upper bound on what the sequence, timestamp and redelivery fields add to a delivered message. */
 const DELIVERY_OVERHEAD = 10 + 11 + 2 + 6;
 /**
- * Where the oldest batch waits longer for its answer, publishers are read on after that: a server that has just been started
- * would be busy with what they send, and come to the answers of other nodes late. Some publishers give up when nothing is
- * acknowledged for 0.2 s.
+ * Once the oldest batch has waited this long, publishers get backpressure. A freshly started server would otherwise be
+ * so busy reading publishes that it handled its followers' replies late, and some publishers give up after 0.2 s
+ * without an ack.
  */
 const MAX_REPLY_DELAY: Millis = 50;
 
@@ -59,25 +59,25 @@ export class Publisher {
   readonly #queue: PublishQueue;
   readonly #earlyRequests: EarlyRequests | undefined;
   readonly #clustered: boolean;
-  /** Publish requests taken in since the start, and the bytes of their envelopes. */
+  /** The number of publishes accepted since the start. */
   inMessages = 0;
   inBytes = 0;
-  /** From the arrival of a batch's first message to its acknowledgement, for each message of the batch. */
+  /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
   readonly latency = new Histogram();
-  /** What was stored lately, while it is likely that publishers ask again. */
+  /** The recently stored STAN publishes, while publishers may retry them after a leader change. */
   #known: KnownPublishes | undefined;
-  /** Batches that are not answered yet, in their order. */
+  /** The batches in flight, in order. */
   readonly #underWay = new Set<PublishBatch>();
-  /** The oldest of them had waited for longer than {@link MAX_REPLY_DELAY} when input was last handled. */
+  /** Whether the oldest batch had waited longer than {@link MAX_REPLY_DELAY} at the end of the last input. */
   #isLate = false;
-  /** Commits may be done at once, and then the next ones follow from a loop that is running. */
+  /** Prevents recursion when a commit completes synchronously. */
   #isSending = false;
   #waitingBytes = 0;
   readonly #allowance: PublishRoom;
-  /** Publishers that are held back wait for it. */
+  /** Resolves when backpressure ends. */
   #caughtUp: PromiseWithResolvers<void> | undefined;
 
-  /** `batchMessages`: messages in one batch at most, 1 to 65,535 (option `io_batch_size`). */
+  /** `batchMessages` is the maximum number of messages per batch, 1 to 65,535 (option `io_batch_size`). */
   constructor(
     parts: PublishAnswersDependencies & {
       machine: Machine;
@@ -85,7 +85,7 @@ export class Publisher {
       batchMessages: number;
       room?: PublishRoom | undefined;
       earlyRequests: EarlyRequests | undefined;
-      /** Whether other servers have the requests too, and the next leader takes them in. */
+      /** Whether followers buffer the requests, so that the next leader can replay them. */
       clustered: boolean;
     },
   ) {
@@ -104,7 +104,7 @@ export class Publisher {
     this.#allowance = parts.room ?? bufferSizes().publishes;
   }
 
-  /** How many were refused, and why. */
+  /** The refusal counts by reason. */
   get refused(): RefusedPublishes {
     return this.#answers.refused;
   }
@@ -114,7 +114,7 @@ export class Publisher {
     return this.#answers.replies;
   }
 
-  /** Takes in one publish request. */
+  /** Handles one STAN publish. */
   handle(message: Inbound): void {
     const { buffer } = message;
     const offsets = this.#offsets;
@@ -141,7 +141,7 @@ export class Publisher {
     if (this.#waitingBytes + this.#queue.size > this.#allowance.most) {
       return this.#refuse(message, "stan: too many publishes are waiting", "busy");
     }
-    // Agreed upon, it would be stored nowhere, and stop every node.
+    // A channel that the store cannot create would stop every node once it was committed.
     const isNew = !this.#machine.state.channels.has(channel);
     const obstacle = isNew ? this.#recorder.obstacleTo(channel) : undefined;
     if (obstacle !== undefined) return this.#refuse(message, obstacle);
@@ -172,8 +172,8 @@ export class Publisher {
   }
 
   /**
-   * Takes in a message that was published to a stream's own subject; the channel is there. `subject`: that subject, in bytes;
-   * `conditional`: its headers say when it may be stored. `false`: too much is waiting already.
+   * Handles a JetStream publish to an existing channel, stored under `subject`. `conditional` is true if it has
+   * preconditions to check. Returns false if too many publishes are waiting.
    */
   handlePlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean): boolean {
     if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;
@@ -186,12 +186,12 @@ export class Publisher {
     return true;
   }
 
-  /** From now on those who published to streams' own subjects are answered by this. */
+  /** Sets the object that replies to JetStream publishes. */
   answerPlain(answers: PlainAnswers): void {
     this.#answers.plain = answers;
   }
 
-  /** Takes in a request that was held back, unless it was stored meanwhile: then it has been acknowledged again. */
+  /** Replays a buffered STAN publish, unless it is already stored; its ack is then repeated elsewhere. */
   handleLate(message: Inbound, known: KnownPublishes): void {
     const { buffer, payloadStart, payloadEnd } = message;
     const isPublish = this.#offsets.decode(buffer, payloadStart, payloadEnd);
@@ -199,24 +199,19 @@ export class Publisher {
     if (!isPublish || !this.#isStored(buffer, client, known)) this.handle(message);
   }
 
-  /**
-   * For a while publishers may ask again for what they do not know to be stored: that is acknowledged, and stored once.
-   */
+  /** After a leader change, a retry of one of the `known` publishes is acknowledged without being stored again. */
   expectAgain(known: KnownPublishes | undefined): void {
     this.#known = known;
   }
 
-  /**
-   * A client that is not known any more may have closed behind its last message: then the name that the request gives
-   * counts.
-   */
+  /** An unknown client may have closed after its last message, so the client id in the request is used. */
   #isStored(buffer: Uint8Array, client: KnownClient | undefined, { keys }: KnownPublishes): boolean {
     const { guidStart, guidEnd, clientStart, clientEnd } = this.#offsets;
     if (client === undefined) return keys.has(buffer, clientStart, clientEnd, buffer, guidStart, guidEnd);
     return keys.has(client.id, 0, client.id.length, buffer, guidStart, guidEnd);
   }
 
-  /** Commits what was gathered, unless enough is under way already: then it goes on gathering. */
+  /** Commits the queued batches, unless enough are in flight; they then keep growing. */
   batchEnded(): void {
     const [oldest] = this.#underWay;
     this.#isLate = oldest !== undefined && this.#clock.now() - oldest.began > MAX_REPLY_DELAY;
@@ -233,7 +228,7 @@ export class Publisher {
     this.#isSending = false;
   }
 
-  /** Puts what was gathered on its way, so that whatever is committed next comes after it; done when it is answered. */
+  /** Proposes all queued batches, so that the next commit follows them. Resolves when they have their replies. */
   flush(): Awaitable<void> {
     let answered: Awaitable<void> = undefined;
     for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) answered = this.#send(batch);
@@ -251,18 +246,18 @@ export class Publisher {
     if (this.#queue.some((batch) => batch.isFrom(id))) this.flush();
   }
 
-  /** Called now and then. */
+  /** Called periodically. */
   maintain(): void {
     this.#queue.maintain();
     this.#forgetKnown();
   }
 
-  /** Channels may have become streams that streaming clients cannot publish to. */
+  /** Channels may have become streams that STAN clients cannot publish to. */
   streamsChanged(): void {
     this.#names.streamsChanged();
   }
 
-  /** Clients came or went: what was remembered of them may be wrong. */
+  /** Clients have connected or closed, so the cached ones may be stale. */
   clientsChanged(): void {
     this.#names.clientsChanged();
   }
@@ -284,12 +279,12 @@ export class Publisher {
     }
   }
 
-  /** Once nobody asks again any more. */
+  /** Drops the known publishes once no retry is expected any more. */
   #forgetKnown(): void {
     if (this.#known !== undefined && this.#clock.now() > this.#known.until) this.#known = undefined;
   }
 
-  /** What has to come before messages that are published at `time`. */
+  /** Returns the operation that must precede messages published at `time`, if any. */
   #preparing(channel: string, time: Nanos): CreateChannel | CorrectTime | undefined {
     const known = this.#machine.state.channels.get(channel);
     if (known === undefined) return { kind: "create channel", channel };
@@ -305,7 +300,7 @@ export class Publisher {
     this.#release(batch);
   }
 
-  /** Acknowledges messages whose publishers may have waited in vain: whose leader is gone. */
+  /** Repeats the acks that an earlier leader may not have sent. */
   acknowledgeAgain(messages: PackedMessages): void {
     this.#answers.again(messages);
   }
@@ -317,7 +312,7 @@ export class Publisher {
 
   #failed(batch: PublishBatch, error: unknown): void {
     if (!(error instanceof NotAgreed)) throw error;
-    // Other nodes hold these requests too: the next leader takes them in and acknowledges them.
+    // Followers have buffered these requests, so the next leader replays and acknowledges them.
     if (!mayYetBeDone(error) || !this.#clustered) this.#answers.failed(batch, error);
     this.#release(batch);
   }
@@ -342,7 +337,7 @@ export class Publisher {
     this.#log.trace(`[Client:${clientId}] Received message from publisher subj=${channel} guid=${guid}`);
   }
 
-  /** A server's own message on this subject is no publish at all. */
+  /** Whether this is a server's own control message, which shares the publish subject. */
   #isControl(message: Inbound): boolean {
     try {
       return CtrlMsg.decode(message.buffer, message.payloadStart, message.payloadEnd).type >= 0;
@@ -351,7 +346,7 @@ export class Publisher {
     }
   }
 
-  /** The client may only be late, where requests can overtake connects. */
+  /** With partitioning, the request may have overtaken its client's connect. */
   #unknown(message: Inbound): void {
     const { connIdStart, connIdEnd, clientStart, clientEnd } = this.#offsets;
     const clientId = new TextDecoder().decode(message.buffer.subarray(clientStart, clientEnd));

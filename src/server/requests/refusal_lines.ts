@@ -1,4 +1,4 @@
-/** What the log says of refused requests, worded as by the Go server: scripts match these lines. */
+/** The log lines for refused requests. They have the Go server's wording, because scripts match them. */
 import type {
   CloseRequest,
   ConnectRequest,
@@ -7,7 +7,7 @@ import type {
 } from "../../protocol/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
 
-/** `error`: what the client is told. */
+/** `error` is the text that the client receives. */
 export function refusedConnect(request: ConnectRequest | undefined, error: string): string {
   const { clientId = "", heartbeatInbox = "" } = request ?? {};
   if (error === Text.invalidConnectRequest) {
@@ -18,7 +18,7 @@ export function refusedConnect(request: ConnectRequest | undefined, error: strin
   return `[Client:${clientId}] Invalid ClientID, only alphanumeric and \`-\` or \`_\` characters allowed`;
 }
 
-/** `subject`: where the request came in. */
+/** `subject` is the subject of the request. */
 export function refusedSubscribe(
   request: SubscriptionRequest | undefined,
   error: string,
@@ -69,7 +69,7 @@ function noChannel(channel: string, error: string): string {
   return `Creating channel "${channel}" failed: ${error}`;
 }
 
-/** `remove`: to unsubscribe, not to close. `subject`: where the request came in. */
+/** `remove` is true for an unsubscribe and false for a close. `subject` is the subject of the request. */
 export function refusedUnsubscribe(
   request: UnsubscribeRequest | undefined,
   error: string,
@@ -85,27 +85,27 @@ export function refusedUnsubscribe(
   return `[Client:${request.clientId}] ${what} ${reasons.get(error) ?? `failed: ${error}`}`;
 }
 
-/** `subject`: where the request came in. */
+/** `subject` is the subject of the request. */
 export function refusedClose(request: CloseRequest | undefined, subject: string): string {
   if (request === undefined) return `Received invalid close request, subject=${subject}`;
   return `Unknown client ${JSON.stringify(request.clientId)} in close request`;
 }
 
-/** A message that a client sent to be published. */
+/** The fields of a refused publish. */
 export interface RefusedMessage {
   readonly clientId: string;
   readonly guid: string;
   readonly channel: string;
 }
 
-/** Neither what the message holds nor the connection id, with which any other client could publish as this one. */
+/** The line omits the payload, and the connection id, with which another client could publish as this one. */
 export function invalidPublish({ clientId, guid, channel }: RefusedMessage): string {
   const fields = Object.entries({ clientID: clientId, guid, subject: channel });
   const shown = fields.filter(([, value]) => value !== "").map(([name, value]) => `${name}:${JSON.stringify(value)}`);
   return `Received invalid client publish message ${shown.join(" ")}`;
 }
 
-/** `prefix`: of the subjects that clients publish to. */
+/** `prefix` is the prefix of the publish subjects. */
 export function refusedPublish(
   { clientId, channel }: Pick<RefusedMessage, "clientId" | "channel">,
   error: string,

@@ -1,22 +1,22 @@
-/** Publishes that were refused since the start, by reason, and whether the store is one at present. */
+/** Counts refused publishes by reason, and tracks whether the store is currently failing. */
 import type { Millis } from "../../protocol/units.ts";
 
 export interface RefusalCounts {
-  /** The store takes nothing: its disk is full, its database is away. */
+  /** The store's disk is full or its database is unreachable. */
   store: number;
-  /** There are as many channels as there may be, or another one has almost this name. */
+  /** The channel limit is reached, or another channel has a conflicting name. */
   limit: number;
-  /** The message would not fit into NATS' payload when it is delivered. */
+  /** The delivered message would exceed NATS's `max_payload`. */
   too_large: number;
-  /** No client of that name is connected, or there can be no such channel. */
+  /** The client is not connected, or the channel name is invalid. */
   invalid: number;
-  /** Too many wait already. */
+  /** Too many publishes are waiting. */
   busy: number;
 }
 
 export type RefusalReason = keyof RefusalCounts;
 
-/** Clients that were refused try again: when none is for so long, the store takes messages again, or none publishes. */
+/** Refused clients retry, so this long without a refusal means that the store works or that nobody publishes. */
 const PRESENT: Millis = 30_000;
 
 export class RefusedPublishes {
@@ -31,7 +31,7 @@ export class RefusedPublishes {
     this.#storeAt = now;
   }
 
-  /** What the store said of late. */
+  /** Returns the store's recent error, if any. */
   storeFailure(now: Millis): string | undefined {
     return now - this.#storeAt < PRESENT ? this.#storeText : undefined;
   }

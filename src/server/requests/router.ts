@@ -1,4 +1,4 @@
-/** Subject → handler, while this server leads. */
+/** Routes STAN requests to their handlers while this server leads. */
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import {
   CloseRequest,
@@ -20,17 +20,15 @@ export interface RequestHandlers {
   readonly subscriptions: Subscriptions;
 }
 
-/** What clients ask for besides publishing and pings. */
+/** A kind of STAN request other than a publish or a ping. */
 export interface ClientRequest {
   readonly subject: string;
-  /** It begins what a client does under its id. */
+  /** Whether the request starts a client's session. */
   readonly connects: boolean;
-  /**
-   * Whose it is, and by what it is known when it has been carried out ({@link RecentRequests}); `undefined`: damaged.
-   */
+  /** Returns the request's client and its key in {@link RecentRequests}, or `undefined` if it is malformed. */
   known(message: Inbound): { readonly clientId: string; readonly key: string } | undefined;
   handle(message: Inbound): void;
-  /** It was carried out already, maybe without an answer: answers again. */
+  /** Repeats the reply to a request that was already executed. */
   again(message: Inbound): void;
 }
 
@@ -93,8 +91,9 @@ export class Router {
   }
 
   /**
-   * Listens to pings and, unless the failover buffers listen to all the rest (`channels` is `undefined`), to what clients
-   * ask and to publish requests for `channels`, names or patterns. Resolves when NATS knows.
+   * Subscribes to pings, and also to client requests and to publishes for `channels`, which are names or patterns. If
+   * `channels` is `undefined`, the fail-over buffers receive those. Resolves when NATS has registered the
+   * subscriptions.
    */
   async open(info: ServerInfo, channels: readonly string[] | undefined): Promise<void> {
     const { sessions, publisher } = this.#handlers;
