@@ -1,4 +1,4 @@
-/** Streams that have messages of other streams. */
+/** Mirrors and sources on a real server. */
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
@@ -7,7 +7,7 @@ import { takeAll } from "../support/jetstream_restart.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(
-  "a mirror has the messages and numbers of another stream, a gathering stream those of several",
+  "a mirror keeps the sequences of its origin, and a stream with sources has the messages of several",
   async (world) => {
     const args = ["-js", "-sd", "store"];
     const { url, server } = await world.server(args);
@@ -40,8 +40,8 @@ scenario(
       [4, "a.4"],
       [5, "a.5"],
     ]);
-    const gathered = (await read("all", 6)).map((message) => message.string());
-    assert.deepEqual(gathered.toSorted(), ["a1", "a2", "a4", "a5", "b1", "own"]);
+    const sourced = (await read("all", 6)).map((message) => message.string());
+    assert.deepEqual(sourced.toSorted(), ["a1", "a2", "a4", "a5", "b1", "own"]);
     await assert.rejects(
       manager.streams.add({ name: "x", subjects: ["x"], mirror: { name: "a" } }),
       /can not contain subjects/,
@@ -61,3 +61,32 @@ scenario(
     assert.deepEqual((await read("all", 1)).map((message) => message.string()), ["a6"]);
   },
 );
+
+scenario("a promoted mirror continues the sequences of its interest stream and releases it", async (world) => {
+  const args = ["-js", "-sd", "store"];
+  const { url, server } = await world.server(args);
+  let nc = await connect({ servers: url });
+  world.finally(() => nc.close());
+  const { streams } = await jetstreamManager(nc);
+  const until = (stream: string, field: "messages" | "consumer_count", count: number) =>
+    eventually(async () => (await streams.info(stream)).state[field] === count || undefined, `${field} of ${stream}`);
+  await streams.add({ name: "old", subjects: ["old.*"], retention: "interest", first_seq: 10 });
+  const { config } = await streams.add({ name: "new", mirror: { name: "old" } });
+  await until("old", "consumer_count", 1);
+  for (const text of ["one", "two"]) await jetstream(nc).publish("old.a", text);
+  await until("new", "messages", 2);
+  const promoted = JSON.stringify({ ...config, mirror: undefined, subjects: ["new.*"] });
+  assert.equal((await nc.request("$JS.API.STREAM.UPDATE.new", promoted)).json<{ error?: object }>().error, undefined);
+  await until("old", "consumer_count", 0);
+  assert.equal((await jetstream(nc).publish("new.a", "three")).seq, 12);
+
+  await nc.close();
+  await server.kill();
+  nc = await connect({ servers: (await world.server(args)).url });
+  const consumer = await jetstream(nc).consumers.get("new");
+  const messages = await takeAll(await consumer.fetch({ max_messages: 3, expires: 5_000 }));
+  assert.deepEqual(messages.map((message) => [message.seq, message.string()]), [[10, "one"], [11, "two"], [
+    12,
+    "three",
+  ]]);
+});
