@@ -1,4 +1,4 @@
-/** A client that puts, replaces and removes keys of its own in a bucket, and knows what has to be there. */
+/** A client that puts, replaces and deletes its own keys in a KV bucket, and models what the bucket must hold. */
 import type { Sequence } from "../../../src/protocol/units.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import type { JetStreamClient } from "./jetstream_client.ts";
@@ -7,7 +7,7 @@ export const BUCKET = "bucket";
 const HISTORY = 2;
 const KEYS = 3;
 
-/** What the stream is like that the keys are in. */
+/** The configuration of the stream behind the bucket. */
 export const bucketConfig = {
   name: BUCKET,
   subjects: [`${BUCKET}.>`],
@@ -20,7 +20,7 @@ export const bucketConfig = {
 export class BucketKeeper {
   readonly #client: JetStreamClient;
   readonly #random: SeededRandom;
-  /** By subject: its messages that are left. */
+  /** By subject: the sequences that the bucket retains. */
   readonly #kept = new Map<string, Sequence[]>();
   #steps = 0;
 
@@ -34,7 +34,7 @@ export class BucketKeeper {
     return [...this.#kept].flatMap(([subject, sequences]) => sequences.map((sequence) => `${sequence} ${subject}`));
   }
 
-  /** Changes one key. Answers how. */
+  /** Changes one key, and returns a line for the trace. */
   async step(): Promise<string> {
     const { name } = this.#client;
     const subject = `${BUCKET}.${name}.${this.#random.between(1, KEYS)}`;
@@ -55,7 +55,7 @@ export class BucketKeeper {
     return `${how} ${subject}`;
   }
 
-  /** Whose answer was lost is not there the second time. */
+  /** A retry after a lost reply finds the message already deleted. */
   async #delete(sequence: Sequence): Promise<void> {
     try {
       await this.#client.api(`STREAM.MSG.DELETE.${BUCKET}`, { seq: sequence });

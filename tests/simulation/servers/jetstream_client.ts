@@ -1,10 +1,10 @@
-/** A JetStream client on the in-memory net. It asks until it is answered, as applications do that must not lose anything. */
+/** A JetStream client on the in-memory net. It retries every request until it gets a reply. */
 import type { Inbound } from "../../../src/ports/message_bus.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
 import type { VirtualClock } from "../../support/virtual_clock.ts";
 
-const PATIENCE: Millis = 500;
+const TIMEOUT: Millis = 500;
 const RETRY: Millis = 50;
 const NANOS = 1_000_000;
 const encoder = new TextEncoder();
@@ -33,13 +33,13 @@ export class JetStreamClient {
     this.#clock = clock;
   }
 
-  /** A request to the API that is repeated until it is answered. Rejects with the server's refusal. */
+  /** Repeats an API request until it gets a reply. Rejects with the server's refusal. */
   async api(what: string, request: object): Promise<void> {
     const { error } = JSON.parse(await this.#insist(`$JS.API.${what}`, JSON.stringify(request)));
     if (error !== undefined) throw new Error(`${what}: ${error.description}`);
   }
 
-  /** Publishes under an id, with more `lines` of headers, until it is acknowledged. Answers where it is stored. */
+  /** Publishes under an id, with more `lines` of headers, until it is acknowledged. Returns the sequence. */
   async publish(subject: string, id: string, text: string, lines: readonly string[] = []): Promise<Sequence> {
     const headers = ["NATS/1.0", `Nats-Msg-Id: ${id}`, ...lines, "", ""].join("\r\n");
     const { seq, error } = JSON.parse(await this.#insist(subject, text, headers));
@@ -68,13 +68,13 @@ export class JetStreamClient {
         received(taken);
         if (--left === 0) end();
       });
-      const cancel = this.#clock.wakeAt(this.#clock.now() + expires + PATIENCE, end);
+      const cancel = this.#clock.wakeAt(this.#clock.now() + expires + TIMEOUT, end);
       const request = JSON.stringify({ batch, expires: expires * NANOS });
       this.#send(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, inbox, request);
     });
   }
 
-  /** Takes what a consumer pushes to `subject`. */
+  /** Subscribes to a push consumer's deliver subject. */
   listen(subject: string, received: (message: Taken) => void): void {
     this.#bus.subscribe(subject, (message) => {
       const taken = takenOf(message);
@@ -94,7 +94,7 @@ export class JetStreamClient {
     }
   }
 
-  /** `undefined`: no answer, or the status that nobody is there. */
+  /** Returns `undefined` after a timeout, or if there are no responders. */
   #ask(subject: string, text: string, headers = ""): Promise<string | undefined> {
     const inbox = this.#newInbox();
     return new Promise((resolve) => {
@@ -107,7 +107,7 @@ export class JetStreamClient {
         const isStatus = message.noResponders || message.payloadStart > message.headersStart;
         settle(isStatus ? undefined : textOf(message));
       });
-      const cancel = this.#clock.wakeAt(this.#clock.now() + PATIENCE, () => settle(undefined));
+      const cancel = this.#clock.wakeAt(this.#clock.now() + TIMEOUT, () => settle(undefined));
       this.#send(subject, inbox, text, headers);
     });
   }
@@ -123,7 +123,7 @@ export class JetStreamClient {
   }
 }
 
-/** `undefined`: it is a status. */
+/** Returns `undefined` for a status message. */
 function takenOf(message: Inbound): Taken | undefined {
   const ackSubject = decoder.decode(message.buffer.subarray(message.replyStart, message.replyEnd));
   if (ackSubject === "") return undefined;

@@ -1,7 +1,7 @@
 /**
- * Three servers under JetStream clients: publishers that repeat themselves under ids, workers that share a consumer with a
- * STAN client, one to whom messages are pushed, and keepers of keys in a bucket; they have their acks confirmed, while leaders
- * are killed, lose power and are cut off.
+ * Three servers under JetStream clients: publishers that retry under message ids, workers that share a consumer with a
+ * STAN client, a push subscriber, and writers of a KV bucket. Acks are confirmed, while leaders are killed, lose power and
+ * are partitioned.
  */
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import { inMacrotask } from "../../support/microtasks.ts";
@@ -15,18 +15,18 @@ import { Forgotten, SimulatedClient } from "./simulated_client.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 
 const STREAM = "orders";
-/** Another stream, which gathers the messages of the first one. */
+/** A stream that sources the first one. */
 const COPY = "copy";
 const CONSUMER = "workers";
 const PUSHED = "pushed";
 const CONSUMERS = { [CONSUMER]: {}, [PUSHED]: { deliver_subject: "pushed.here" } };
-/** A STAN client that has heard nothing for so long looks after its connection. */
-const STAN_PATIENCE: Millis = 2_000;
+/** The STAN client reconnects after this long without a message. */
+const STAN_TIMEOUT: Millis = 2_000;
 const FAULTS = 5;
 const HEALING: Millis = 60_000;
-const LOOK_EVERY: Millis = 10;
-/** The longest way of a message; what was sent before an ack was confirmed may come so long after that. */
-const LONGEST_WAY: Millis = 3;
+const POLL_INTERVAL: Millis = 10;
+/** A delivery that was sent before its ack was confirmed may arrive this much later. */
+const LATENCY_MAX: Millis = 3;
 
 class JetStreamWorld {
   readonly trace: string[] = [];
@@ -34,15 +34,15 @@ class JetStreamWorld {
   digest = 0;
   readonly #random: SeededRandom;
   readonly #harness: Harness;
-  /** By text: where it is stored, as its publisher was told. */
+  /** By text: the sequence in the publish ack. */
   readonly #published = new Map<string, Sequence>();
   /** By consumer: when the ack of a message was confirmed. */
   readonly #confirmed = new Map(Object.keys(CONSUMERS).map((name) => [name, new Map<Sequence, Millis>()]));
-  /** What the STAN client has worked on. */
+  /** The messages that the STAN client has acknowledged. */
   readonly #worked = new Set<Sequence>();
   readonly #keepers: BucketKeeper[] = [];
   #failure: unknown;
-  #troubled = true;
+  #isFaulty = true;
   #publishing = 0;
   #ended = false;
 
@@ -50,13 +50,13 @@ class JetStreamWorld {
     this.#harness = harness;
     this.#random = new SeededRandom(seed);
     const ways = this.#random.fork();
-    harness.net.delay = () => ways.between(1, 10 * LONGEST_WAY) / 10;
+    harness.net.delay = () => ways.between(1, 10 * LATENCY_MAX) / 10;
   }
 
   async run(): Promise<void> {
     let isReady = false;
     const manager = this.#client("manager");
-    this.#live(async () => {
+    this.#spawn(async () => {
       await manager.api(`STREAM.CREATE.${STREAM}`, { name: STREAM, num_replicas: 3 });
       await manager.api(`STREAM.CREATE.${COPY}`, { name: COPY, num_replicas: 3, sources: [{ name: STREAM }] });
       for (const [name, more] of Object.entries(CONSUMERS)) {
@@ -67,21 +67,21 @@ class JetStreamWorld {
       isReady = true;
     });
     await this.#until(() => isReady, "stream and consumer");
-    for (const name of ["pub0", "pub1"]) this.#live(() => this.#publish(this.#client(name)));
-    for (const name of ["keeper0", "keeper1"]) this.#live(() => this.#keep(this.#client(name)));
-    for (const name of ["worker0", "worker1"]) this.#live(() => this.#work(this.#client(name)));
-    this.#live(() => this.#workAsBefore());
+    for (const name of ["pub0", "pub1"]) this.#spawn(() => this.#publish(this.#client(name)));
+    for (const name of ["keeper0", "keeper1"]) this.#spawn(() => this.#keep(this.#client(name)));
+    for (const name of ["worker0", "worker1"]) this.#spawn(() => this.#work(this.#client(name)));
+    this.#spawn(() => this.#workAsStanClient());
     this.#listen(this.#client("listener"));
     for (let i = 0; i < FAULTS; i++) {
       await this.#pass(this.#random.between(100, 1_500));
-      await this.#trouble();
+      await this.#injectFault();
       this.#check();
     }
     this.#note("everything heals");
-    this.#troubled = false;
+    this.#isFaulty = false;
     await this.#until(() => this.#publishing === 0, "the last acknowledgement");
     await this.#compareBuckets();
-    const messages = await this.#agreed(STREAM);
+    const messages = await this.#converged(STREAM);
     this.#compare(messages);
     await this.#copied(messages);
     const isDone = () => this.#done(CONSUMER).union(this.#worked).size === messages.length;
@@ -99,8 +99,8 @@ class JetStreamWorld {
     return new JetStreamClient(name, this.#harness.net, this.#harness.clock);
   }
 
-  /** What is found wrong inside of a client ends the world. */
-  #live(life: () => Promise<void>): void {
+  /** Runs a client in the background; its failure ends the simulation. */
+  #spawn(life: () => Promise<void>): void {
     life().catch((error: unknown) => this.#failure ??= error);
   }
 
@@ -114,7 +114,7 @@ class JetStreamWorld {
     while (!condition()) {
       this.#check();
       if (clock.now() > end) throw new Violation("recovery", `${what} did not come within ${HEALING} ms`);
-      await this.#pass(LOOK_EVERY);
+      await this.#pass(POLL_INTERVAL);
     }
     this.#check();
   }
@@ -131,8 +131,8 @@ class JetStreamWorld {
     return serving()!;
   }
 
-  /** What all nodes hold, once that is the same. */
-  async #agreed(channel: string): Promise<string[]> {
+  /** Returns a channel's messages once all nodes hold the same. */
+  async #converged(channel: string): Promise<string[]> {
     const all = () => [...this.#harness.nodes.values()].map((node) => stored(node, channel));
     await this.#until(() => new Set(all().map((each) => each.join("\n"))).size === 1, "agreement of all nodes");
     return all()[0]!;
@@ -145,7 +145,7 @@ class JetStreamWorld {
     const isThere = () =>
       [...this.#harness.nodes.values()].some((node) => stored(node, place).length >= messages.length);
     await this.#until(isThere, "the last copy");
-    const copies = (await this.#agreed(place)).map(textOf);
+    const copies = (await this.#converged(place)).map(textOf);
     if (String(copies) === String(messages.map(textOf))) return;
     throw new Violation("stored once", `of ${messages.length} messages the copy has ${copies.length}: ${copies}`);
   }
@@ -160,7 +160,7 @@ class JetStreamWorld {
   async #publish(client: JetStreamClient): Promise<void> {
     const random = this.#random.fork();
     this.#publishing++;
-    for (let n = 1; this.#troubled; n++) {
+    for (let n = 1; this.#isFaulty; n++) {
       const text = `${client.name} ${n}`;
       const sequence = await client.publish(STREAM, text, text);
       this.#note(`${text} is ${sequence}`);
@@ -175,14 +175,14 @@ class JetStreamWorld {
     const random = this.#random.fork();
     this.#keepers.push(keeper);
     this.#publishing++;
-    while (this.#troubled) {
+    while (this.#isFaulty) {
       this.#note(await keeper.step());
       await client.pause(random.between(1, 120));
     }
     this.#publishing--;
   }
 
-  /** Each node has the keys that their keepers left. */
+  /** Every node must hold the keys that the writers expect. */
   async #compareBuckets(): Promise<void> {
     const expected = this.#keepers.flatMap((keeper) => keeper.expected).sort().join("\n");
     for (const node of this.#harness.nodes.values()) {
@@ -205,17 +205,17 @@ class JetStreamWorld {
     }
   }
 
-  /** Takes what is pushed. */
+  /** Subscribes to the push consumer. */
   #listen(client: JetStreamClient): void {
     const random = this.#random.fork();
     client.listen(CONSUMERS[PUSHED].deliver_subject, (message) => {
       this.#received(client.name, PUSHED, message);
-      if (!random.chance(0.05)) this.#live(() => this.#acknowledge(client, PUSHED, message));
+      if (!random.chance(0.05)) this.#spawn(() => this.#acknowledge(client, PUSHED, message));
     });
   }
 
-  /** A STAN client takes part in the group, and connects anew when it hears nothing. */
-  async #workAsBefore(): Promise<void> {
+  /** A STAN client joins the consumer's group, and reconnects when it receives nothing. */
+  async #workAsStanClient(): Promise<void> {
     const { net, clock } = this.#harness;
     const random = this.#random.fork();
     const client = new SimulatedClient("old", net, clock, (text) => this.#note(text));
@@ -231,7 +231,7 @@ class JetStreamWorld {
           this.#worked.add(sequence);
           return random.between(0, 20);
         });
-        while (!this.#ended && clock.now() < heardAt + STAN_PATIENCE) await this.#pass(LOOK_EVERY * 10);
+        while (!this.#ended && clock.now() < heardAt + STAN_TIMEOUT) await this.#pass(POLL_INTERVAL * 10);
       } catch (error) {
         if (!(error instanceof Forgotten)) throw error;
       }
@@ -244,7 +244,7 @@ class JetStreamWorld {
     const known = this.#published.get(text);
     if (known !== undefined && known !== sequence) this.#fail("stored once", `"${text}" is ${known} and ${sequence}`);
     const confirmedAt = this.#confirmed.get(consumer)!.get(sequence) ?? Infinity;
-    if (this.#harness.clock.now() <= confirmedAt + LONGEST_WAY) return;
+    if (this.#harness.clock.now() <= confirmedAt + LATENCY_MAX) return;
     this.#fail("one holder at a time", `${name} got ${sequence}, whose ack was confirmed at ${confirmedAt}`);
   }
 
@@ -261,8 +261,8 @@ class JetStreamWorld {
     this.#failure ??= new Violation(...why);
   }
 
-  /** The leader goes, in one way or another, and comes back. */
-  async #trouble(): Promise<void> {
+  /** Kills or partitions the leader, and then heals it. */
+  async #injectFault(): Promise<void> {
     const harness = this.#harness;
     const random = this.#random;
     const leader = await this.#leader();
@@ -291,7 +291,7 @@ class JetStreamWorld {
     };
   }
 
-  /** All that was acknowledged is there, where its publisher was told, and once. */
+  /** Every acknowledged message must be stored once, at the acknowledged sequence. */
   #compare(messages: readonly string[]): void {
     for (const [text, sequence] of this.#published) {
       const places = messages.filter((message) => message.includes(`Nats-Msg-Id: ${text}\r`));
@@ -309,8 +309,8 @@ function kept({ server }: SimulatedNode): string[] {
   return found;
 }
 
-/** The failure of a process that is gone. */
-function isGhostly(error: unknown): boolean {
+/** Returns whether the error comes from a process that was already killed. */
+function isFromKilledProcess(error: unknown): boolean {
   return error instanceof Error && error.message.includes("its process is gone");
 }
 
@@ -325,7 +325,7 @@ async function live(seed: number, trace: boolean): Promise<SimulationResult> {
       harness.clock.settleNow();
       while (!isOver) harness.clock.step(Infinity);
       return life;
-    }, (error) => !isGhostly(error));
+    }, (error) => !isFromKilledProcess(error));
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   }
