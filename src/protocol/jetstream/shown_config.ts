@@ -4,13 +4,14 @@ import type { ConsumerConfig } from "./consumer_config.ts";
 import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
 
-/** The configuration that is in effect. No store compresses, whatever the request asked for. */
+/**
+ * The configuration that is in effect. No store compresses, whatever the request asked for. Unlike nats-server's, it has
+ * `subjects` and `duplicate_window` even if they are empty, because programs written for earlier releases read them.
+ */
 export function shownStreamConfig(config: StreamConfig): object {
-  const { subjects, republish } = config;
+  const { republish } = config;
   return {
     ...config,
-    subjects: subjects.length === 0 ? undefined : subjects,
-    duplicate_window: config.duplicate_window || undefined,
     compression: "none",
     allow_msg_ttl: config.allow_msg_ttl === true,
     republish: republish && { ...republish, src: republish.src || ">" },
