@@ -99,7 +99,7 @@ export interface MessageBus {
 
   /**
    * Whether a subscription to exactly this subject exists: in the queue group `queue`, or outside any group if `queue` is
-   * empty. Wildcard subscriptions do not count. Present together with {@link publishAs}.
+   * empty. Wildcard subscriptions do not count. Where it is absent, {@link isHeard} stands in.
    */
   hasLiteralSubscriber?(subject: SubjectBytes, queue: string): boolean;
 

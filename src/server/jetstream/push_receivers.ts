@@ -92,7 +92,8 @@ export class PushReceivers implements Receivers {
 
   /** Only a subscriber of the literal subject, in the deliver group, counts. A wildcard subscriber is an observer. */
   isActive(): boolean {
-    const hasInterest = this.#bus.hasLiteralSubscriber!(this.lastSubject, this.#consumer.config.deliver_group ?? "");
+    const hasInterest = this.#bus.hasLiteralSubscriber?.(this.lastSubject, this.#consumer.config.deliver_group ?? "") ??
+      this.#bus.isHeard!(this.lastSubject);
     // A new subscriber knows nothing of the open flow-control request.
     if (hasInterest && !this.#hasInterest) {
       this.#window = new FlowWindow();
