@@ -191,7 +191,7 @@ export class ConsumerService {
 
   get #inactiveThreshold(): Millis {
     const { inactive_threshold: threshold = 0 } = this.consumer.config;
-    return threshold > 0 ? threshold / MILLISECOND : Infinity;
+    return threshold > 0 ? Math.max(threshold / MILLISECOND, ACTIVITY_CHECK_MIN) : Infinity;
   }
 
   get #timerKey(): string {

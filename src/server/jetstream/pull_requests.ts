@@ -82,7 +82,8 @@ function refusalOf({ batch, bytes, expires, heartbeat, wish }: Asked, limits: Li
 }
 
 function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait }: Asked, now: Millis): PullRequest {
-  const every = heartbeat > 0 ? heartbeat / MILLISECOND : Infinity;
+  // A shorter interval would keep the server busy with heartbeats.
+  const every = heartbeat > 0 ? Math.max(1, heartbeat / MILLISECOND) : Infinity;
   return {
     inbox,
     left: Math.max(1, batch),
