@@ -107,8 +107,8 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
     diverges: true,
     matches: (sighting) => {
       const consumer = consumerField(sighting);
-      return consumer?.field === "delivered.consumer_seq" && !isGreater(sighting) && purges(sighting.step) &&
-        Number(at(consumer.oracle, "config.max_ack_pending")) < 1000;
+      const isAsleep = consumer?.field === (isGreater(sighting) ? "num_waiting" : "delivered.consumer_seq");
+      return isAsleep && purges(sighting.step) && Number(at(consumer.oracle, "config.max_ack_pending")) < 1000;
     },
   },
   {
@@ -130,6 +130,15 @@ const ORACLE_FAULTS: readonly KnownDifference[] = [
       const consumer = consumerField(sighting);
       return consumer?.field === "num_pending" && !isGreater(sighting) && purges(sighting.step) &&
         at(consumer.oracle, "config.filter_subjects.1") !== undefined;
+    },
+  },
+  {
+    name: "after an update to interest retention, nats-server keeps what an older consumer without acks has received",
+    diverges: true,
+    matches: (sighting) => {
+      const update = sighting.before.findLastIndex(switchesToInterest);
+      return sighting.path === "stream.state.messages" && isGreater(sighting) && update >= 0 &&
+        sighting.before.slice(0, update).some((step) => "fields" in step && step.fields.ack_policy === "none");
     },
   },
   {
@@ -170,10 +179,10 @@ const CHOICES: readonly KnownDifference[] = [
     },
   },
   {
-    name: "a duplicate is recognized before the sequence conditions, so that a retry after a fail-over succeeds",
+    name: "a duplicate is recognized before the publish conditions, so that a retry after a fail-over succeeds",
     matches: (sighting) => {
       const [oracle, ours] = publishReplies(sighting);
-      return at(ours, "duplicate") === true && at(oracle, "error.err_code") === 10071;
+      return at(ours, "duplicate") === true && [10060, 10071].includes(at(oracle, "error.err_code") as number);
     },
   },
   {
@@ -183,6 +192,15 @@ const CHOICES: readonly KnownDifference[] = [
       sighting.path === "stream.state.messages" && !isGreater(sighting) && sighting.step.kind === "publish" &&
       purges(sighting.step) &&
       ["max_msgs", "max_bytes"].some((limit) => Number(at(sighting.oracle, `stream.config.${limit}`)) > 0),
+  },
+  {
+    name: "an update of an interest stream also removes the messages that no consumer will ever receive",
+    diverges: true,
+    matches: (sighting) =>
+      sighting.path === "stream.state.messages" && isGreater(sighting) && sighting.step.kind === "update stream" &&
+      at(sighting.oracle, "stream.config.retention") === "interest" &&
+      (happened(sighting, switchesToInterest) ||
+        happened(sighting, (step) => "fields" in step && String(step.fields.opt_start_seq).startsWith("@last+"))),
   },
   {
     name: "a purge up to a sequence beyond the end does not skip sequences",
@@ -265,6 +283,10 @@ function mayHaveExhausted(sighting: Sighting): boolean {
 function isUnderserved(sighting: Sighting): boolean {
   return ["num_pending", "delivered.consumer_seq"].includes(consumerField(sighting)?.field ?? "") &&
     !isGreater(sighting);
+}
+
+function switchesToInterest(step: Step): boolean {
+  return step.kind === "update stream" && step.fields.retention === "interest";
 }
 
 function changesFilter(consumer: string | undefined): (step: Step) => boolean {
