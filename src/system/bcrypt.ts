@@ -4,7 +4,7 @@
 import bcrypt from "npm:bcryptjs@3.0.3";
 
 /** A request to the worker thread. */
-export interface BcryptQuestion {
+export interface BcryptRequest {
   readonly id: number;
   readonly password: string;
   readonly hash: string;
@@ -16,7 +16,7 @@ export interface BcryptAnswer {
 }
 
 /** Whether the password matches the hash. A corrupt hash matches nothing. */
-export async function sameAsHash({ password, hash }: BcryptQuestion): Promise<boolean> {
+export async function sameAsHash({ password, hash }: BcryptRequest): Promise<boolean> {
   // The library knows every prefix except the rare `$2x$`, which the Go server treats like the others.
   return await bcrypt.compare(password, hash.replace(/^\$2x\$/, "$2b$")).catch(() => false);
 }

@@ -1,9 +1,9 @@
 /** Bcrypt on a worker thread. One comparison takes 100 ms or more, and must not delay messages. */
 import type { PasswordHasher } from "../ports/password_hasher.ts";
-import type { BcryptAnswer, BcryptQuestion } from "./bcrypt.ts";
+import type { BcryptAnswer, BcryptRequest } from "./bcrypt.ts";
 
 interface Waiting {
-  readonly question: BcryptQuestion;
+  readonly question: BcryptRequest;
   readonly resolve: (same: boolean) => void;
 }
 
@@ -13,7 +13,7 @@ export function systemPasswordHasher(): PasswordHasher {
 }
 
 /** Compares on the current thread. */
-async function sameAsHash(question: BcryptQuestion): Promise<boolean> {
+async function sameAsHash(question: BcryptRequest): Promise<boolean> {
   const bcrypt = await import("./bcrypt.ts");
   return await bcrypt.sameAsHash(question);
 }

@@ -1,8 +1,8 @@
 /** The worker of `bcrypt_thread.ts`, which handles one request at a time. */
-import { type BcryptAnswer, type BcryptQuestion, sameAsHash } from "./bcrypt.ts";
+import { type BcryptAnswer, type BcryptRequest, sameAsHash } from "./bcrypt.ts";
 
 const scope = globalThis as unknown as {
-  onmessage: (event: MessageEvent<BcryptQuestion>) => void;
+  onmessage: (event: MessageEvent<BcryptRequest>) => void;
   postMessage(answer: BcryptAnswer): void;
 };
 

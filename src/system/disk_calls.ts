@@ -23,7 +23,7 @@ type Library = Deno.DynamicLibrary<typeof SYMBOLS>["symbols"];
 const LONGEST_WAIT: Millis = 60_000;
 
 /** `sync` flushes a file. `write` writes zero bytes, which blocks whenever a real write would. */
-export type DiskQuestion = "sync" | "write";
+export type DiskOperation = "sync" | "write";
 
 /** One call at a time. The library uses its memory while it is in flight, so the object must be kept until then. */
 export class DiskCall {
@@ -33,8 +33,8 @@ export class DiskCall {
   /** A list with this one call, for `aio_suspend`. */
   readonly #list = new Uint8Array(new BigUint64Array([addressOf(this.#block)]).buffer);
   /** The timeout, in seconds and nanoseconds. */
-  readonly #patience = new BigInt64Array(2);
-  readonly #patienceBytes = new Uint8Array(this.#patience.buffer);
+  readonly #timeout = new BigInt64Array(2);
+  readonly #patienceBytes = new Uint8Array(this.#timeout.buffer);
   #isUnderWay = false;
   /** The errno of the finished call; 0 on success. */
   error = 0;
@@ -44,7 +44,7 @@ export class DiskCall {
     this.#fields.setInt32(Field.notify, SIGEV_NONE, true);
   }
 
-  ask(descriptor: number, question: DiskQuestion): void {
+  ask(descriptor: number, question: DiskOperation): void {
     this.#fields.setInt32(Field.descriptor, descriptor, true);
     const { aio_write, aio_fsync } = this.#library;
     const result = question === "write" ? aio_write(this.#block) : aio_fsync(O_DSYNC, this.#block);
@@ -64,8 +64,8 @@ export class DiskCall {
       }
       const left = Math.min(end - performance.now(), LONGEST_WAIT);
       if (left <= 0) return false;
-      this.#patience[0] = BigInt(Math.floor(left / 1000));
-      this.#patience[1] = BigInt(Math.floor(left % 1000 * 1e6));
+      this.#timeout[0] = BigInt(Math.floor(left / 1000));
+      this.#timeout[1] = BigInt(Math.floor(left % 1000 * 1e6));
       this.#library.aio_suspend(this.#list, 1, this.#patienceBytes);
     }
     return true;
@@ -79,7 +79,7 @@ function addressOf(bytes: Uint8Array<ArrayBuffer>): bigint {
 class DiskCalls {
   readonly #library: Library;
   #spare: DiskCall | undefined;
-  readonly #underWay = new Set<DiskCall>();
+  readonly #inFlight = new Set<DiskCall>();
 
   private constructor(library: Library) {
     this.#library = library;
@@ -96,18 +96,18 @@ class DiskCalls {
   }
 
   /** Starts a call and waits up to `limit`. A finished call stays valid until the next one. */
-  ask(descriptor: number, question: DiskQuestion, limit: Millis): DiskCall {
+  ask(descriptor: number, question: DiskOperation, limit: Millis): DiskCall {
     const call = this.#take();
     call.ask(descriptor, question);
     if (call.isDone(limit)) this.#spare = call;
-    else this.#underWay.add(call);
+    else this.#inFlight.add(call);
     return call;
   }
 
   #take(): DiskCall {
     const call = this.#spare ?? new DiskCall(this.#library);
     this.#spare = undefined;
-    for (const each of this.#underWay) if (each.isDone(0)) this.#underWay.delete(each);
+    for (const each of this.#inFlight) if (each.isDone(0)) this.#inFlight.delete(each);
     return call;
   }
 }

@@ -26,7 +26,7 @@ export function returnIdleMemory(): () => void {
   const plan = new ReturnPlan();
   let before = 0;
   const timer = setInterval(async () => {
-    const used = await processorTime();
+    const used = await cpuTime();
     const held = ownMemory();
     const due = plan.due(used - before, held);
     if (due === "everything") {
@@ -34,7 +34,7 @@ export function returnIdleMemory(): () => void {
       plan.returned(held, ownMemory());
     } else if (due === "freed") trim();
     else if (due === "young") await collect({ type: "minor" });
-    before = await processorTime();
+    before = await cpuTime();
   }, INTERVAL);
   Deno.unrefTimer(timer as unknown as number);
   return () => clearInterval(timer);
@@ -43,7 +43,7 @@ export function returnIdleMemory(): () => void {
 /**
  * Returns the process's CPU time in milliseconds. The module is loaded after the start, so that it does not slow that.
  */
-async function processorTime(): Promise<number> {
+async function cpuTime(): Promise<number> {
   const { user, system } = (await import("node:process")).default.cpuUsage();
   return (user + system) / 1_000;
 }

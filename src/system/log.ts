@@ -1,7 +1,7 @@
 /** The server's log: lines in the Go server's format, written to the configured sink. */
 import type { Log } from "../ports/log.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
-import { PatientSink, tryDiskOf } from "./patient_sink.ts";
+import { PatientSink, tryDiskOf } from "./stall_tolerant_sink.ts";
 import { wallTime } from "./wall_time.ts";
 
 export type Level = "INF" | "DBG" | "WRN" | "ERR" | "FTL" | "TRC";

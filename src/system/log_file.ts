@@ -1,7 +1,7 @@
 /** A log file with an optional size limit. Above it, the file is renamed with a timestamp and a new one begins. */
 import { type LogSink, timeOfDay } from "./log.ts";
 import { nodeFs } from "./node_modules.ts";
-import { PatientSink, tryDiskOf } from "./patient_sink.ts";
+import { PatientSink, tryDiskOf } from "./stall_tolerant_sink.ts";
 import { SystemDescriptor } from "./system_descriptor.ts";
 import { wallTime } from "./wall_time.ts";
 

@@ -62,7 +62,7 @@ class Splice {
 
   /** Called after the plain end has closed. Flushes to the peer for at most `limit`, and disconnects. */
   async end(limit: Millis): Promise<void> {
-    const timer = setTimeout(() => this.#hangUp(), limit);
+    const timer = setTimeout(() => this.#disconnect(), limit);
     await this.#done;
     clearTimeout(timer);
   }
@@ -84,10 +84,10 @@ class Splice {
     } catch {
       // The peer is gone.
     }
-    this.#hangUp();
+    this.#disconnect();
   }
 
-  #hangUp(): void {
+  #disconnect(): void {
     this.#encrypted.close();
     void this.#raw.close();
     // Older runtimes do not cancel a write in flight.

@@ -12,17 +12,17 @@ import { networkFailure, withTimeLimit } from "./network_failures.ts";
 import { type EncryptedStream, encryptedStream } from "./encrypted_stream.ts";
 import { StreamConnection } from "./stream_connection.ts";
 import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
-import { ProvedClients } from "./proved_clients.ts";
+import { VerifiedClients } from "./verified_clients.ts";
 
 const ACTION = "TLS handshake error";
-const provedClients = new ProvedClients();
+const provedClients = new VerifiedClients();
 /** How long a handshake may take when the options do not say, in milliseconds. */
 export const usualTimeout = 2_000;
 
 /**
  * How long a refused client has to read the refusal. Closing with unread input would reset the connection and lose it.
  */
-const PARTING: Millis = 100;
+const LINGER_TIME: Millis = 100;
 
 /** Starts TLS as the server. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
 export async function secureAsServer(connection: Connection, options: TlsOptions): Promise<Connection> {
@@ -73,7 +73,7 @@ function explained(cause: Error): Error {
 }
 
 async function dismiss(connection: Connection, refusal: Uint8Array | undefined): Promise<void> {
-  const timer = setTimeout(() => connection.close(), PARTING);
+  const timer = setTimeout(() => connection.close(), LINGER_TIME);
   const rest = new Uint8Array(4_096);
   try {
     if (refusal !== undefined) await connection.write(refusal);

@@ -73,7 +73,7 @@ Deno.test("WebSocket: who may connect there can be said apart", async () => {
   await withConfigured(`websocket { ${PLAIN}, authorization { token: secret } }`, async (server) => {
     await assert.rejects(connect(server), /Authorization Violation/i);
     await (await connect(server, { token: "secret" })).close();
-    assert.equal(server.clients.entrance.gate.required, false);
+    assert.equal(server.clients.clientPorts.authenticator.required, false);
   });
 });
 

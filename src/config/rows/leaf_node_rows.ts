@@ -1,4 +1,4 @@
-/** Rows of the NATS server's connections with hubs and leaf nodes. */
+/** The options of the NATS server's leaf connections. */
 import type { OptionRow } from "./option_row.ts";
 
 const LEAF_NODES = { group: "nats.leafnodes", kind: "special" } as const;
@@ -7,59 +7,68 @@ const REMOTES = { group: "nats.leafnodes.remotes", kind: "special" } as const;
 
 const portRows: readonly OptionRow[] = [
   { ...LEAF_NODES, keys: ["listen"], help: "Address for leaf nodes: `host:port` or a port", defaultText: "off" },
-  { ...LEAF_NODES, field: "nats.leafNodes.host", keys: ["host", "net"], help: "Its address", defaultText: "0.0.0.0" },
+  {
+    ...LEAF_NODES,
+    field: "nats.leafNodes.host",
+    keys: ["host", "net"],
+    help: "Host to listen on",
+    defaultText: "0.0.0.0",
+  },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.port",
     keys: ["port"],
-    help: "Its port, usually 7422; -1 picks a free one",
+    help: "Port to listen on, usually 7422; -1 picks a free one",
     defaultText: "off",
   },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.advertise",
     keys: ["advertise", "leafnode_advertise"],
-    help: "`host[:port]` that leaf nodes are told instead",
+    help: "`host[:port]` to advertise to leaf nodes",
     defaultText: "none",
   },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.noAdvertise",
     keys: ["no_advertise"],
-    help: "Leaf nodes of the cluster's other servers are not told of this one",
+    help: "Do not advertise this port to the leaf nodes of the cluster's other servers",
     defaultText: "false",
   },
-  { ...LEAF_NODES, keys: ["tls"], help: "Map: TLS for leaf nodes, as above", defaultText: "off" },
+  { ...LEAF_NODES, keys: ["tls"], type: "map", help: "TLS settings for leaf nodes, as above", defaultText: "off" },
   {
     ...LEAF_NODES,
     keys: ["authorization"],
-    help: "Map, below: what leaf nodes must present",
+    type: "map",
+    help: "Credentials for leaf nodes; see below",
     defaultText: "the credentials that clients need",
   },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.minVersion",
     keys: ["min_version", "minimum_version"],
-    help: "The oldest release of leaf nodes, e.g. `2.9.0`",
+    help: "Minimum version of leaf nodes, e.g. `2.9.0`",
     defaultText: "any",
   },
   {
     ...LEAF_NODES,
     keys: ["remotes"],
-    help: "Array of hubs that this server is a leaf node of, below",
+    type: "list",
+    help: "Hubs that this server connects to as a leaf node; see below",
     defaultText: "none",
   },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.reconnect",
     keys: ["reconnect", "reconnect_delay", "reconnect_interval"],
-    help: "Seconds before a lost hub is dialled again; up to eight times as long after failures",
+    help: "Seconds before a lost hub is dialed again, with backoff up to eight times as long",
     defaultText: "1",
   },
   {
     ...LEAF_NODES,
     field: "nats.leafNodes.unused",
     keys: ["compression"],
+    type: "string or map",
     help:
       "S2 compression: `off`, `accept` (if the other side asks), `s2_fast` (always; `s2_better` and `s2_best` are " +
       "the same), or `s2_auto` (above a round-trip time of 10 ms); or a map with `mode` and `rtt_thresholds`",
@@ -68,32 +77,38 @@ const portRows: readonly OptionRow[] = [
 ];
 
 const authorizationRows: readonly OptionRow[] = [
-  { ...AUTHORIZATION, field: "nats.leafNodes.user", keys: ["user", "username"], help: "Name" },
+  { ...AUTHORIZATION, field: "nats.leafNodes.user", keys: ["user", "username"], help: "User name" },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.password",
     keys: ["password", "pass"],
     help: "Password, plain or a bcrypt hash",
   },
-  { ...AUTHORIZATION, field: "nats.leafNodes.nkey", keys: ["nkey"], help: "Public user key instead of both" },
+  {
+    ...AUTHORIZATION,
+    field: "nats.leafNodes.nkey",
+    keys: ["nkey"],
+    help: "Public user key instead of user and password",
+  },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.account",
     keys: ["account"],
-    help: "The account that leaf nodes get into",
+    help: "Account that leaf nodes join",
     defaultText: "the global one",
   },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.users",
     keys: ["users"],
-    help: "Array of several, each with `user`, `password` and `account`",
+    type: "list",
+    help: "Several users, each with `user`, `password` and `account`",
   },
   {
     ...AUTHORIZATION,
     field: "nats.leafNodes.authTimeout",
     keys: ["timeout"],
-    help: "Seconds for a leaf node to identify itself",
+    help: "Authentication timeout, in seconds",
     defaultText: "2, with TLS its timeout and 1",
   },
 ];
@@ -105,13 +120,14 @@ const remoteRows: readonly OptionRow[] = [
     keys: ["urls", "url"],
     help: "`nats-leaf://[user:password@]host[:port]` of the hub, or an array of its servers, of which one is used. " +
       "`tls://` encrypts; `ws://` and `wss://` use the hub's WebSocket port, by default 80 and 443",
-    defaultText: "needed",
+    type: "string or list",
+    defaultText: "required",
   },
-  { ...REMOTES, keys: ["no_randomize", "dont_randomize"], help: "Keep to the order of the URLs", defaultText: "false" },
+  { ...REMOTES, keys: ["no_randomize", "dont_randomize"], help: "Try the URLs in order", defaultText: "false" },
   {
     ...REMOTES,
     keys: ["account", "local"],
-    help: "The account here that is connected with the one there; with an `operator` its public key, which is needed",
+    help: "Local account to connect; with an `operator`, its public key is required",
     defaultText: "the global one",
   },
   {
@@ -124,28 +140,38 @@ const remoteRows: readonly OptionRow[] = [
   {
     ...REMOTES,
     keys: ["tls"],
-    help: "Map: TLS towards the hub, as above",
-    defaultText: "where the hub asks for it",
+    type: "map",
+    help: "TLS settings for the connection to the hub, as above",
+    defaultText: "TLS if the hub requires it",
   },
   {
     ...REMOTES,
     keys: ["deny_imports", "deny_import"],
-    help: "Subjects whose messages are not taken from there",
+    type: "string or list",
+    help: "Subjects that are not accepted from the hub",
     defaultText: "none",
   },
   {
     ...REMOTES,
     keys: ["deny_exports", "deny_export"],
-    help: "Subjects whose messages are not sent there",
+    type: "string or list",
+    help: "Subjects that are not sent to the hub",
     defaultText: "none",
   },
-  { ...REMOTES, keys: ["hub"], help: "This server is the hub, although it dials", defaultText: "false" },
-  { ...REMOTES, keys: ["disabled"], help: "Leave this hub alone", defaultText: "false" },
-  { ...REMOTES, keys: ["compression"], help: "S2 compression, as above", defaultText: "s2_auto" },
+  { ...REMOTES, keys: ["hub"], help: "Act as the hub, although this server dials", defaultText: "false" },
+  { ...REMOTES, keys: ["disabled"], help: "Do not connect to this hub", defaultText: "false" },
+  {
+    ...REMOTES,
+    keys: ["compression"],
+    type: "string or map",
+    help: "S2 compression, as above",
+    defaultText: "s2_auto",
+  },
   {
     ...REMOTES,
     keys: ["proxy"],
-    help: "Map with `url` (`http://host:port`), `username`, `password` and `timeout`: tunnel through this HTTP proxy",
+    type: "map",
+    help: "HTTP proxy to tunnel through: `url` (`http://host:port`), `username`, `password` and `timeout`",
     defaultText: "none",
   },
   {
@@ -157,7 +183,7 @@ const remoteRows: readonly OptionRow[] = [
   {
     ...REMOTES,
     keys: ["ws_no_masking", "websocket_no_masking"],
-    help: "Without effect: WebSocket frames are always masked",
+    help: "No effect: WebSocket frames are always masked",
     defaultText: "false",
   },
   {
@@ -169,7 +195,7 @@ const remoteRows: readonly OptionRow[] = [
   {
     ...REMOTES,
     keys: ["jetstream_cluster_migrate", "js_cluster_migrate"],
-    help: "Without effect: streams stay where they are",
+    help: "No effect: streams stay where they are",
     defaultText: "false",
   },
 ];
@@ -179,7 +205,8 @@ export const leafNodeRows: readonly OptionRow[] = [
     group: "nats",
     kind: "special",
     keys: ["leafnodes", "leaf"],
-    help: "Map: connections with hubs and leaf nodes, below",
+    type: "map",
+    help: "Connections with hubs and leaf nodes; see below",
     defaultText: "off",
   },
   ...portRows,

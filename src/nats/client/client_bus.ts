@@ -8,7 +8,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { DataPlane } from "./data_plane.ts";
 import { connectFailure, NatsFailed, reasonOf, textOf } from "./errors.ts";
-import { LastingTrouble } from "./lasting_trouble.ts";
+import { RepeatedFailureLog } from "./repeated_failure_log.ts";
 import { libraryConnection } from "./nats_core.ts";
 import { type ClientBusOptions, linkOf } from "./client_bus_options.ts";
 import { ReadPace } from "./read_pace.ts";
@@ -58,7 +58,7 @@ class ClientBus implements MessageBus {
   #topologyChanged: (() => void) | undefined;
   /** The state last reported to the connection listeners; `undefined` before the first connection. */
   #told: boolean | undefined;
-  readonly #trouble = new LastingTrouble();
+  readonly #failures = new RepeatedFailureLog();
   #closing: Promise<void> | undefined;
 
   constructor(options: ClientBusOptions, ports: ClientBusPorts) {
@@ -225,7 +225,7 @@ class ClientBus implements MessageBus {
       return;
     }
     if (this.#transport !== transport || this.#closing) return;
-    this.#trouble.end();
+    this.#failures.end();
     this.#log.notice(`connection "${this.#name}" reconnected to NATS Server at "${this.url}"`);
     this.#tell(true);
     // It may be another server, with other peers.
@@ -235,7 +235,7 @@ class ClientBus implements MessageBus {
   /** Logs an error from the server. An error that ends the connection is logged with the disconnect instead. */
   async #warned(text: string): Promise<void> {
     const line = `Asynchronous error on connection ${this.#name}: nats: ${text}`;
-    if (!this.connected || !this.#trouble.isNews(line)) return;
+    if (!this.connected || !this.#failures.isNews(line)) return;
     try {
       await this.flush();
       this.#log.error(line);
@@ -250,7 +250,7 @@ class ClientBus implements MessageBus {
     // With a single server, the failed start reports the error.
     if (this.#closing || (starting && !this.#servers.hasOthers)) return;
     const line = `connection "${this.#name}" failed to connect to NATS Server at "${this.url}": ${reasonOf(reason)}`;
-    if (!this.#trouble.isNews(line)) return;
+    if (!this.#failures.isNews(line)) return;
     if (starting) this.#log.warn(line);
     else this.#log.error(line);
   }
@@ -265,9 +265,9 @@ class ClientBus implements MessageBus {
     for (const settle of [...this.#flushes]) settle(error);
     this.#requests.abandon();
     if (this.#closing) return;
-    if (this.#told === true) this.#trouble.end();
+    if (this.#told === true) this.#failures.end();
     const line = `connection "${this.#name}" has been disconnected: ${reason === undefined ? "EOF" : textOf(reason)}`;
-    if (this.#trouble.isNews(line)) this.#log.error(line);
+    if (this.#failures.isNews(line)) this.#log.error(line);
     this.#tell(false);
   }
 

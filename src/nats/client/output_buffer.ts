@@ -30,7 +30,7 @@ export class OutputBuffer {
   readonly #flush: AtTurnEnd;
   readonly #limit: number;
   readonly #onFailure: (error: unknown) => void;
-  readonly #row: Filled[] = [];
+  readonly #queue: Filled[] = [];
   /** The references are weak, because an idle connection needs no spare slabs. */
   readonly #spare: WeakRef<Uint8Array>[] = [];
   /** The bytes in the queue and in flight. */
@@ -91,14 +91,14 @@ export class OutputBuffer {
   /** Drops what was not sent. Idempotent. */
   close(): void {
     this.#closed = true;
-    this.#row.length = 0;
+    this.#queue.length = 0;
     this.#queued = 0;
     this.at = 0;
     this.#tellEmpty();
   }
 
   #nextSlab(count: number): void {
-    this.#putInRow();
+    this.#enqueue();
     this.slab = this.#freeSlab(count);
     if (!this.#writing) this.#start();
   }
@@ -113,9 +113,9 @@ export class OutputBuffer {
     return new Uint8Array(Math.max(count, SLAB_SIZE));
   }
 
-  #putInRow(): void {
+  #enqueue(): void {
     if (this.at === 0) return;
-    this.#row.push({ slab: this.slab, length: this.at });
+    this.#queue.push({ slab: this.slab, length: this.at });
     this.#queued += this.at;
     this.at = 0;
   }
@@ -151,11 +151,11 @@ export class OutputBuffer {
   }
 
   #take(): Filled | undefined {
-    if (this.#row.length === 0 && this.at > 0) {
-      this.#putInRow();
+    if (this.#queue.length === 0 && this.at > 0) {
+      this.#enqueue();
       this.slab = this.#freeSlab(SLAB_SIZE);
     }
-    return this.#row.shift();
+    return this.#queue.shift();
   }
 
   #tellEmpty(): void {

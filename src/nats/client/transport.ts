@@ -7,7 +7,7 @@ import { AtTurnEnd } from "../../ports/clock.ts";
 import type { WayToNats } from "../../ports/message_bus.ts";
 import type { Connection } from "../../ports/network.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
-import { Approach, type ApproachParts, parseInfo, protocolError } from "./approach.ts";
+import { parseInfo, protocolError, ServerHandshake, type ServerHandshakeDependencies } from "./server_handshake.ts";
 import type { DataPlane } from "./data_plane.ts";
 import { NatsFailed, serverRefusal } from "./errors.ts";
 import { LineQueue } from "./line_queue.ts";
@@ -23,7 +23,7 @@ const YIELD_BYTES = 256 * 1024;
 /** A frame above this size, and above twice `max_payload`, is malformed. */
 const MAX_FRAME = 64 * 1024 * 1024;
 
-export interface TransportParts extends ApproachParts {
+export interface TransportDependencies extends ServerHandshakeDependencies {
   readonly plane: DataPlane;
   /** Absent if a client always waits for the input. */
   readonly pace?: ReadPace;
@@ -45,13 +45,13 @@ export class NatsTransport implements Transport {
   /** Exists once connected. */
   output: OutputBuffer | undefined;
 
-  readonly #parts: TransportParts;
+  readonly #parts: TransportDependencies;
   readonly #lines = new LineQueue();
   readonly #parser = new MessageParser();
   readonly #closed = Promise.withResolvers<void | Error>();
   /** The server's last line, if it was an error. */
   #refusal: Error | undefined;
-  #approach: Approach | undefined;
+  #handshake: ServerHandshake | undefined;
   #connection: Connection | undefined;
   #buffer = new Uint8Array(READ_SIZE);
   #start = 0;
@@ -61,14 +61,14 @@ export class NatsTransport implements Transport {
   /** Ends a batch that the next read may still extend. */
   readonly #batchEnd: AtTurnEnd;
 
-  constructor(parts: TransportParts) {
+  constructor(parts: TransportDependencies) {
     this.#parts = parts;
     this.#batchEnd = new AtTurnEnd(parts.clock, parts.onBatchEnd);
   }
 
   async connect(server: Server, _options: ConnectionOptions): Promise<void> {
-    this.#approach = new Approach(server, this.#parts);
-    const { connection, received } = await this.#approach.greeted();
+    this.#handshake = new ServerHandshake(server, this.#parts);
+    const { connection, received } = await this.#handshake.greeted();
     this.#connection = connection;
     if (this.isClosed) {
       connection.close();
@@ -226,7 +226,7 @@ export class NatsTransport implements Transport {
     if (this.isClosed) return;
     this.isClosed = true;
     if (error !== undefined) this.closeError = error;
-    this.#approach?.giveUp();
+    this.#handshake?.giveUp();
     this.#connection?.close();
     this.#lines.end();
     // A dial that failed is reported by connect() alone.

@@ -252,7 +252,7 @@ Deno.test("a server that refuses a reconnect is retried for ever", async () => {
     await peer.say("-ERR 'Authorization Violation'\r\n");
     peer.close();
   };
-  const hangUp = async (peer: Peer) => {
+  const disconnect = async (peer: Peer) => {
     await peer.welcome();
     await peer.hear("PING\r\n");
     peer.close();
@@ -271,7 +271,7 @@ Deno.test("a server that refuses a reconnect is retried for ever", async () => {
     refuse,
     refuse,
     refuse,
-    hangUp,
+    disconnect,
     stay,
   ], async (url) => {
     const log = new RecordingLog();

@@ -24,7 +24,7 @@ export class AccountRegistry {
     let account = this.#accounts.get(name);
     if (account === undefined) {
       account = new Account(name, (...change) => this.onInterestChange(...change));
-      account.crowdChanged = (changed) => this.onConnectionsChange(changed);
+      account.connectionsChanged = (changed) => this.onConnectionsChange(changed);
       const domain = this.#domain() ?? "";
       if (domain !== "") account.domainPrefix = `$JS.${domain}.API.`;
       this.#accounts.set(name, account);

@@ -6,7 +6,7 @@ import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_optio
 import { InProcessBus } from "./in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
 import { AccountExchange, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
-import { Authorization, type ConnectionType, type Gate } from "./security/mod.ts";
+import { type Authenticator, Authorization, type ConnectionType } from "./security/mod.ts";
 import type { ServerComponent } from "./server_component.ts";
 import { SystemAccount, type SystemHost } from "./system_account/mod.ts";
 
@@ -50,11 +50,11 @@ export class Authority {
   }
 
   /** Returns the authenticator for one kind of connection. `account` is for users that are not bound to one. */
-  gateOf(
+  authenticatorOf(
     options: Pick<EmbeddedNatsOptions, "authorization" | "tls">,
     connectionType: ConnectionType = "STANDARD",
     account?: string,
-  ): Gate {
+  ): Authenticator {
     const { clock, options: { authorization } } = this.#server;
     const { accounts, buses, passwords } = this.#dependencies;
     if (this.#claims !== undefined) {

@@ -8,7 +8,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { errorFrame, infoFrame } from "../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "./clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
-import { greet } from "./greeting.ts";
+import { greet } from "./tls_handshake.ts";
 import { newNonce } from "./identity.ts";
 import type { EmbeddedNatsOptions } from "./embedded_nats_options.ts";
 
@@ -29,24 +29,24 @@ export interface AcceptingServer extends ClientHost {
  * A handshake that precedes the NATS protocol. Returns `undefined` if the connection is not a client's and was handed on.
  * Rejects with NetworkFailed; the connection is closed then.
  */
-export type Door = (connection: Connection) => Promise<Connection | undefined>;
+export type Handshake = (connection: Connection) => Promise<Connection | undefined>;
 
 export class ClientAcceptor {
   readonly #listener: Listener;
   readonly #server: AcceptingServer;
   readonly #rate: ConnectionRate;
   readonly #refusals: LimitedLog;
-  readonly #door: Door | undefined;
+  readonly #handshake: Handshake | undefined;
   /** Connections whose handshake is in progress. */
   readonly #arriving = new Set<Connection>();
   /** Resolves when the accept loop ends. Only then is the port free. */
   readonly #accepting: Promise<void>;
   #closed = false;
 
-  constructor(listener: Listener, server: AcceptingServer, door?: Door) {
+  constructor(listener: Listener, server: AcceptingServer, handshake?: Handshake) {
     this.#listener = listener;
     this.#server = server;
-    this.#door = door;
+    this.#handshake = handshake;
     this.#rate = new ConnectionRate(server.clock, server.log);
     this.#refusals = new LimitedLog(server.log, server.clock, "refused connections");
     this.#accepting = this.#accept();
@@ -88,18 +88,18 @@ export class ClientAcceptor {
       }
       if (connection === undefined) return;
       if (this.#closed) connection.close();
-      else if (this.#door === undefined) this.#welcome(connection);
-      else void this.#letThrough(connection, this.#door);
+      else if (this.#handshake === undefined) this.#welcome(connection);
+      else void this.#letThrough(connection, this.#handshake);
     }
   }
 
-  async #letThrough(connection: Connection, door: Door): Promise<void> {
+  async #letThrough(connection: Connection, handshake: Handshake): Promise<void> {
     const { maxConnections } = this.#server.limits;
     if (maxConnections > 0 && this.#arriving.size >= maxConnections) return void connection.close();
     this.#arriving.add(connection);
     let inside: Connection | undefined;
     try {
-      inside = await door(connection);
+      inside = await handshake(connection);
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const { host, port } = connection.remote;
@@ -114,7 +114,7 @@ export class ClientAcceptor {
 
   #welcome(connection: Connection): void {
     const id = this.#server.nextConnectionId();
-    const nonce = this.#server.entrance.challenges ? newNonce(this.#server.random) : "";
+    const nonce = this.#server.clientPorts.challenges ? newNonce(this.#server.random) : "";
     this.#server.totals.connections++;
     const { maxConnections } = this.#server.limits;
     const tls = connection.isWebSocket === true ? undefined : this.#server.options.tls;
@@ -134,7 +134,7 @@ export class ClientAcceptor {
   /** Sends the reason in plain text, unless TLS has to come first. */
   #refuse(session: ClientSession, text: string): void {
     if (session.connection.isWebSocket === true || this.#server.options.tls?.handshakeFirst !== true) {
-      session.outbox.write(infoFrame(this.#server.entrance.infoFor(session)));
+      session.outbox.write(infoFrame(this.#server.clientPorts.infoFor(session)));
       session.outbox.write(errorFrame(text));
     }
     this.#refusals.error(() => `${session} - ${text}`);
@@ -149,7 +149,7 @@ export class ClientAcceptor {
         network: this.#server.network,
         clock: this.#server.clock,
         tls: this.#server.options.tls!,
-        info: () => infoFrame(this.#server.entrance.infoFor({ id, connection, nonce })),
+        info: () => infoFrame(this.#server.clientPorts.infoFor({ id, connection, nonce })),
       });
       if (this.#closed) greeted.connection.close();
       else this.#begin(new ClientSession(id, greeted.connection, this.#server, nonce), greeted.informed);

@@ -5,10 +5,10 @@ import type { Awaitable, Millis } from "../../protocol/units.ts";
 import { ownUrls } from "./addresses.ts";
 import type { Authority } from "./authority.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
-import { type Client, clientInfo, type Entrance, type InfoReader } from "./clients/mod.ts";
+import { type Client, clientInfo, type ClientLogin, type InfoReader } from "./clients/mod.ts";
 import type { ClusterView } from "./cluster_view.ts";
-import type { Admission, Credentials, Gate } from "./security/mod.ts";
-import { WebSocketPort, type WebSocketPortParts } from "./web_socket_port.ts";
+import type { Admission, Authenticator, Credentials } from "./security/mod.ts";
+import { WebSocketPort, type WebSocketPortDependencies } from "./web_socket_port.ts";
 
 export interface ServerWithPorts extends AcceptingServer {
   readonly serverId: string;
@@ -18,24 +18,24 @@ export interface ServerWithPorts extends AcceptingServer {
   readonly lameDuckMode: boolean;
 }
 
-export class ClientPorts implements Entrance {
+export class ClientPorts implements ClientLogin {
   readonly #server: ServerWithPorts;
-  readonly #authority: Pick<Authority, "gateOf">;
+  readonly #authority: Pick<Authority, "authenticatorOf">;
   readonly #acceptor: ClientAcceptor;
-  #gate: Gate;
+  #authenticator: Authenticator;
   #webSocketPort: WebSocketPort | undefined;
 
-  constructor(listener: Listener, server: ServerWithPorts, authority: Pick<Authority, "gateOf">) {
+  constructor(listener: Listener, server: ServerWithPorts, authority: Pick<Authority, "authenticatorOf">) {
     this.#server = server;
     this.#authority = authority;
-    this.#gate = authority.gateOf(server.options);
+    this.#authenticator = authority.authenticatorOf(server.options);
     this.#acceptor = new ClientAcceptor(listener, server);
   }
 
-  openWebSocketPort(parts: Omit<WebSocketPortParts, "authorizationOf">): void {
+  openWebSocketPort(parts: Omit<WebSocketPortDependencies, "authorizationOf">): void {
     this.#webSocketPort = new WebSocketPort(this.#server, {
       ...parts,
-      authorizationOf: (options) => this.#authority.gateOf(options, "WEBSOCKET"),
+      authorizationOf: (options) => this.#authority.authenticatorOf(options, "WEBSOCKET"),
     });
   }
 
@@ -67,18 +67,20 @@ export class ClientPorts implements Entrance {
   }
 
   /** The authenticator of the client port. */
-  get gate(): Gate {
-    return this.#gate;
+  get authenticator(): Authenticator {
+    return this.#authenticator;
   }
 
   /** The authenticators of all ports. */
-  get gates(): readonly Gate[] {
-    return this.#webSocketPort === undefined ? [this.#gate] : [this.#gate, this.#webSocketPort.authorization];
+  get authenticators(): readonly Authenticator[] {
+    return this.#webSocketPort === undefined
+      ? [this.#authenticator]
+      : [this.#authenticator, this.#webSocketPort.authorization];
   }
 
   /** Applies the server's current options. */
   reload(): void {
-    this.#gate = this.#authority.gateOf(this.#server.options);
+    this.#authenticator = this.#authority.authenticatorOf(this.#server.options);
     this.#webSocketPort?.reload();
   }
 
@@ -94,15 +96,15 @@ export class ClientPorts implements Entrance {
   }
 
   get challenges(): boolean {
-    return this.#gate.challenges;
+    return this.#authenticator.challenges;
   }
 
   knowsUser(name: string, client: Client): boolean {
-    return this.#gateFor(client).knows(name);
+    return this.#authenticatorFor(client).knows(name);
   }
 
   anonymous(client: Client): Admission | undefined {
-    return this.#gateFor(client).anonymous();
+    return this.#authenticatorFor(client).anonymous();
   }
 
   authTimeoutOf(client: Client): Millis {
@@ -112,14 +114,14 @@ export class ClientPorts implements Entrance {
   authenticate(client: Client): Awaitable<Admission | undefined> {
     const { nonce, connection } = client;
     const request = this.#credentialsOf(client);
-    return this.#gateFor(client).check({
+    return this.#authenticatorFor(client).check({
       ...{ request, nonce, certificate: connection.tls?.peer, address: connection.remote.host },
       explain: (reason) => client.refusalReason = reason,
     });
   }
 
   refusalOf(client: Client): string {
-    return this.#gateFor(client).refusalOf(this.#credentialsOf(client));
+    return this.#authenticatorFor(client).refusalOf(this.#credentialsOf(client));
   }
 
   infoFor(client: InfoReader): object {
@@ -130,7 +132,7 @@ export class ClientPorts implements Entrance {
       options: port?.options ?? options,
       port: (port?.acceptor ?? this).address.port,
       maxPayload: client.limits?.maxPayload ?? limits.maxPayload,
-      authRequired: this.#gateFor(client).required,
+      authRequired: this.#authenticatorFor(client).required,
       cluster: port === undefined ? cluster : { ...cluster, peerUrls: cluster.peerWebSocketUrls },
     }, {
       id: client.id,
@@ -148,7 +150,7 @@ export class ClientPorts implements Entrance {
     return connection.isWebSocket === true ? this.#webSocketPort : undefined;
   }
 
-  #gateFor(client: Pick<Client, "connection">): Gate {
-    return this.#portOf(client)?.authorization ?? this.#gate;
+  #authenticatorFor(client: Pick<Client, "connection">): Authenticator {
+    return this.#portOf(client)?.authorization ?? this.#authenticator;
   }
 }

@@ -20,7 +20,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly sessions = new Map<number, Client>();
   readonly closedClients = new ClosedClients();
   readonly globalAccount: Account;
-  readonly entrance: ClientPorts;
+  readonly clientPorts: ClientPorts;
   readonly lacksJetStream: (account: Account) => boolean;
   infoVersion = 0;
   readonly #server: ShownServer;
@@ -33,7 +33,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
     this.#authority = dependencies.authority;
     this.globalAccount = dependencies.globalAccount;
     this.lacksJetStream = dependencies.lacksJetStream;
-    this.entrance = new ClientPorts(dependencies.listener, this, dependencies.authority);
+    this.clientPorts = new ClientPorts(dependencies.listener, this, dependencies.authority);
     this.#sweep();
   }
 
@@ -67,7 +67,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   /** Sends the current INFO to every client that accepts updates. */
   broadcastInfo(): void {
     this.infoVersion++;
-    for (const session of this.sessions.values()) session.tellInfo();
+    for (const session of this.sessions.values()) session.sendChangedInfo();
   }
 
   /** Closes all connections after flushing their output, which takes a second at most. */

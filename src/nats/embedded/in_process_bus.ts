@@ -262,7 +262,7 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   /** Called when a route or a leaf connection has been added. */
-  tellTopology(): void {
+  topologyGrew(): void {
     this.#topologyChanged?.();
   }
 

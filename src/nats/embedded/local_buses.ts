@@ -6,7 +6,7 @@ import type { ClientPorts } from "./client_ports.ts";
 import type { Account } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
 import { type BusHost, InProcessBus } from "./in_process_bus.ts";
-import { isNobody, type OwnLogin } from "./security/mod.ts";
+import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 
 export class LocalBuses extends ServerComponent implements BusHost {
@@ -59,9 +59,9 @@ export class LocalBuses extends ServerComponent implements BusHost {
     const nonce = newNonce(this.random);
     const request = { user: "", password: "", token: "", nkey: "", signature: "", ...login.answer(nonce) };
     const { certificate, homes = [] } = login;
-    const isAnonymous = this.options.operators === undefined && isNobody(request) && certificate === undefined;
+    const isAnonymous = this.options.operators === undefined && hasNoCredentials(request) && certificate === undefined;
     const explain = (reason: string) => this.log.error(`The login of streaming is refused: ${reason}`);
-    const admission = await this.#ports().gate.check({ request, nonce, certificate, explain }) ??
+    const admission = await this.#ports().authenticator.check({ request, nonce, certificate, explain }) ??
       (isAnonymous ? { account: this.#candidates[0]!, user: "" } : undefined);
     if (admission === undefined) return false;
     const isAtHome = !isAnonymous || homes.length === 0 || homes.includes(admission.account.name);
@@ -100,13 +100,15 @@ export class LocalBuses extends ServerComponent implements BusHost {
 
   /** Whether any client may publish to a subject in the buses' account. */
   isReachable(subject: string): boolean {
-    return this.#ports().gates.some((gate) => gate.someoneMayPublish(subject, this.own.account));
+    return this.#ports().authenticators.some((authenticator) =>
+      authenticator.someoneMayPublish(subject, this.own.account)
+    );
   }
 
   /** The accounts that streaming could serve: those with users, except the system account. */
   get #candidates(): readonly Account[] {
-    const inhabited = this.#ports().gates.flatMap((gate) => gate.inhabited);
-    const candidates = [...new Set(inhabited)].filter(({ name }) => name !== this.options.systemAccount);
+    const accountsWithUsers = this.#ports().authenticators.flatMap((authenticator) => authenticator.accountsWithUsers);
+    const candidates = [...new Set(accountsWithUsers)].filter(({ name }) => name !== this.options.systemAccount);
     return candidates.length > 0 ? candidates : [this.#accounts.global];
   }
 }

@@ -19,14 +19,14 @@ import { effectiveOptions, expireAll, notReloadable, reauthorizeAll, reloadSessi
 import type { RouteTable } from "./routes/mod.ts";
 import type { OwnLogin } from "./security/mod.ts";
 import { type NatsServerPorts, ServerComponent } from "./server_component.ts";
-import { MeasuredAnswers } from "./sharing/mod.ts";
+import { RemoteLatency } from "./sharing/mod.ts";
 import { leafView, requesterView, type SystemHost } from "./system_account/mod.ts";
 
 export class NatsServer extends ServerComponent implements SystemHost {
   readonly clients: ClientRegistry;
   readonly peers: PeerRegistry;
   readonly localBuses: LocalBuses;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   readonly accounts: ReadonlyMap<string, Account>;
   readonly sessions: ReadonlyMap<number, Client>;
   /** The wall time of the start, and of the last reload. */
@@ -46,11 +46,11 @@ export class NatsServer extends ServerComponent implements SystemHost {
     const accounts = this.#accounts = new AccountRegistry(() => this.options.jetstreamDomain);
     this.accounts = accounts.all;
     const requesterOf = (origin: object, isShared: boolean) => this.#requesterOf(origin, isShared);
-    const measures = this.measures = new MeasuredAnswers({
+    const measures = this.measures = new RemoteLatency({
       ...{ clock: this.clock, serverId: this.serverId, requesterOf },
       tellSystem: (subject, text) => authority.systemAccount?.say(subject, text),
     });
-    const buses = this.localBuses = new LocalBuses(this, accounts, () => clients.entrance);
+    const buses = this.localBuses = new LocalBuses(this, accounts, () => clients.clientPorts);
     const authority: Authority = this.#authority = new Authority(this, {
       ...{ accounts, buses, requesterOf, passwords: ports.passwords },
       accountChanged: (name) => {
@@ -69,13 +69,13 @@ export class NatsServer extends ServerComponent implements SystemHost {
     });
     this.sessions = clients.sessions;
     this.peers = new PeerRegistry(this, { accounts, authority, clients, buses, measures });
-    accounts.onConnectionsChange = (account) => authority.systemAccount?.crowdChanged(account);
+    accounts.onConnectionsChange = (account) => authority.systemAccount?.connectionsChanged(account);
     authority.openSystemAccount();
   }
 
   /** The address of the client port. */
   get address(): Address {
-    return this.clients.entrance.address;
+    return this.clients.clientPorts.address;
   }
 
   /** For example `nats://127.0.0.1:4222`. */
@@ -85,12 +85,12 @@ export class NatsServer extends ServerComponent implements SystemHost {
 
   /** `undefined` without a WebSocket port. */
   get webSocketAddress(): Address | undefined {
-    return this.clients.entrance.webSocketAddress;
+    return this.clients.clientPorts.webSocketAddress;
   }
 
   /** For example `ws://127.0.0.1:8080`; empty without a WebSocket port. */
   get webSocketUrl(): string {
-    return this.clients.entrance.webSocketUrl;
+    return this.clients.clientPorts.webSocketUrl;
   }
 
   get routes(): RouteTable {
@@ -153,7 +153,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
     this.configured = this.clock.wall();
     Object.assign(this.limits, limitsOf(effective));
     this.#authority.reload();
-    this.clients.entrance.reload();
+    this.clients.clientPorts.reload();
     this.peers.reload();
     reloadSessions([...this.sessions.values()], this.clients, before, effective);
     if (maxPayload !== this.limits.maxPayload) this.clients.broadcastInfo();
@@ -165,7 +165,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
     if (this.lameDuckMode || this.closing) return;
     this.shared.lameDuckMode = true;
     this.#authority.systemAccount?.leaving("LAMEDUCK");
-    this.clients.entrance.stop();
+    this.clients.clientPorts.stop();
     this.routes.lameDuck();
     this.leaves.lameDuck();
     this.clients.broadcastInfo();
@@ -184,7 +184,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
     this.violations.close();
     this.measures.close();
     this.#authority.close();
-    const accepting = this.clients.entrance.close();
+    const accepting = this.clients.clientPorts.close();
     await Promise.all([this.routes.close(), this.leaves.close()]);
     for (const bus of [...this.localBuses.all]) await bus.close();
     await this.clients.closeAll();

@@ -11,19 +11,19 @@ import type { LocalBuses } from "./local_buses.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import { noRoutes, openRoutes, type RouteHost, type RouteTable } from "./routes/mod.ts";
 import { ServerComponent } from "./server_component.ts";
-import type { MeasuredAnswers } from "./sharing/mod.ts";
+import type { RemoteLatency } from "./sharing/mod.ts";
 
 export interface PeerRegistryDependencies {
   readonly accounts: AccountRegistry;
   readonly authority: Authority;
   readonly clients: ClientRegistry;
   readonly buses: LocalBuses;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
 }
 
 export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost {
   readonly accounts: ReadonlyMap<string, Account>;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   routes: RouteTable = noRoutes;
   leaves: LeafTable = noLeaves;
   readonly #dependencies: PeerRegistryDependencies;
@@ -50,7 +50,7 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
       ...{ jetstream, domain, localAddresses },
       authorizationOf: ({ tls, account, ...port }, type) => {
         const authorization = (type === "LEAFNODE_WS" ? port.webSocketAuthorization : undefined) ?? port.authorization;
-        return authority.gateOf({ authorization, ...(tls === undefined ? {} : { tls }) }, type, account);
+        return authority.authenticatorOf({ authorization, ...(tls === undefined ? {} : { tls }) }, type, account);
       },
     }, listener);
     leaves.start();
@@ -74,11 +74,11 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   }
 
   get clientUrls(): string[] {
-    return this.#dependencies.clients.entrance.urls;
+    return this.#dependencies.clients.clientPorts.urls;
   }
 
   get webSocketUrls(): string[] {
-    return this.#dependencies.clients.entrance.webSocketUrls;
+    return this.#dependencies.clients.clientPorts.webSocketUrls;
   }
 
   get leafUrls(): readonly string[] {
@@ -93,6 +93,6 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   }
 
   routeAdded(): void {
-    for (const bus of this.#dependencies.buses.all) bus.tellTopology();
+    for (const bus of this.#dependencies.buses.all) bus.topologyGrew();
   }
 }

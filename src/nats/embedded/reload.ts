@@ -110,10 +110,10 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
     host.log.notice(`${session} - closed by the reload: ${why}`);
     session.close("Client Closed");
   };
-  if (name !== "" && !host.entrance.knowsUser(name, session)) {
+  if (name !== "" && !host.clientPorts.knowsUser(name, session)) {
     return part(`there is no user ${JSON.stringify(name)} any more`);
   }
-  const answer = session.connected ? host.entrance.authenticate(session) : host.entrance.anonymous(session);
+  const answer = session.connected ? host.clientPorts.authenticate(session) : host.clientPorts.anonymous(session);
   const admission = isLater(answer) ? await answer : answer;
   if (session.closed) return;
   if (admission === undefined) return session.refuse();
@@ -126,6 +126,6 @@ async function reauthorize(session: Client, host: ClientHost): Promise<void> {
     if (session.permissions?.maySubscribe(subscription.subject, subscription.queue) ?? true) continue;
     session.endSubscription(subscription);
     const subject = quoted(subscription.subject);
-    session.complain(`Permissions Violation for Subscription to ${subject} (sid ${quoted(subscription.sid)})`);
+    session.sendError(`Permissions Violation for Subscription to ${subject} (sid ${quoted(subscription.sid)})`);
   }
 }

@@ -4,7 +4,7 @@ import { demandsCertificates, type EmbeddedNatsOptions } from "./embedded_nats_o
 import { checkLeafNodes, listenForLeaves } from "./leaves/mod.ts";
 import { NatsServer } from "./nats_server.ts";
 import type { NatsServerPorts } from "./server_component.ts";
-import { openFrom } from "./waiting_room.ts";
+import { openFrom } from "./deferred_listener.ts";
 import { listenForWebSockets } from "./web_socket_port.ts";
 
 /**
@@ -25,7 +25,7 @@ export async function startNatsServer(
   try {
     if (options.webSocket !== undefined) {
       const port = await listenForWebSockets(options, ports);
-      server.clients.entrance.openWebSocketPort({
+      server.clients.clientPorts.openWebSocketPort({
         ...port,
         listener: openFrom(opening, port.listener),
         leaves: () => server.leaves,

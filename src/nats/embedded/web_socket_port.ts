@@ -3,9 +3,9 @@ import { type Connection, type Listener, NetworkFailed, type WebSocketHandshake 
 import type { Millis } from "../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "./client_acceptor.ts";
 import { demandsCertificates, type EmbeddedNatsOptions, limitsOf } from "./embedded_nats_options.ts";
-import { secure } from "./greeting.ts";
+import { secure } from "./tls_handshake.ts";
 import { type LeafTable, MAX_WEB_SOCKET_MESSAGE, WEB_SOCKET_PATH } from "./leaves/mod.ts";
-import { cookieCredentials, type Credentials, type Gate, originFault } from "./security/mod.ts";
+import { type Authenticator, cookieCredentials, type Credentials, originFault } from "./security/mod.ts";
 
 const HANDSHAKE_TIMEOUT: Millis = 5_000;
 /**
@@ -17,24 +17,24 @@ const NO_LEAF_PORT = 'leaf nodes are not accepted: set "port" in "leafnodes", wh
 /** The port could not be opened. */
 export class WebSocketPortFailed extends NetworkFailed {}
 
-export interface WebSocketPortParts {
+export interface WebSocketPortDependencies {
   readonly listener: Listener;
   readonly handshake: WebSocketHandshake;
   /** Takes the connections that ask for `/leafnode`. */
   leaves(): Pick<LeafTable, "address" | "acceptWebSocket">;
-  authorizationOf(options: EmbeddedNatsOptions): Gate;
+  authorizationOf(options: EmbeddedNatsOptions): Authenticator;
 }
 
 export class WebSocketPort {
   readonly acceptor: ClientAcceptor;
-  readonly #parts: WebSocketPortParts;
+  readonly #parts: WebSocketPortDependencies;
   readonly #server: AcceptingServer;
   /** The credentials from each connection's cookies. */
   readonly #shown = new WeakMap<Connection, Partial<Credentials>>();
   #options: EmbeddedNatsOptions;
-  #authorization: Gate;
+  #authorization: Authenticator;
 
-  constructor(server: AcceptingServer, parts: WebSocketPortParts) {
+  constructor(server: AcceptingServer, parts: WebSocketPortDependencies) {
     this.#server = server;
     this.#parts = parts;
     this.#options = overWebSocket(server.options);
@@ -47,7 +47,7 @@ export class WebSocketPort {
     return this.#options;
   }
 
-  get authorization(): Gate {
+  get authorization(): Authenticator {
     return this.#authorization;
   }
 
@@ -117,7 +117,7 @@ function overWebSocket(options: EmbeddedNatsOptions): EmbeddedNatsOptions {
 export async function listenForWebSockets(
   { webSocket }: EmbeddedNatsOptions,
   { network }: Pick<AcceptingServer, "network">,
-): Promise<Pick<WebSocketPortParts, "listener" | "handshake">> {
+): Promise<Pick<WebSocketPortDependencies, "listener" | "handshake">> {
   const { host, port, tls } = webSocket!;
   try {
     const handshake = await network.webSockets?.();

@@ -13,10 +13,10 @@ import type { Account, ClientLimits, Delivery } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
-import { FRUGAL, Session, type SessionHost } from "../sessions/mod.ts";
+import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";
 import { type NatsSubscription, sidKey, type Target } from "../subjects/mod.ts";
 import { writeMessage } from "./client_output.ts";
-import { traceAnswer, traceMessage } from "./client_trace.ts";
+import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
 
 /** The connection that an INFO is sent to. */
@@ -29,7 +29,7 @@ export interface InfoReader {
 }
 
 /** Authenticates a client by the rules of the port that it arrived on. */
-export interface Entrance {
+export interface ClientLogin {
   /** Whether INFO carries a nonce for nkey signatures. */
   readonly challenges: boolean;
   /** Whether a user or key of this name is configured for the client's port. */
@@ -48,7 +48,7 @@ export interface Entrance {
 
 /** What a client session needs from its server. */
 export interface ClientHost extends SessionHost {
-  readonly entrance: Entrance;
+  readonly clientPorts: ClientLogin;
   readonly options: { readonly jetstream?: boolean };
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
@@ -106,7 +106,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   #toldInfoVersion = 0;
 
   constructor(id: number, connection: Connection, server: ClientHost, nonce: string) {
-    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: FRUGAL, pings: PINGS });
+    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: CLIENT_BUFFERS, pings: PINGS });
     this.nonce = nonce;
     this.#account = server.globalAccount;
     this.#account.count(1);
@@ -120,9 +120,9 @@ export abstract class Client extends Session<ClientHost> implements Target {
     const { log } = this.server;
     if (log.debugging) log.debug(`${this} - Client connection created`);
     if (!greeted) this.greet();
-    const anonymous = this.server.entrance.anonymous(this);
+    const anonymous = this.server.clientPorts.anonymous(this);
     if (anonymous !== undefined) this.admit(anonymous);
-    else this.expectIdentity(this.server.entrance.authTimeoutOf(this));
+    else this.expectIdentity(this.server.clientPorts.authTimeoutOf(this));
     await this.serve();
   }
 
@@ -163,17 +163,17 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   greet(): void {
     this.#toldInfoVersion = this.server.infoVersion;
-    this.write(infoFrame(this.server.entrance.infoFor(this)));
+    this.write(infoFrame(this.server.clientPorts.infoFor(this)));
   }
 
   /** Sends a changed INFO. nats.go disconnects if one arrives before the first PONG. */
-  tellInfo(): void {
+  sendChangedInfo(): void {
     if (this.#acceptsInfo && this.#toldInfoVersion !== this.server.infoVersion) this.greet();
   }
 
   /** Sends an INFO that says lame duck mode to this client only. Returns whether the client accepts one. */
   announceLameDuck(): boolean {
-    if (this.#acceptsInfo) this.write(infoFrame({ ...this.server.entrance.infoFor(this), ldm: true }));
+    if (this.#acceptsInfo) this.write(infoFrame({ ...this.server.clientPorts.infoFor(this), ldm: true }));
     return this.#acceptsInfo;
   }
 
@@ -186,7 +186,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     this.write(PONG);
     this.pings.pinged();
     this.#firstPongSent = true;
-    this.tellInfo();
+    this.sendChangedInfo();
   }
 
   /** Called when CONNECT has been parsed into `request`. */
@@ -246,7 +246,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
     if (this.#permissions !== undefined && !this.#permissions.mayReceive(subscription, message)) return false;
     const { size } = message;
     const { outbox } = this;
-    if (this.swamped(size)) return false;
+    if (this.closeIfSlow(size)) return false;
     writeMessage(outbox, subscription, message, this.#headers);
     if (this.traced) traceMessage(this, subscription, message);
     this.received(size);
@@ -266,12 +266,12 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   override write(bytes: Uint8Array): void {
     if (this.closed) return;
-    if (this.traced) traceAnswer(this, bytes);
-    if (!this.swamped(bytes.length)) super.write(bytes);
+    if (this.traced) traceReply(this, bytes);
+    if (!this.closeIfSlow(bytes.length)) super.write(bytes);
   }
 
   /** Closes the client as a slow consumer, and returns `true`, if these bytes would exceed the pending limit. */
-  protected swamped(bytes: number): boolean {
+  protected closeIfSlow(bytes: number): boolean {
     if (this.outbox.queued + this.outbox.length + bytes <= this.server.limits.maxPending) return false;
     this.server.slowConsumer(this);
     this.close("Slow Consumer (Pending Bytes)");
@@ -281,12 +281,12 @@ export abstract class Client extends Session<ClientHost> implements Target {
   override refuse(): void {
     if (!this.closed) this.server.clientRefused(this);
     const reason = this.refusalReason === "" ? "" : `: ${this.refusalReason}`;
-    this.fail("Authorization Violation", "Authentication Failure", this.server.entrance.refusalOf(this) + reason);
+    this.fail("Authorization Violation", "Authentication Failure", this.server.clientPorts.refusalOf(this) + reason);
   }
 
-  protected override noteFailure(reason: string, logged: string): void {
+  protected override logFailure(reason: string, logged: string): void {
     if (expected.has(reason)) this.server.log.debug(`${this} - ${logged}`);
-    else super.noteFailure(reason, logged);
+    else super.logFailure(reason, logged);
   }
 
   protected override left(reason: string): void {
@@ -300,22 +300,22 @@ export abstract class Client extends Session<ClientHost> implements Target {
     if (log.debugging) log.debug(`${this} - Client connection closed: ${reason}`);
   }
 
-  protected override get isStranger(): boolean {
+  protected override get isUnauthenticated(): boolean {
     return !this.#admitted && !this.#connected;
   }
 
-  protected override misspoke(failure: Failure): void {
+  protected override parseFailed(failure: Failure): void {
     const fault = parseFault(this.parser, failure);
     if (failure === Failure.MaxPayload) {
       this.fail("Maximum Payload Violation", "Maximum Message Payload Exceeded", fault);
     } else if (failure === Failure.MaxControlLine) {
       this.fail("maximum control line exceeded", "Maximum Control Line Exceeded", fault);
-    } else super.misspoke(failure);
+    } else super.parseFailed(failure);
   }
 
   /** No ping may precede the reply to CONNECT. */
   override get pingable(): boolean {
-    return !this.isWaiting && !this.isStranger;
+    return !this.isWaiting && !this.isUnauthenticated;
   }
 
   override toString(): string {

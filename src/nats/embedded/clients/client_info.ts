@@ -4,7 +4,7 @@ import { advertisedAddress, ownUrls } from "../addresses.ts";
 import type { ClusterView } from "../cluster_view.ts";
 import type { EmbeddedNatsOptions } from "../embedded_nats_options.ts";
 
-export interface InfoParts {
+export interface InfoSource {
   readonly serverId: string;
   readonly serverName: string;
   readonly version: string;
@@ -27,7 +27,7 @@ export interface InfoClient {
 const MAX_URL_BYTES = 2_800;
 
 /** The JSON of INFO for one client. */
-export function clientInfo(parts: InfoParts, client: InfoClient): object {
+export function clientInfo(parts: InfoSource, client: InfoClient): object {
   const { options } = parts;
   const advertised = advertisedAddress(options, parts.port);
   const tls = options.tls;
@@ -59,7 +59,7 @@ export function clientInfo(parts: InfoParts, client: InfoClient): object {
  * Returns the client URLs of the cluster, this server's first. The list is empty with `no_advertise`, and until there
  * has been another server: behind a container's published port, the server's own address may be unreachable.
  */
-function connectUrls(parts: InfoParts): string[] {
+function connectUrls(parts: InfoSource): string[] {
   if (!parts.cluster.hadPeers || parts.options.cluster?.noAdvertise === true) return [];
   const own = parts.lameDuck ? [] : ownUrls(parts.options, parts.port);
   const urls: string[] = [];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { clientInfo, type InfoParts } from "./client_info.ts";
+import { clientInfo, type InfoSource } from "./client_info.ts";
 import { infoFrame } from "../../wire/frames.ts";
 
-const parts: InfoParts = {
+const parts: InfoSource = {
   serverId: `N${"A".repeat(55)}`,
   serverName: "s".repeat(200),
   version: "2.9.24",

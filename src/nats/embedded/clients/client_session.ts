@@ -19,7 +19,7 @@ import { Client, type ClientHost } from "./client.ts";
 import { noRespondersSize, writeNoResponders } from "./client_output.ts";
 import { traceCommand } from "./client_trace.ts";
 import { readConnect } from "./connect_request.ts";
-import { TracedDelivery, type TracedEnd, traceOrderOf } from "./message_trace.ts";
+import { TracedDelivery, type TracedEnd, traceRequestOf } from "./message_trace.ts";
 
 /** Clients may not use reply subjects with these prefixes. */
 const RESERVED_REPLIES = ["_R_.", "$JS.ACK.", "_GR_."];
@@ -63,10 +63,10 @@ export class ClientSession extends Client {
         this.#connect(parser);
         break;
       case Verb.Info:
-        if (!isJson(parser)) this.breakOff("invalid JSON in INFO");
+        if (!isJson(parser)) this.closeForViolation("invalid JSON in INFO");
         break;
       case Verb.Error:
-        this.breakOff(
+        this.closeForViolation(
           `Client Error ${readable(textOf(parser.buffer, parser.argumentsStart, parser.argumentsEnd))}`,
           "Parse Error",
         );
@@ -74,7 +74,7 @@ export class ClientSession extends Client {
       case Verb.Ok:
         break;
       default:
-        this.misspoke(Failure.UnknownOperation);
+        this.parseFailed(Failure.UnknownOperation);
     }
     return this.isReady;
   }
@@ -92,9 +92,9 @@ export class ClientSession extends Client {
     const { request } = this;
     const json = parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd);
     const fault = readConnect(json, request);
-    if (fault !== undefined) return this.breakOff(fault);
+    if (fault !== undefined) return this.closeForViolation(fault);
     this.introduced();
-    const admission = this.server.entrance.authenticate(this);
+    const admission = this.server.clientPorts.authenticate(this);
     if (isLater(admission)) {
       this.identified();
       this.waitFor(admission.then((answer) => this.#connected(answer)));
@@ -108,7 +108,7 @@ export class ClientSession extends Client {
       return this.refuse();
     }
     this.admit(admission);
-    if (this.account.overcrowded) {
+    if (this.account.exceedsConnectionLimit) {
       return this.fail("maximum account active connections exceeded", "Maximum Account Connections Exceeded");
     }
     if (request.protocol !== 0 && request.protocol !== 1) {
@@ -131,22 +131,22 @@ export class ClientSession extends Client {
     if (queue === "_sys_" || this.permissions?.maySubscribe(subject, queue) === false) {
       const group = queue === undefined ? "" : `, Queue: ${quoted(queue)}`;
       this.#violated("Subscription", () => `Subject ${quoted(subject)}${group}, SID ${sid}`);
-      return this.complain(`Permissions Violation for Subscription to ${quoted(subject)}${using}`);
+      return this.sendError(`Permissions Violation for Subscription to ${quoted(subject)}${using}`);
     }
     const { maxSubscriptions } = this.limits;
     const { maxSubTokens } = this.server.limits;
     if (maxSubTokens > 0 && subject.split(".").length > maxSubTokens) {
-      return this.complain(`Permissions Violation for Subscription to ${quoted(subject)}, too many tokens`);
+      return this.sendError(`Permissions Violation for Subscription to ${quoted(subject)}, too many tokens`);
     }
     if (
       this.subscriptions.size >=
         Math.min(maxSubscriptions > 0 ? maxSubscriptions : Infinity, this.claimedSubscriptionLimit)
     ) {
-      return this.complain("maximum subscriptions exceeded");
+      return this.sendError("maximum subscriptions exceeded");
     }
     // A second SUB with a live sid changes nothing.
     if (!this.subscriptions.has(sidKey(sid))) {
-      if (!validSubject(subject)) return this.complain("Invalid Subject");
+      if (!validSubject(subject)) return this.sendError("Invalid Subject");
       const subscription = new NatsSubscription(this, subject, queue, sid);
       this.subscriptions.set(sidKey(sid), subscription);
       this.account.add(subscription);
@@ -170,7 +170,7 @@ export class ClientSession extends Client {
     const { map, domainPrefix } = account;
     let message = this.#read(parser);
     this.published(message.payloadEnd - message.payloadStart);
-    if (this.request.pedantic && !publishable(message.subjectText)) this.complain("Invalid Publish Subject");
+    if (this.request.pedantic && !publishable(message.subjectText)) this.sendError("Invalid Publish Subject");
     if (map !== undefined || domainPrefix !== "") message = mapped(message, account);
     if (!this.#allowed(message)) return;
     if (this.request.verbose) this.write(OK);
@@ -185,12 +185,12 @@ export class ClientSession extends Client {
 
   #deliverWithHeaders(interested: Interested, message: Message): boolean {
     const { account, server, permissions } = this;
-    const order = traceOrderOf(message);
+    const order = traceRequestOf(message);
     if (order === undefined) return server.delivery.fromClient(account.name, interested, message);
     const { destination } = order;
     if (destination === "") return true;
     if (permissions?.mayPublishTo(destination, account.domainPrefix) === false) {
-      this.complain(`Permissions Violation for Publish to ${quoted(destination)}`);
+      this.sendError(`Permissions Violation for Publish to ${quoted(destination)}`);
       return true;
     }
     const { random, clock } = server;
@@ -256,7 +256,7 @@ export class ClientSession extends Client {
       message.subjectText.startsWith("_GR_.");
     if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
       this.#violated("Publish", () => `Subject ${quoted(message.subjectText)}`);
-      this.complain(`Permissions Violation for Publish to ${quoted(message.subjectText)}`);
+      this.sendError(`Permissions Violation for Publish to ${quoted(message.subjectText)}`);
       return false;
     }
     if (message.replyEnd > replyStart) {
@@ -265,7 +265,7 @@ export class ClientSession extends Client {
       const suspicious = first === 36 || (first === 95 && (second === 82 || second === 71));
       if (suspicious && RESERVED_REPLIES.some((prefix) => message.replyText.startsWith(prefix))) {
         this.#violated("Publish", () => `Reply ${quoted(message.replyText)}`);
-        this.complain(`Permissions Violation for Publish with Reply of ${quoted(message.replyText)}`);
+        this.sendError(`Permissions Violation for Publish with Reply of ${quoted(message.replyText)}`);
         return false;
       }
     }
@@ -290,7 +290,7 @@ export class ClientSession extends Client {
     const status = this.server.options.jetstream === true
       ? latin1Bytes(`NATS/1.0 503\r\nNats-Subject: ${message.subjectText}\r\n\r\n`)
       : NO_RESPONDERS;
-    if (this.swamped(noRespondersSize(own, message, status))) return;
+    if (this.closeIfSlow(noRespondersSize(own, message, status))) return;
     writeNoResponders(this.outbox, own, message, status);
     this.server.turn.mark(this.outbox);
   }

@@ -52,6 +52,6 @@ export function traceMessage(client: Traced, subscription: NatsSubscription, mes
 }
 
 /** Logs a short line to the client, such as PONG. */
-export function traceAnswer(client: Traced, bytes: Uint8Array): void {
+export function traceReply(client: Traced, bytes: Uint8Array): void {
   client.server.log.trace(`${client} - ->> [${textOf(bytes, 0, Math.min(bytes.length, MAX_SHOWN_BYTES)).trimEnd()}]`);
 }

@@ -18,7 +18,7 @@ const UNTRACED = {
 } as const;
 
 /** The trace that a publisher requests. */
-export interface TraceOrder {
+export interface TraceRequest {
   /** The subject for the report; empty for none. */
   readonly destination: string;
   /** Whether the delivery is suppressed. */
@@ -33,7 +33,7 @@ export interface TracedEnd {
 }
 
 /** Returns the trace that the headers request, if any. */
-export function traceOrderOf({ payload, payloadStart, headerSize }: Message): TraceOrder | undefined {
+export function traceRequestOf({ payload, payloadStart, headerSize }: Message): TraceRequest | undefined {
   const block = textOf(payload, payloadStart, payloadStart + headerSize);
   if (!block.includes("Nats-Trace-")) return undefined;
   const headers = new Map<string, string[]>();
@@ -50,8 +50,8 @@ export function traceOrderOf({ payload, payloadStart, headerSize }: Message): Tr
   return { destination, isOnly, headers: Object.fromEntries(headers) };
 }
 
-export interface TraceParts {
-  readonly order: TraceOrder;
+export interface TraceDependencies {
+  readonly order: TraceRequest;
   readonly random: Random;
   /** Returns the time in ISO 8601. */
   now(): string;
@@ -61,10 +61,10 @@ export interface TraceParts {
 
 /** Delivers one message and records its recipients. */
 export class TracedDelivery extends Delivery {
-  readonly #parts: TraceParts;
+  readonly #parts: TraceDependencies;
   readonly #events: object[] = [];
 
-  constructor(parts: TraceParts) {
+  constructor(parts: TraceDependencies) {
     super(parts.random);
     this.#parts = parts;
   }

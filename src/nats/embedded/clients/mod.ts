@@ -3,6 +3,6 @@
  * Knows the client protocol and a client's permissions, and reaches the server through `ClientHost`.
  * Must not know routes, monitoring pages, or how connections are accepted.
  */
-export { Client, type ClientHost, type Entrance, type InfoReader } from "./client.ts";
+export { Client, type ClientHost, type ClientLogin, type InfoReader } from "./client.ts";
 export { clientInfo } from "./client_info.ts";
 export { ClientSession } from "./client_session.ts";

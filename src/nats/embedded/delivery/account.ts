@@ -62,7 +62,7 @@ export class Account {
   /** The known counts on the cluster's other servers. Limits apply to the sum. */
   elsewhere: { readonly connections: number; readonly leafNodes: number } = { connections: 0, leafNodes: 0 };
   /** Called when a connection joins or leaves. */
-  crowdChanged: ((account: Account) => void) | undefined = undefined;
+  connectionsChanged: ((account: Account) => void) | undefined = undefined;
   /** The account's own limits. The server's limits apply too. */
   limits: Pick<AccountOptions, "maxConnections" | "maxLeafNodes" | "maxSubscriptions" | "maxPayload"> = {};
   /** The account's options, and when they were set. */
@@ -97,12 +97,12 @@ export class Account {
   }
 
   /** Whether the connection limit is exceeded. */
-  get overcrowded(): boolean {
+  get exceedsConnectionLimit(): boolean {
     return this.connections + this.elsewhere.connections > (this.limits.maxConnections ?? Infinity);
   }
 
   /** Whether another leaf connection would exceed a limit. */
-  get isFullOfLeaves(): boolean {
+  get isAtLeafLimit(): boolean {
     const { connections, leafNodes } = this.elsewhere;
     return this.leafNodes + leafNodes >= (this.limits.maxLeafNodes ?? Infinity) ||
       this.connections + connections >= (this.limits.maxConnections ?? Infinity);
@@ -112,7 +112,7 @@ export class Account {
   count(by: 1 | -1, leafNodes: 0 | 1 | -1 = 0): void {
     this.connections += by;
     this.leafNodes += leafNodes;
-    this.crowdChanged?.(this);
+    this.connectionsChanged?.(this);
   }
 
   add(subscription: NatsSubscription): void {

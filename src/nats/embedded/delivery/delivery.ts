@@ -10,14 +10,14 @@ export type Interested = Match<NatsSubscription, RemoteInterest<ServerLink>>;
 type Group = MatchedGroup<NatsSubscription, RemoteInterest<ServerLink>>;
 
 export class Delivery {
-  #chance: number;
+  #randomState: number;
   /** The servers that the current message goes to, and the queue groups for each. */
   readonly #links: ServerLink[] = [];
   readonly #queues: string[][] = [];
   #linkCount = 0;
 
   constructor(random: Random) {
-    this.#chance = random.below(2 ** 32) | 1;
+    this.#randomState = random.below(2 ** 32) | 1;
   }
 
   /** Delivers a message from a local client or bus. Returns whether it had any recipient, local or remote. */
@@ -144,11 +144,11 @@ export class Delivery {
 
   /** Returns a pseudo-random number below `bound`. It only has to spread messages evenly. */
   #below(bound: number): number {
-    let x = this.#chance;
+    let x = this.#randomState;
     x ^= x << 13;
     x ^= x >>> 17;
     x ^= x << 5;
-    this.#chance = x;
+    this.#randomState = x;
     return (x >>> 0) % bound;
   }
 }

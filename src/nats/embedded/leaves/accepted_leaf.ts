@@ -10,17 +10,17 @@ import type { Message } from "../message.ts";
 import { type Admission, type Permissions, USER_EXPIRED } from "../security/mod.ts";
 import { hasWhitespace } from "../subjects/mod.ts";
 import { agreesOnS2, compressesAt } from "./compression.ts";
-import { Leaf, type LeafBoard } from "./leaf.ts";
+import { Leaf, type LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type LeafConnect, readHubInfo, readLeafConnect, type Welcome } from "./leaf_info.ts";
 import type { LeafLink } from "./leaf_link.ts";
-import { deniedInDomain, ownSubjects, Passage } from "./passage.ts";
+import { deniedInDomain, ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 /** The first letter of INFO, in lower case. */
 const LETTER_I = 105;
 
 /** What an accepted connection needs from its port. */
-export interface LeafDoor {
+export interface LeafAcceptor {
   readonly authTimeout: Millis;
   readonly compression: LeafCompression;
   /** The oldest release that may connect; `undefined`: any. */
@@ -37,7 +37,7 @@ export class AcceptedLeaf extends Leaf {
   readonly known: Promise<void>;
   /** What the log adds if the login is refused. */
   refusalReason = "";
-  readonly #door: LeafDoor;
+  readonly #port: LeafAcceptor;
   #permissions: Permissions | undefined;
   /** Its CONNECT, once it is authenticated. */
   #introduction: LeafConnect | undefined;
@@ -48,22 +48,22 @@ export class AcceptedLeaf extends Leaf {
   #end: Cancel = () => {};
   #tellKnown: () => void = () => {};
 
-  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, door: LeafDoor, nonce: string) {
-    super(link, server, board, door.compression);
+  constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, port: LeafAcceptor, nonce: string) {
+    super(link, server, board, port.compression);
     this.nonce = nonce;
-    this.#door = door;
+    this.#port = port;
     this.known = new Promise((resolve) => this.#tellKnown = resolve);
   }
 
   /** Serves the connection until it closes. `greeted` means that INFO has been sent. */
   async run(greeted: boolean): Promise<void> {
     this.server.log.notice(`${this} - Leafnode connection created`);
-    if (!greeted) this.write(this.#door.hello(this));
-    this.expectIdentity(this.#door.authTimeout);
+    if (!greeted) this.write(this.#port.hello(this));
+    this.expectIdentity(this.#port.authTimeout);
     await this.serve();
   }
 
-  protected override get isStranger(): boolean {
+  protected override get isUnauthenticated(): boolean {
     return !this.#isKnown;
   }
 
@@ -81,26 +81,26 @@ export class AcceptedLeaf extends Leaf {
     if (this.#isKnown || this.#hasNegotiated) return;
     this.#hasNegotiated = true;
     const info = readHubInfo(json);
-    if (info === undefined) return this.breakOff("invalid INFO");
+    if (info === undefined) return this.closeForViolation("invalid INFO");
     if (this.link.isWebSocket || !agreesOnS2(this.compressionOptions, info.compression)) return;
     this.link.startFraming();
     this.link.compresses = compressesAt(this.compressionOptions, this.roundTrip);
-    this.write(this.#door.hello(this));
+    this.write(this.#port.hello(this));
     // CONNECT comes one round trip later than without compression.
     this.identified();
-    this.expectIdentity(this.#door.authTimeout);
+    this.expectIdentity(this.#port.authTimeout);
   }
 
   protected override introduced(parser: FrameParser): void {
     const json = parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd);
     if (parser.verb === Verb.Info) return this.#negotiate(json);
     const connect = readLeafConnect(json);
-    if (connect === undefined) return this.breakOff("invalid CONNECT");
+    if (connect === undefined) return this.closeForViolation("invalid CONNECT");
     if (this.#isKnown) return;
     const fault = this.#faultOf(connect);
     if (fault !== undefined) return this.fail(fault, "Incorrect Port");
     this.identified();
-    const admission = this.#door.admission(this, connect);
+    const admission = this.#port.admission(this, connect);
     const go = (answer: Admission | undefined) => {
       if (this.closed) return;
       if (answer === undefined) this.refuse();
@@ -115,7 +115,7 @@ export class AcceptedLeaf extends Leaf {
     if (gateway !== "") return `Rejecting connection from gateway ${quoted(utf8(gateway))} on the leafnode port`;
     // The name becomes an argument of the lines that are sent on routes.
     if (hasWhitespace(cluster)) return "cluster name cannot contain spaces";
-    const { minVersion } = this.#door;
+    const { minVersion } = this.#port;
     if (minVersion !== undefined && isOlderVersion(version, minVersion)) {
       return `connection rejected since minimum version required is ${quoted(minVersion)}`;
     }
@@ -126,7 +126,7 @@ export class AcceptedLeaf extends Leaf {
   /** Checks the login again, because the account's JWT has changed. */
   reauthorize(): void {
     if (this.#introduction === undefined || this.closed) return;
-    const admission = this.#door.admission(this, this.#introduction);
+    const admission = this.#port.admission(this, this.#introduction);
     const go = (answer: Admission | undefined) => {
       if (this.closed) return;
       if (answer === undefined || answer.account !== this.account) this.refuse();
@@ -155,7 +155,7 @@ export class AcceptedLeaf extends Leaf {
 
   #welcome(connect: LeafConnect, admission: Admission): void {
     const { account, permissions, limits, until } = admission;
-    if (account.isFullOfLeaves) {
+    if (account.isAtLeafLimit) {
       return this.fail("maximum account active connections exceeded", "Maximum Account Connections Exceeded");
     }
     this.#isKnown = true;
@@ -166,7 +166,7 @@ export class AcceptedLeaf extends Leaf {
     this.#rights = rightsOf(admission);
     this.remoteName = connect.serverName;
     const rules = permissions?.rules;
-    this.write(this.#door.hello(this, { account: account.name, rules }));
+    this.write(this.#port.hello(this, { account: account.name, rules }));
     const own = ownSubjects(this.server.cluster);
     this.join({
       account,
@@ -175,10 +175,10 @@ export class AcceptedLeaf extends Leaf {
       headers: this.server.headers && connect.headers,
       maxPayload: Infinity,
       userLimits: limits,
-      incoming: new Passage(rules?.publish ?? {}, {
+      incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),
-      outgoing: new Passage(rules?.subscribe ?? {}, { deny: [...own, ...connect.denied] }),
+      outgoing: new SubjectFilter(rules?.subscribe ?? {}, { deny: [...own, ...connect.denied] }),
     });
   }
 
@@ -195,7 +195,7 @@ export class AcceptedLeaf extends Leaf {
         this.#permissions.mayPublish(message, this.account?.domainPrefix));
   }
 
-  protected override complained(text: string): void {
+  protected override errorReceived(text: string): void {
     this.server.log.error(`${this} - Leafnode Error ${text}`);
   }
 }

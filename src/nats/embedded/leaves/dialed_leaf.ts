@@ -3,11 +3,11 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { LeafCompression, SubjectRules } from "../embedded_nats_options.ts";
-import { Leaf, type LeafBoard } from "./leaf.ts";
+import { Leaf, type LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type HubInfo, readHubInfo } from "./leaf_info.ts";
 import type { LeafLink } from "./leaf_link.ts";
-import { ownSubjects, Passage } from "./passage.ts";
+import { ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 /** How long the hub may take to accept the login. */
 const WELCOME_TIMEOUT: Millis = 10_000;
@@ -37,7 +37,7 @@ export class DialedLeaf extends Leaf {
   readonly #dial: LeafDial;
   readonly #info: HubInfo;
 
-  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, dial: LeafDial, info: HubInfo) {
+  constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, dial: LeafDial, info: HubInfo) {
     super(link, server, board, dial.compression);
     this.#dial = dial;
     this.#info = info;
@@ -57,13 +57,13 @@ export class DialedLeaf extends Leaf {
     await this.serve();
   }
 
-  protected override get isStranger(): boolean {
+  protected override get isUnauthenticated(): boolean {
     return false;
   }
 
   protected override introduced(parser: FrameParser): void {
     const info = readHubInfo(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd));
-    if (info === undefined) return this.breakOff("invalid INFO");
+    if (info === undefined) return this.closeForViolation("invalid INFO");
     this.#dial.informed(info);
     if (info.isWelcome && this.account === undefined) this.#welcomed(info);
   }
@@ -86,8 +86,8 @@ export class DialedLeaf extends Leaf {
       cluster: "",
       headers: headers && this.server.headers,
       maxPayload,
-      incoming: new Passage(subscribe, denyImports, { deny: own }),
-      outgoing: new Passage(publish, denyExports, { deny: own }),
+      incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
+      outgoing: new SubjectFilter(publish, denyExports, { deny: own }),
     });
   }
 
@@ -96,16 +96,16 @@ export class DialedLeaf extends Leaf {
     super.foundLoop(account);
   }
 
-  protected override complained(text: string): void {
+  protected override errorReceived(text: string): void {
     if (!this.isQuiet) this.server.log.error(`${this} - Leafnode Error ${text}`);
     if (LASTING.test(text)) this.#dial.postpone();
   }
 
-  protected override noteEnd(text: string): void {
-    if (!this.isQuiet) super.noteEnd(text);
+  protected override logClose(text: string): void {
+    if (!this.isQuiet) super.logClose(text);
   }
 
-  protected override noteFailure(reason: string, logged: string): void {
-    if (!this.isQuiet) super.noteFailure(reason, logged);
+  protected override logFailure(reason: string, logged: string): void {
+    if (!this.isQuiet) super.logFailure(reason, logged);
   }
 }

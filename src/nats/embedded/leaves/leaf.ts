@@ -12,20 +12,20 @@ import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
 import { mapped } from "../readdressed.ts";
 import type { Admission } from "../security/mod.ts";
-import { GENEROUS, Session } from "../sessions/mod.ts";
+import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import { type Interest, USER_INFO, validSubject } from "../subjects/mod.ts";
 import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
 import type { LeafLink } from "./leaf_link.ts";
 import type { LeafView } from "./leaf_table.ts";
-import { Passage } from "./passage.ts";
-import { ToldInterest } from "./told_interest.ts";
+import { SubjectFilter } from "./subject_filter.ts";
+import { AnnouncedInterest } from "./announced_interest.ts";
 
 /** The interval is short, so that a dead line is detected before much is sent into it. */
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
 /** The limits before authentication. Credentials can be long. */
-const STRANGER_LIMITS: Readonly<FrameLimits> = { maxPayload: 1 << 16, maxControlLine: 1 << 18 };
+const UNAUTHENTICATED_LIMITS: Readonly<FrameLimits> = { maxPayload: 1 << 16, maxControlLine: 1 << 18 };
 /** A line has queue group names in addition to what a client may send. */
 const MAX_CONTROL_LINE = 1 << 20;
 /** The number of interest changes after which other connections get a turn. */
@@ -37,10 +37,10 @@ const QUICK_WRITE: Millis = 50;
 /** An estimate of the bytes that a message takes beyond its payload. */
 const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes("LMSG "), withHeader: latin1Bytes("HMSG ") };
-const NO_PASSAGE = new Passage();
+const NO_FILTER = new SubjectFilter();
 
 /** What a leaf connection needs from the collection of all. */
-export interface LeafBoard {
+export interface LeafRegistry {
   /** Returns the account's loop detection subject. */
   markOf(account: Account): string;
   /** Called when the connection has joined its account. */
@@ -50,7 +50,7 @@ export interface LeafBoard {
 }
 
 /** The settings of a connection after the handshake. */
-export interface Agreement {
+export interface LeafSettings {
   readonly account: Account;
   readonly relation: "leaf" | "hub";
   /** The leaf node's cluster; empty if it has none. */
@@ -60,8 +60,8 @@ export interface Agreement {
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
   readonly userLimits?: Admission["limits"];
-  readonly incoming: Passage;
-  readonly outgoing: Passage;
+  readonly incoming: SubjectFilter;
+  readonly outgoing: SubjectFilter;
 }
 
 export abstract class Leaf extends Session<LeafHost> implements ServerLink, LeafView {
@@ -69,7 +69,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   leafCluster = "";
   /** The peer's server name; empty until it is known. */
   remoteName = "";
-  protected readonly board: LeafBoard;
+  protected readonly board: LeafRegistry;
   protected readonly link: LeafLink;
   protected readonly compressionOptions: LeafCompression;
   readonly #keepalive: LeafKeepalive;
@@ -77,16 +77,16 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #heardAt: Millis = 0;
   readonly #message = new PeerMessage();
   readonly #wanted: PeerInterests;
-  readonly #told: ToldInterest;
-  #agreement: Agreement | undefined;
-  #incoming = NO_PASSAGE;
-  #outgoing = NO_PASSAGE;
+  readonly #told: AnnouncedInterest;
+  #settings: LeafSettings | undefined;
+  #incoming = NO_FILTER;
+  #outgoing = NO_FILTER;
   #changes = 0;
   /** The messages dropped since the line last kept up. */
   #leftOut = 0;
 
-  constructor(link: LeafLink, server: LeafHost, board: LeafBoard, compression: LeafCompression) {
-    const kind = { verbs: leafVerbs, limits: STRANGER_LIMITS, buffers: GENEROUS, pings: PINGS };
+  constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, compression: LeafCompression) {
+    const kind = { verbs: leafVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: PEER_BUFFERS, pings: PINGS };
     super(server.nextConnectionId(), link, server, kind);
     this.link = link;
     this.compressionOptions = compression;
@@ -101,17 +101,17 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.board = board;
     this.#message.origin = this;
     this.#wanted = new PeerInterests(this, (subject) => this.#outgoing.admitsSome(subject));
-    this.#told = new ToldInterest(this);
+    this.#told = new AnnouncedInterest(this);
   }
 
   /** Handles CONNECT or INFO. */
   protected abstract introduced(parser: FrameParser): void;
 
   /** Handles `-ERR`. */
-  protected abstract complained(text: string): void;
+  protected abstract errorReceived(text: string): void;
 
   get account(): Account | undefined {
-    return this.#agreement?.account;
+    return this.#settings?.account;
   }
 
   get accountName(): string {
@@ -165,16 +165,16 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 
   /** Begins to exchange messages. */
-  protected join(agreement: Agreement): void {
-    const { account, relation, cluster, incoming, outgoing } = agreement;
-    this.#agreement = agreement;
+  protected join(settings: LeafSettings): void {
+    const { account, relation, cluster, incoming, outgoing } = settings;
+    this.#settings = settings;
     this.#incoming = incoming;
     this.#outgoing = outgoing;
     this.relation = relation;
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : "";
     // A leaf node accepts every message that its hub has accepted.
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
-    const maxPayload = Math.min(serverLimit, agreement.userLimits?.maxPayload ?? Infinity);
+    const maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
     this.parser.limits = { maxPayload, maxControlLine: MAX_CONTROL_LINE };
     account.count(1, 1);
     account.watchers.add(this.#told);
@@ -182,7 +182,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (this.closed) return;
     this.link.maxWrite = this.#keepalive.spacing;
     this.#keepalive.start();
-    void this.#told.tellEverything(account, this.board.markOf(account), () => this.#pause());
+    void this.#told.announceAll(account, this.board.markOf(account), () => this.#pause());
   }
 
   async #pause(): Promise<boolean> {
@@ -197,7 +197,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 
   send(_account: string, message: Message, queues: readonly string[]): boolean {
-    const { headers, maxPayload } = this.#agreement!;
+    const { headers, maxPayload } = this.#settings!;
     if (this.closed || !this.#outgoing.admits(message)) return false;
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
@@ -261,12 +261,12 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
         this.introduced(parser);
         break;
       case Verb.Error:
-        this.complained(readable(textOf(parser.buffer, parser.argumentsStart, parser.argumentsEnd)));
+        this.errorReceived(readable(textOf(parser.buffer, parser.argumentsStart, parser.argumentsEnd)));
         break;
       case Verb.Ok:
         break;
       default:
-        this.misspoke(Failure.UnknownOperation);
+        this.parseFailed(Failure.UnknownOperation);
     }
     return this.isReady;
   }
@@ -276,7 +276,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (account === undefined) return this.refuse();
     const message = this.#message;
     if (!message.read(parser, 0, parser.verb === Verb.LeafHeaderMessage)) {
-      return this.breakOff(argumentsFault(parser, "Bad or Missing Reply Indicator"));
+      return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
     }
     this.published(message.payloadEnd - message.payloadStart);
     if (!this.mayHear(message)) {
@@ -306,14 +306,14 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (parser.verb === Verb.LeafUnsubscribe) this.#wanted.remove(account, subject, queue);
     else {
       // A group without its weight is malformed.
-      if (parser.tokenCount === 2) return this.breakOff(argumentsFault(parser, "Parse Error"));
+      if (parser.tokenCount === 2) return this.closeForViolation(argumentsFault(parser, "Parse Error"));
       if (subject === this.board.markOf(account)) return this.foundLoop(account);
-      if (!validSubject(subject)) return this.complain("Invalid Subscription");
+      if (!validSubject(subject)) return this.sendError("Invalid Subscription");
       const weight = queue === undefined ? 1 : Number.parseInt(token(parser, 2), 10) || 0;
       this.#wanted.add(account, subject, queue, Math.max(weight, 0));
-      if (this.#wanted.size > (this.#agreement!.userLimits?.maxSubscriptions ?? Infinity)) {
+      if (this.#wanted.size > (this.#settings!.userLimits?.maxSubscriptions ?? Infinity)) {
         this.#wanted.remove(account, subject, queue);
-        this.complain("maximum subscriptions exceeded");
+        this.sendError("maximum subscriptions exceeded");
       }
     }
     if (++this.#changes % CHANGES_PER_TURN !== 0) return;
@@ -334,7 +334,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   protected override left(reason: string): void {
     const { account } = this;
-    this.noteEnd(`${this} - Leafnode connection closed: ${reason} account: ${this.accountName}`);
+    this.logClose(`${this} - Leafnode connection closed: ${reason} account: ${this.accountName}`);
     if (account !== undefined) {
       account.count(-1, -1);
       account.watchers.delete(this.#told);
@@ -344,7 +344,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.board.closed(this);
   }
 
-  protected noteEnd(text: string): void {
+  protected logClose(text: string): void {
     this.server.log.notice(text);
   }
 

@@ -5,7 +5,7 @@ import type { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
-import type { MeasuredAnswers } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../sharing/mod.ts";
 
 export interface LeafHost extends SessionHost {
   readonly serverId: string;
@@ -14,7 +14,7 @@ export interface LeafHost extends SessionHost {
   readonly network: Network;
   readonly random: Random;
   readonly delivery: Delivery;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   /** A rate-limited log for permission violations. */
   readonly violations: LimitedLog;
   /** Whether clients may use headers. */

@@ -5,12 +5,12 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 import { demandsCertificates, type LeafCompression, type LeafPortOptions } from "../embedded_nats_options.ts";
 import { ownUrls } from "../addresses.ts";
-import { greet } from "../greeting.ts";
+import { greet } from "../tls_handshake.ts";
 import { newNonce } from "../identity.ts";
-import { type Admission, type Gate, tlsFault } from "../security/mod.ts";
-import { AcceptedLeaf, type LeafDoor } from "./accepted_leaf.ts";
+import { type Admission, type Authenticator, tlsFault } from "../security/mod.ts";
+import { AcceptedLeaf, type LeafAcceptor } from "./accepted_leaf.ts";
 import { DEFAULT_COMPRESSION } from "./compression.ts";
-import type { LeafBoard } from "./leaf.ts";
+import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
 import { LeafLink } from "./leaf_link.ts";
@@ -19,7 +19,7 @@ const AUTH_TIMEOUT: Millis = 2_000;
 /** How long to wait before accepting again after a failure. */
 const ACCEPT_PAUSE: Millis = 100;
 /** The limit on unauthenticated connections. */
-const MAX_STRANGERS = 256;
+const MAX_UNAUTHENTICATED = 256;
 const CLIENT_CREDENTIALS_NEEDED = '"leafnodes" names no users, so a leaf node needs the credentials of a client: ' +
   'add them to its remote, or set "authorization" in "leafnodes" on this server';
 const CERTIFICATE_NEEDED = "the leaf port requires a certificate, and this leaf node showed none that fits to the " +
@@ -28,11 +28,11 @@ const CERTIFICATE_NEEDED = "the leaf port requires a certificate, and this leaf 
 /** The port could not be opened. */
 export class LeafPortFailed extends NetworkFailed {}
 
-export interface LeafPortParts {
+export interface LeafPortDependencies {
   readonly listener: Listener;
   /** This machine's addresses, for a port that listens on all of them. */
   readonly localAddresses: readonly string[];
-  authorizationOf(options: LeafPortOptions, type: "LEAFNODE" | "LEAFNODE_WS"): Gate;
+  authorizationOf(options: LeafPortOptions, type: "LEAFNODE" | "LEAFNODE_WS"): Authenticator;
   own(): OwnLeafInfo;
 }
 
@@ -46,19 +46,19 @@ export async function listenForLeaves({ host, port, tls }: LeafPortOptions, { ne
   }
 }
 
-export class LeafPort implements LeafDoor {
+export class LeafPort implements LeafAcceptor {
   readonly #host: LeafHost;
-  readonly #board: LeafBoard;
-  readonly #parts: LeafPortParts;
+  readonly #board: LeafRegistry;
+  readonly #parts: LeafPortDependencies;
   readonly #refusals: LimitedLog;
   /** The connections that are not authenticated yet. */
-  readonly #strangers = new Set<Connection>();
+  readonly #unauthenticated = new Set<Connection>();
   #options: LeafPortOptions;
-  #authorization: Gate;
-  #webSocketAuthorization: Gate;
+  #authorization: Authenticator;
+  #webSocketAuthorization: Authenticator;
   #isClosed = false;
 
-  constructor(options: LeafPortOptions, host: LeafHost, board: LeafBoard, parts: LeafPortParts) {
+  constructor(options: LeafPortOptions, host: LeafHost, board: LeafRegistry, parts: LeafPortDependencies) {
     this.#options = options;
     this.#host = host;
     this.#board = board;
@@ -111,17 +111,17 @@ export class LeafPort implements LeafDoor {
     this.#isClosed = true;
     this.#refusals.close();
     this.stop();
-    for (const connection of this.#strangers) void connection.close();
+    for (const connection of this.#unauthenticated) void connection.close();
   }
 
   admission(leaf: AcceptedLeaf, request: LeafConnect): Awaitable<Admission | undefined> {
     const { nonce, connection } = leaf;
     const explain = (reason: string) => leaf.refusalReason = reason;
     if (this.#options.usesClientCredentials === true) explain(CLIENT_CREDENTIALS_NEEDED);
-    const gate = connection.isWebSocket === true ? this.#webSocketAuthorization : this.#authorization;
+    const authenticator = connection.isWebSocket === true ? this.#webSocketAuthorization : this.#authorization;
     const { tls = {} } = this.#options;
     // Where a certificate is all that the leaf port asks for, the WebSocket port must not be a way around it.
-    if (connection.isWebSocket === true && !gate.configured && demandsCertificates(tls)) {
+    if (connection.isWebSocket === true && !authenticator.configured && demandsCertificates(tls)) {
       const { pinnedCerts = [] } = tls;
       if (connection.tls?.peer === undefined || tlsFault(connection.tls, { pinnedCerts }) !== undefined) {
         explain(CERTIFICATE_NEEDED);
@@ -130,7 +130,7 @@ export class LeafPort implements LeafDoor {
     }
     // Older leaf nodes send the token in `nats://token@host` only as a user name.
     const token = request.token || (request.password === "" ? request.user : "");
-    return gate.check({
+    return authenticator.check({
       ...{ request: { ...request, token }, nonce, explain },
       ...{ certificate: connection.tls?.peer, address: connection.remote.host },
     });
@@ -182,11 +182,11 @@ export class LeafPort implements LeafDoor {
 
   async #welcome(raw: Connection): Promise<void> {
     const name = hostPort(raw.remote.host, raw.remote.port);
-    if (this.#strangers.size >= MAX_STRANGERS) {
+    if (this.#unauthenticated.size >= MAX_UNAUTHENTICATED) {
       this.#refusals.error(() => `${name} - too many connections that are no leaf nodes yet`);
       return void raw.close();
     }
-    this.#strangers.add(raw);
+    this.#unauthenticated.add(raw);
     try {
       const nonce = newNonce(this.#host.random);
       const { connection, informed } = await this.#secured(raw, nonce);
@@ -194,14 +194,14 @@ export class LeafPort implements LeafDoor {
       const leaf = new AcceptedLeaf(new LeafLink(connection), this.#host, this.#board, this, nonce);
       const served = leaf.run(informed);
       await Promise.race([leaf.known, leaf.ended]);
-      this.#strangers.delete(raw);
+      this.#unauthenticated.delete(raw);
       await served;
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       this.#refusals.error(() => `${name} - ${error.message}`);
       raw.close();
     } finally {
-      this.#strangers.delete(raw);
+      this.#unauthenticated.delete(raw);
     }
   }
 

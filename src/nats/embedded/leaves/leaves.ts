@@ -7,21 +7,21 @@ import type { LeafNodeOptions, LeafRemoteOptions } from "../embedded_nats_option
 import { watchWrites } from "../peers/mod.ts";
 import { ACCOUNT_EXPIRED } from "../security/mod.ts";
 import { AcceptedLeaf } from "./accepted_leaf.ts";
-import type { Leaf, LeafBoard } from "./leaf.ts";
+import type { Leaf, LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import type { OwnLeafInfo } from "./leaf_info.ts";
-import { LeafPort, type LeafPortParts } from "./leaf_port.ts";
+import { LeafPort, type LeafPortDependencies } from "./leaf_port.ts";
 import type { LeafTable } from "./leaf_table.ts";
 import { parseLeafUrl } from "./leaf_urls.ts";
 import { RemoteHub } from "./remote_hub.ts";
 
 const REPORTS = { first: 3_600, again: 3_600 };
 
-export interface LeavesParts {
+export interface LeavesDependencies {
   readonly jetstream: boolean;
   readonly domain: string;
   readonly localAddresses: readonly string[];
-  readonly authorizationOf: LeafPortParts["authorizationOf"];
+  readonly authorizationOf: LeafPortDependencies["authorizationOf"];
 }
 
 /** Throws RangeError for a remote with an invalid URL. */
@@ -29,11 +29,11 @@ export function checkLeafNodes({ remotes = [] }: LeafNodeOptions): void {
   for (const { urls } of remotes) for (const url of urls) parseLeafUrl(url);
 }
 
-export class Leaves implements LeafTable, LeafBoard {
+export class Leaves implements LeafTable, LeafRegistry {
   readonly past = { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 };
   #options: LeafNodeOptions;
   readonly #host: LeafHost;
-  readonly #parts: LeavesParts;
+  readonly #parts: LeavesDependencies;
   readonly #port: LeafPort | undefined;
   /** The connections that have joined an account. */
   readonly #leaves = new Set<Leaf>();
@@ -44,7 +44,7 @@ export class Leaves implements LeafTable, LeafBoard {
   #isClosed = false;
 
   /** `listener` is required if the options have a port. */
-  constructor(options: LeafNodeOptions, host: LeafHost, parts: LeavesParts, listener: Listener | undefined) {
+  constructor(options: LeafNodeOptions, host: LeafHost, parts: LeavesDependencies, listener: Listener | undefined) {
     this.#options = options;
     this.#host = host;
     this.#parts = parts;

@@ -6,7 +6,7 @@ import type { LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { DEFAULT_COMPRESSION } from "./compression.ts";
 import { DialedLeaf } from "./dialed_leaf.ts";
 import { type GreetedHub, HubHandshake } from "./hub_handshake.ts";
-import type { LeafBoard } from "./leaf.ts";
+import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { type HubInfo, leafConnectLine, type OwnLeafInfo } from "./leaf_info.ts";
 import { type LeafUrl, nameOf, parseLeafAddress, parseLeafUrl } from "./leaf_urls.ts";
@@ -20,7 +20,7 @@ const LONG_DELAY: Millis = 30_000;
 const MAX_HEARD_OF = 64;
 
 /** The settings that all remotes share. */
-export interface DialingParts {
+export interface DialingDependencies {
   readonly reconnectDelay?: Millis | undefined;
   readonly reportFailures: { readonly first: number; readonly again: number };
   own(): OwnLeafInfo;
@@ -29,8 +29,8 @@ export interface DialingParts {
 export class RemoteHub {
   readonly options: LeafRemoteOptions;
   readonly #host: LeafHost;
-  readonly #board: LeafBoard;
-  readonly #parts: DialingParts;
+  readonly #board: LeafRegistry;
+  readonly #parts: DialingDependencies;
   readonly #urls: readonly LeafUrl[];
   /** The addresses that the hub advertises for its cluster. */
   #heardOf: readonly LeafUrl[] = [];
@@ -46,7 +46,7 @@ export class RemoteHub {
   #isStopped = false;
 
   /** Throws RangeError for an invalid URL. */
-  constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafBoard, parts: DialingParts) {
+  constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafRegistry, parts: DialingDependencies) {
     this.options = options;
     this.#host = host;
     this.#board = board;

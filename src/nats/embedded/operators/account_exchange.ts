@@ -10,7 +10,7 @@ const SYNC_INTERVAL: Millis = 60_000;
 const FETCH_TIMEOUT: Millis = 1_900;
 
 /** The system account, as the exchange uses it. */
-export interface ExchangeBoard {
+export interface SystemBus {
   /** Subscribes to a subject, and sends what `answer` returns, one message or several, as the reply. */
   serve(subject: string, answer: (text: string, subject: string) => Awaitable<string | readonly string[]>): void;
   /** Wraps JSON in the envelope of system replies. */
@@ -22,10 +22,10 @@ export interface ExchangeBoard {
   askAll(subject: string, text: string, wait: Millis, heard: (text: string) => boolean): Promise<void>;
 }
 
-export interface ExchangeParts {
+export interface ExchangeDependencies {
   readonly clock: Clock;
   readonly accounts: ClaimedAccounts;
-  readonly board: ExchangeBoard;
+  readonly board: SystemBus;
   /** Public keys of the operators, who may remove accounts. */
   readonly operators: readonly string[];
   readonly systemAccount: string;
@@ -33,12 +33,12 @@ export interface ExchangeParts {
 
 /** Accepts account updates from any user of the system account. */
 export class AccountExchange {
-  readonly #parts: ExchangeParts;
+  readonly #parts: ExchangeDependencies;
   readonly #store: AccountStore | undefined;
   #next: Cancel | undefined;
 
   /** Without a `store`, an update applies only to accounts that are loaded. */
-  constructor(parts: ExchangeParts, store: AccountStore | undefined) {
+  constructor(parts: ExchangeDependencies, store: AccountStore | undefined) {
     this.#parts = parts;
     this.#store = store;
     const { board } = parts;

@@ -27,7 +27,7 @@ export class ClaimedAccounts {
   readonly #known = new Map<string, AccountClaims>();
   /** The options in effect. */
   readonly #options = new Map<string, AccountOptions>();
-  readonly #underway = new Map<string, Promise<AccountClaims | undefined>>();
+  readonly #inFlight = new Map<string, Promise<AccountClaims | undefined>>();
   readonly #expiries = new Map<string, Cancel>();
   #verifier: Verifier | undefined;
 
@@ -126,9 +126,9 @@ export class ClaimedAccounts {
 
   /** Fetches an account from the resolver. Concurrent calls share one request. */
   #fetch(key: string): Promise<AccountClaims | undefined> {
-    const underway = this.#underway.get(key) ?? this.#fetchAlone(key).finally(() => this.#underway.delete(key));
-    this.#underway.set(key, underway);
-    return underway;
+    const inFlight = this.#inFlight.get(key) ?? this.#fetchAlone(key).finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, inFlight);
+    return inFlight;
   }
 
   async #fetchAlone(key: string): Promise<AccountClaims | undefined> {

@@ -4,7 +4,7 @@ import { BadJwt, type Jwt, parseJwt } from "../../../protocol/nats_jwt.ts";
 import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { Account } from "../delivery/mod.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
-import type { Admission, Applicant, ConnectionType, Gate } from "../security/mod.ts";
+import type { Admission, Authenticator, ConnectionType, LoginAttempt } from "../security/mod.ts";
 import { Permissions, withoutReserved } from "../security/mod.ts";
 import { type AccountClaims, isCurrent, isRevoked, limitOf } from "./account_claims.ts";
 import type { ClaimedAccounts } from "./claimed_accounts.ts";
@@ -25,11 +25,11 @@ export interface JwtAuthorizationDependencies {
   readonly reserved: string | undefined;
 }
 
-export class JwtAuthorization implements Gate {
+export class JwtAuthorization implements Authenticator {
   readonly configured = true;
   readonly required = true;
   readonly challenges = true;
-  readonly inhabited = [];
+  readonly accountsWithUsers = [];
   readonly #dependencies: JwtAuthorizationDependencies;
 
   constructor(dependencies: JwtAuthorizationDependencies) {
@@ -54,18 +54,18 @@ export class JwtAuthorization implements Gate {
     return true;
   }
 
-  async check(applicant: Applicant): Promise<Admission | undefined> {
+  async check(attempt: LoginAttempt): Promise<Admission | undefined> {
     let result: Admission | string | undefined;
     try {
-      const jwt = parseJwt(applicant.request.jwt ?? "");
+      const jwt = parseJwt(attempt.request.jwt ?? "");
       const account = await this.#issuingAccount(jwt);
-      result = account && await this.#admit(jwt, account, applicant);
+      result = account && await this.#admit(jwt, account, attempt);
     } catch (cause) {
       if (cause instanceof RangeError) result = cause.message;
       else if (!(cause instanceof BadJwt)) throw cause;
     }
     if (typeof result !== "string") return result;
-    applicant.explain?.(result);
+    attempt.explain?.(result);
     return undefined;
   }
 
@@ -82,7 +82,7 @@ export class JwtAuthorization implements Gate {
   }
 
   /** Applies the claims of an authentic JWT. Returns the reason for a refusal as a string. */
-  async #admit({ claims }: Jwt, account: AccountClaims, applicant: Applicant): Promise<Admission | string> {
+  async #admit({ claims }: Jwt, account: AccountClaims, attempt: LoginAttempt): Promise<Admission | string> {
     const { accounts, clock } = this.#dependencies;
     const invalid = USER_CLAIMS(claims.nats, "nats");
     if (invalid !== undefined) return `the user's JWT is invalid: ${invalid}`;
@@ -94,13 +94,13 @@ export class JwtAuthorization implements Gate {
     const rights = scope ?? own;
     if (!rights.isSet("bearer_token")) {
       const verify = await accounts.verifier();
-      if (!verify(claims.subject, applicant.nonce, applicant.request.signature)) return "the nonce is not signed";
+      if (!verify(claims.subject, attempt.nonce, attempt.request.signature)) return "the nonce is not signed";
     } else if (!account.takesBearers) return "the account does not allow bearer tokens";
     if (isRevoked(account.revoked, claims.subject, claims.issuedAt)) return "the user is revoked";
     if (account.calloutUsers.length > 0 && !account.calloutUsers.includes(claims.subject)) {
       return 'the account requires an auth callout, which this server does not support: remove its "authorization"';
     }
-    const restriction = this.#connectionFault(rights, applicant);
+    const restriction = this.#connectionFault(rights, attempt);
     if (restriction !== undefined) return restriction;
     const allowedTime = secondsLeft(rights, clock.wall());
     if (allowedTime <= 0) return 'the time of day is outside the user\'s "times"';
@@ -122,7 +122,7 @@ export class JwtAuthorization implements Gate {
     };
   }
 
-  #connectionFault(rights: Fields, { address = "" }: Applicant): string | undefined {
+  #connectionFault(rights: Fields, { address = "" }: LoginAttempt): string | undefined {
     const { connectionType } = this.#dependencies;
     if (rights.isSet("proxy_required")) {
       return 'the user has "proxy_required", and this server does not support trusted proxies';

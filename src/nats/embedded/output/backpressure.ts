@@ -7,9 +7,9 @@ import type { Outbox } from "./outbox.ts";
 /** How long a publisher waits for a consumer that reads nothing. */
 const STUCK_TIMEOUT: Millis = 2_000;
 /** Backpressure begins when a consumer's pending bytes exceed the limit divided by this. */
-const BRAKE_SHARE = 64;
+const BACKPRESSURE_DIVISOR = 64;
 /** The lowest threshold for backpressure, unless the limit itself is smaller. */
-const BRAKE_MINIMUM = 262_144;
+const BACKPRESSURE_MINIMUM = 262_144;
 
 export interface Consumer {
   readonly closed: boolean;
@@ -23,7 +23,7 @@ export interface Consumer {
  * consumers do not. `maxPending` is the limit of a client.
  */
 export function slowDown(consumer: Consumer, message: Message, maxPending: number): void {
-  if (consumer.outbox.pending <= brakeAt(maxPending)) return;
+  if (consumer.outbox.pending <= backpressureThreshold(maxPending)) return;
   const origin = message.origin as { congested?: Consumer | undefined } | undefined;
   if (origin === undefined || origin === consumer || !("congested" in origin) || isStuck(consumer)) return;
   const other = origin.congested;
@@ -32,7 +32,7 @@ export function slowDown(consumer: Consumer, message: Message, maxPending: numbe
 
 /** Whether a publisher should wait for this consumer. */
 export function isFarBehind(consumer: Consumer, maxPending: number): boolean {
-  return !consumer.closed && consumer.outbox.pending > brakeAt(maxPending) && !isStuck(consumer);
+  return !consumer.closed && consumer.outbox.pending > backpressureThreshold(maxPending) && !isStuck(consumer);
 }
 
 /** Resolves when the consumer has caught up, has closed, or has turned out to be stuck. */
@@ -46,7 +46,7 @@ export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: num
     };
     // If this process was paused, the writes that completed meanwhile must be seen first.
     const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, () => clock.soon(judge));
-    void consumer.outbox.drained(brakeAt(maxPending)).then(() => {
+    void consumer.outbox.drained(backpressureThreshold(maxPending)).then(() => {
       cancel();
       resolve();
     });
@@ -70,6 +70,6 @@ function isStuck(consumer: Consumer): boolean {
 }
 
 /** Returns the pending bytes at which backpressure begins. */
-function brakeAt(maxPending: number): number {
-  return Math.max(maxPending / BRAKE_SHARE, Math.min(BRAKE_MINIMUM, maxPending / 2));
+function backpressureThreshold(maxPending: number): number {
+  return Math.max(maxPending / BACKPRESSURE_DIVISOR, Math.min(BACKPRESSURE_MINIMUM, maxPending / 2));
 }

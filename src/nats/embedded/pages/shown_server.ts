@@ -10,7 +10,7 @@ import type { InProcessBus } from "../in_process_bus.ts";
 import type { LeafTable } from "../leaves/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { RouteTable } from "../routes/mod.ts";
-import type { Gate } from "../security/mod.ts";
+import type { Authenticator } from "../security/mod.ts";
 import type { Totals } from "../totals.ts";
 
 export interface ShownServer {
@@ -32,7 +32,10 @@ export interface ShownServer {
   readonly cluster: ClusterView;
   readonly accounts: ReadonlyMap<string, Account>;
   readonly sessions: ReadonlyMap<number, Client>;
-  readonly clients: { readonly closedClients: ClosedClients; readonly entrance: { readonly gate: Gate } };
+  readonly clients: {
+    readonly closedClients: ClosedClients;
+    readonly clientPorts: { readonly authenticator: Authenticator };
+  };
   readonly localBuses: { readonly all: ReadonlySet<InProcessBus> };
   readonly routes: RouteTable;
   readonly leaves: LeafTable;

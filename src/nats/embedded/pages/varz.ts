@@ -23,7 +23,7 @@ function identity(server: ShownServer) {
     options,
     port: server.address.port,
     maxPayload: server.limits.maxPayload,
-    authRequired: server.clients.entrance.gate.configured,
+    authRequired: server.clients.clientPorts.authenticator.configured,
     cluster: server.cluster,
     lameDuck: server.lameDuckMode,
   }, { id: 0, address: "", nonce: undefined }) as Record<string, unknown>;

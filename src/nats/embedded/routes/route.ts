@@ -8,11 +8,11 @@ import type { Account, OwnInterest, ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
-import { GENEROUS, Session } from "../sessions/mod.ts";
+import { PEER_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
 import type { RouteHost } from "./route_host.ts";
 import { type PeerConnect, type PeerInfo, receivedLine, UNKNOWN_ROUTE } from "./route_info.ts";
-import { interestLine, tellEverything } from "./route_interest.ts";
+import { announceAll, interestLine } from "./route_interest.ts";
 import type { RoutePermissions } from "./route_permissions.ts";
 import { RouteStream } from "./route_stream.ts";
 import type { RouteView } from "./route_table.ts";
@@ -23,7 +23,7 @@ const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfi
 const MAX_PENDING = 512 * 1024 * 1024;
 
 /** The limits of a connection until it is registered as a route. */
-const STRANGER_LIMITS = { maxPayload: 1 << 20, maxControlLine: 1 << 20 };
+const UNAUTHENTICATED_LIMITS = { maxPayload: 1 << 20, maxControlLine: 1 << 20 };
 /** The limits of a registered route. Payloads are unlimited, because the peer has applied its own limit. */
 const PEER_LIMITS = { maxPayload: Infinity, maxControlLine: 16 << 20 };
 
@@ -67,7 +67,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   #mustSayWho: boolean;
 
   constructor(connection: Connection, server: RouteHost, mesh: RouteMesh, dialed: RouteUrl | undefined) {
-    const kind = { verbs: routeVerbs, limits: STRANGER_LIMITS, buffers: GENEROUS, pings: PINGS };
+    const kind = { verbs: routeVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: PEER_BUFFERS, pings: PINGS };
     const stream = new RouteStream(connection, server, (received) => this.write(receivedLine(received)));
     super(server.nextConnectionId(), stream, server, kind);
     this.mesh = mesh;
@@ -150,10 +150,10 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     this.answeredAt = this.server.clock.now();
   }
 
-  /** Resumes on another connection; see {@link RouteStream.goOn}. If that is impossible, the route is closed. */
-  goOn(connection: Connection, from: number, ahead?: Uint8Array): void {
-    if (this.stream.canGoOn(from)) {
-      this.stream.goOn(connection, from, ahead);
+  /** Resumes on another connection; see {@link RouteStream.resume}. If that is impossible, the route is closed. */
+  resume(connection: Connection, from: number, ahead?: Uint8Array): void {
+    if (this.stream.canResume(from)) {
+      this.stream.resume(connection, from, ahead);
       this.answered();
       this.server.log.notice(`${this} - Route goes on over another connection`);
     } else {
@@ -172,13 +172,13 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     // The peer gets no confirmations only because this side lags with reading.
     if (!this.stream.isWaiting) return void connection.close();
     try {
-      await connection.write(receivedLine(this.stream.canGoOn(from) ? this.stream.hold() : UNKNOWN_ROUTE));
+      await connection.write(receivedLine(this.stream.canResume(from) ? this.stream.hold() : UNKNOWN_ROUTE));
     } catch {
       // The peer will try again.
       void connection.close();
       return this.stream.release();
     }
-    this.goOn(connection, from);
+    this.resume(connection, from);
   }
 
   /** Called when the peer is authenticated. */
@@ -187,7 +187,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   }
 
   /** Sends all local interest to the peer. */
-  tellInterest(): void {
+  announceInterest(): void {
     const { clock, accounts } = this.server;
     const pause = async () => {
       await this.outbox.drained(1 << 20);
@@ -196,11 +196,11 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     };
     const { permissions } = this.mesh;
     const listener = { permissions, namesLeafClusters: this.peer!.namesLeafClusters };
-    void tellEverything(accounts.values(), listener, (bytes) => this.write(bytes), pause);
+    void announceAll(accounts.values(), listener, (bytes) => this.write(bytes), pause);
   }
 
   /** Sends one change of interest to the peer. */
-  tellChange(account: Account, interest: OwnInterest): void {
+  announceChange(account: Account, interest: OwnInterest): void {
     if (!this.mesh.permissions.mayTell(interest.subject)) return;
     const line = interestLine(account, interest, this.peer!.namesLeafClusters);
     if (line !== "") this.write(latin1Bytes(line));
@@ -230,7 +230,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     this.mesh.closed(this, reason);
   }
 
-  protected override get isStranger(): boolean {
+  protected override get isUnauthenticated(): boolean {
     return this.#mustSayWho;
   }
 

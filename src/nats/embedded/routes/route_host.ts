@@ -4,7 +4,7 @@ import type { ClusterView } from "../cluster_view.ts";
 import type { Network } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { SessionHost } from "../sessions/mod.ts";
-import type { MeasuredAnswers } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../sharing/mod.ts";
 
 export interface RouteHost extends SessionHost {
   readonly serverId: string;
@@ -13,7 +13,7 @@ export interface RouteHost extends SessionHost {
   readonly network: Network;
   readonly random: Random;
   readonly delivery: Delivery;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   /** Whether clients may use headers. */
   readonly headers: boolean;
   readonly accounts: ReadonlyMap<string, Account>;

@@ -37,7 +37,7 @@ export function interestLine(
  * Sends all local interest in batches. `pause` is awaited between them, and returns `false` if the route has closed.
  * Changes are sent concurrently, which is safe because each line is made from the current state.
  */
-export async function tellEverything(
+export async function announceAll(
   accounts: Iterable<Account>,
   { permissions, namesLeafClusters }: InterestListener,
   write: (bytes: Uint8Array) => void,

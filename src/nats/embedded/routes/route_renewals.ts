@@ -17,10 +17,10 @@ const ROUND: Millis = 250;
 /** A peer that has confirmed nothing for this long is probed. */
 const QUIET: Millis = 500;
 /** The timeout of the probe. */
-const PATIENCE: Millis = 500;
+const TIMEOUT: Millis = 500;
 const DIAL_TIMEOUT: Millis = 1_000;
 /** How long the peer may take to identify itself and report its received bytes. */
-const GREETING_TIMEOUT: Millis = 2_000;
+const HANDSHAKE_TIMEOUT: Millis = 2_000;
 
 export interface RenewingMesh {
   list(): readonly Route[];
@@ -35,7 +35,7 @@ export class RouteRenewals {
   readonly #mesh: RenewingMesh;
   readonly #upgradable: boolean;
   /** The routes for which a new connection is being tried. */
-  readonly #underWay = new WeakSet<Route>();
+  readonly #inFlight = new WeakSet<Route>();
   #next: Cancel = () => {};
   #isClosed = false;
 
@@ -63,7 +63,7 @@ export class RouteRenewals {
     if (this.#isClosed) return;
     const now = this.#host.clock.now();
     for (const route of this.#mesh.list()) {
-      if (route.dialed === undefined || !route.stream.isResumable || this.#underWay.has(route)) continue;
+      if (route.dialed === undefined || !route.stream.isResumable || this.#inFlight.has(route)) continue;
       if (this.#isSilent(route)) void this.#renew(route, route.dialed);
       else if (route.askedAt === undefined && now - route.answeredAt >= QUIET) route.ask();
     }
@@ -71,11 +71,11 @@ export class RouteRenewals {
   }
 
   #isSilent({ askedAt }: Route): boolean {
-    return askedAt !== undefined && this.#host.clock.now() - askedAt >= PATIENCE;
+    return askedAt !== undefined && this.#host.clock.now() - askedAt >= TIMEOUT;
   }
 
   async #renew(route: Route, url: RouteUrl): Promise<void> {
-    this.#underWay.add(route);
+    this.#inFlight.add(route);
     try {
       const options = { timeout: DIAL_TIMEOUT, ...(this.#upgradable ? { upgradable: true } : {}) };
       const raw = await dialInsistently(this.#host, { host: route.host, port: route.port }, options);
@@ -85,20 +85,20 @@ export class RouteRenewals {
       // The peer is still unreachable.
       if (!(error instanceof NetworkFailed)) throw error;
     }
-    this.#underWay.delete(route);
+    this.#inFlight.delete(route);
   }
 
   async #move(route: Route, connection: Connection): Promise<void> {
     const { clock } = this.#host;
-    const cancel = clock.wakeAt(clock.now() + GREETING_TIMEOUT, () => void connection.close());
+    const cancel = clock.wakeAt(clock.now() + HANDSHAKE_TIMEOUT, () => void connection.close());
     const lines = new FirstLines(connection);
     try {
       const peer = readPeerInfo(await lines.next("INFO"));
       if (this.#isClosed || route.closed || !this.#isSilent(route)) return void connection.close();
-      if (peer?.serverId !== route.remoteId) return route.goOn(connection, UNKNOWN_ROUTE);
+      if (peer?.serverId !== route.remoteId) return route.resume(connection, UNKNOWN_ROUTE);
       await connection.write(this.#mesh.request(route, route.stream.hold()));
       const received = Number(latin1(await lines.next(RECEIVED)));
-      route.goOn(connection, received, lines.rest);
+      route.resume(connection, received, lines.rest);
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       // The peer is reachable, but keeps the old connection.

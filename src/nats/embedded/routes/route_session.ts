@@ -79,7 +79,7 @@ export class RouteSession extends Route {
         // Without effect here.
         break;
       default:
-        this.misspoke(Failure.UnknownOperation);
+        this.parseFailed(Failure.UnknownOperation);
     }
     return this.isReady;
   }
@@ -102,13 +102,13 @@ export class RouteSession extends Route {
 
   #info(parser: FrameParser): void {
     const info = readPeerInfo(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd));
-    if (info === undefined || info.serverId === "") return this.breakOff("invalid INFO");
+    if (info === undefined || info.serverId === "") return this.closeForViolation("invalid INFO");
     this.mesh.informed(this, info);
   }
 
   #connect(parser: FrameParser): void {
     const connect = readPeerConnect(parser.buffer.subarray(parser.argumentsStart, parser.argumentsEnd));
-    if (connect === undefined) return this.breakOff("invalid CONNECT");
+    if (connect === undefined) return this.closeForViolation("invalid CONNECT");
     if (connect.lang !== "") return this.fail("attempted to connect to route port", "Incorrect Port");
     if (connect.gateway !== "") {
       const text = `Rejecting connection from gateway ${quoted(utf8(connect.gateway))} on the Route port`;
@@ -135,12 +135,12 @@ export class RouteSession extends Route {
     const account = this.#account(parser, first);
     const count = parser.tokenCount - first;
     // A group without its weight is malformed.
-    if (count === 3) return this.breakOff(argumentsFault(parser, "Parse Error"));
+    if (count === 3) return this.closeForViolation(argumentsFault(parser, "Parse Error"));
     const subject = token(parser, first + 1);
     const queue = count === 4 ? token(parser, first + 2) : undefined;
     const weight = queue === undefined ? 1 : Number.parseInt(token(parser, first + 3), 10) || 0;
     if (account !== undefined) {
-      if (!validSubject(subject)) return this.complain("Invalid Subscription");
+      if (!validSubject(subject)) return this.sendError("Invalid Subscription");
       const kind = leafCluster === "" ? "" : this.#kindOf(leafCluster);
       // A peer that does not always name the cluster does not separate its own interest from that of its leaf nodes.
       const apart = this.peer?.namesLeafClusters === true ? { kind, leafCluster } : { kind };
@@ -172,7 +172,7 @@ export class RouteSession extends Route {
     const first = leafCluster === "" ? 0 : 1;
     const message = this.#message;
     if (!message.read(parser, first + 1, parser.verb !== Verb.RouteMessage)) {
-      return this.breakOff(argumentsFault(parser, "Bad or Missing Reply Indicator"));
+      return this.closeForViolation(argumentsFault(parser, "Bad or Missing Reply Indicator"));
     }
     const account = this.#account(parser, first);
     if (account === undefined) return;

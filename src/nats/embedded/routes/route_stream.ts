@@ -129,11 +129,11 @@ export class RouteStream implements Connection {
   }
 
   /** Whether the stream can resume for a peer that has received this many bytes. */
-  canGoOn(from: number): boolean {
+  canResume(from: number): boolean {
     return !this.#isClosed && this.isResumable && from >= this.#sent.start && from <= this.#sent.end;
   }
 
-  /** Suspends reading until {@link release} or {@link goOn}. Returns the number of bytes received. */
+  /** Suspends reading until {@link release} or {@link resume}. Returns the number of bytes received. */
   hold(): number {
     this.#held ??= Promise.withResolvers();
     return this.received;
@@ -148,7 +148,7 @@ export class RouteStream implements Connection {
   }
 
   /** Resumes on another connection, from which `ahead` was already read, for a peer that has received `from` bytes. */
-  goOn(connection: Connection, from: number, ahead = nothing): void {
+  resume(connection: Connection, from: number, ahead = nothing): void {
     const before = this.#connection;
     this.#connection = connection;
     this.#ahead = ahead;

@@ -37,7 +37,7 @@ Deno.test("at most two megabytes are unconfirmed, and a new connection resends t
   const fifth = stream.write(megabyte);
   await settled();
   assert.equal(first.bytes, 4 * MB);
-  stream.goOn(connection(second), 4 * MB);
+  stream.resume(connection(second), 4 * MB);
   stream.confirm(4 * MB);
   await fifth;
   assert.deepEqual([first.bytes, second.bytes], [4 * MB, MB]);

@@ -45,7 +45,7 @@ const CROSSED_DIALS_WINDOW: Millis = 500;
  */
 const ARRIVAL: Millis = 2 * CROSSED_DIALS_WINDOW;
 /** The limit on connections that are not registered as routes. */
-const MAX_STRANGERS = 256;
+const MAX_UNAUTHENTICATED = 256;
 
 /**
  * Opens the route port; {@link Routes.start} begins to dial. Rejects with RoutePortFailed, for example if the port is
@@ -153,7 +153,7 @@ export class Routes implements RouteMesh, RouteTable {
 
   /** Announces a change of local interest to every other server. */
   readonly localInterestChanged: LocalInterestListener = (account, interest) => {
-    for (const session of this.#byServer.values()) session.tellChange(account, interest);
+    for (const session of this.#byServer.values()) session.announceChange(account, interest);
   };
 
   lameDuck(): void {
@@ -303,7 +303,7 @@ export class Routes implements RouteMesh, RouteTable {
     session.greet();
     session.register();
     this.#byServer.set(info.serverId, session);
-    session.tellInterest();
+    session.announceInterest();
     const { remote } = session.connection;
     const news = gossipLine(info, hostPort(remote.host, info.port), this.#ownInfo().cluster);
     for (const other of this.#byServer.values()) if (other !== session) other.write(news);
@@ -352,7 +352,7 @@ export class Routes implements RouteMesh, RouteTable {
       const connection = await this.#listener.accept();
       if (connection === undefined) return;
       if (this.#closing) connection.close();
-      else if (this.#sessions.size - this.#byServer.size >= MAX_STRANGERS) {
+      else if (this.#sessions.size - this.#byServer.size >= MAX_UNAUTHENTICATED) {
         this.#refusals.error(() => `${nameOf(connection.remote)} - too many connections that are no routes yet`);
         connection.close();
       } else void this.#welcome(connection);

@@ -24,7 +24,7 @@ export interface Credentials {
 }
 
 /** A connection's attempt to log in. */
-export interface Applicant {
+export interface LoginAttempt {
   readonly request: Credentials;
   /** The nonce that its INFO carried. */
   readonly nonce: string;
@@ -37,7 +37,7 @@ export interface Applicant {
 }
 
 /** Authenticates the connections of one port. */
-export interface Gate {
+export interface Authenticator {
   /** Whether any credentials are configured, even if `no_auth_user` makes them optional. */
   readonly configured: boolean;
   /** Whether credentials are required: `auth_required` in INFO. */
@@ -45,7 +45,7 @@ export interface Gate {
   /** Whether INFO carries a nonce. */
   readonly challenges: boolean;
   /** The accounts that are known to have users, in the order of the configuration. */
-  readonly inhabited: readonly Account[];
+  readonly accountsWithUsers: readonly Account[];
   /** Whether a user or key of this name may exist. */
   knows(name: string): boolean;
   /** Returns the log text for refused credentials. */
@@ -53,7 +53,7 @@ export interface Gate {
   /** Returns the rights of a connection without credentials, or `undefined` if credentials are required. */
   anonymous(): Admission | undefined;
   /** Checks credentials. Returns `undefined` for a refusal. */
-  check(applicant: Applicant): Awaitable<Admission | undefined>;
+  check(attempt: LoginAttempt): Awaitable<Admission | undefined>;
   /** Whether some user of an account may connect and publish to a subject. */
   someoneMayPublish(subject: string, account: Account): boolean;
 }

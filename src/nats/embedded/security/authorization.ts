@@ -1,6 +1,6 @@
 /** Authenticates the users in the configuration, and determines their account and rights. */
 import type { Account } from "../delivery/mod.ts";
-import type { Admission, Applicant, Credentials, Gate } from "./admission.ts";
+import type { Admission, Authenticator, Credentials, LoginAttempt } from "./admission.ts";
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -12,7 +12,7 @@ import { sameName } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
 import { covers } from "../subjects/mod.ts";
 
-export interface AuthorizationParts {
+export interface AuthorizationDependencies {
   readonly clock: Clock;
   /** Needed only where hashes are configured. */
   readonly passwords: PasswordHasher | undefined;
@@ -24,13 +24,13 @@ export interface AuthorizationParts {
   isOwn(user: string): boolean;
 }
 
-export class Authorization implements Gate {
+export class Authorization implements Authenticator {
   readonly #options: AuthorizationOptions;
-  readonly #parts: AuthorizationParts;
+  readonly #parts: AuthorizationDependencies;
   readonly #users = new Map<string, UserOptions>();
   readonly #nkeys = new Map<string, NkeyUserOptions>();
 
-  constructor(options: AuthorizationOptions, parts: AuthorizationParts) {
+  constructor(options: AuthorizationOptions, parts: AuthorizationDependencies) {
     this.#options = options;
     this.#parts = parts;
     for (const user of options.users ?? []) this.#users.set(user.user, user);
@@ -68,19 +68,19 @@ export class Authorization implements Gate {
   }
 
   /** Returns a promise if a hash or a signature must be computed. */
-  check(applicant: Applicant): Awaitable<Admission | undefined> {
+  check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();
-    const { request } = applicant;
-    if (this.#guest !== undefined && !this.#parts.mapCertificates && isNobody(request)) return this.anonymous();
-    if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(applicant);
-    if (this.#users.size > 0) return this.#checkUser(applicant);
+    const { request } = attempt;
+    if (this.#guest !== undefined && !this.#parts.mapCertificates && hasNoCredentials(request)) return this.anonymous();
+    if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(attempt);
+    if (this.#users.size > 0) return this.#checkUser(attempt);
     const { token, user, password } = this.#options;
     if (token !== undefined) return this.#checkPassword(token, request.token, { user: "" });
     if (user === undefined || request.user !== user) return undefined;
     return this.#checkPassword(password ?? "", request.password, { user });
   }
 
-  get inhabited(): readonly Account[] {
+  get accountsWithUsers(): readonly Account[] {
     const { users = [], nkeys = [] } = this.#options;
     const names = [...users, ...nkeys].filter(({ barred }) => barred !== true).map(({ account }) => account);
     return [...new Set((names.length === 0 ? [undefined] : names).map((name) => this.#parts.account(name)))];
@@ -102,14 +102,14 @@ export class Authorization implements Gate {
     return user?.barred === true ? undefined : user;
   }
 
-  async #checkNkey({ request, nonce }: Applicant): Promise<Admission | undefined> {
+  async #checkNkey({ request, nonce }: LoginAttempt): Promise<Admission | undefined> {
     const user = this.#nkeys.get(request.nkey);
     if (user === undefined || user.barred === true) return undefined;
     return await signed(user.nkey, nonce, request.signature) ? this.#admit(user, user.nkey) : undefined;
   }
 
-  #checkUser(applicant: Applicant): Awaitable<Admission | undefined> {
-    const { request, certificate } = applicant;
+  #checkUser(attempt: LoginAttempt): Awaitable<Admission | undefined> {
+    const { request, certificate } = attempt;
     const user = this.#parts.mapCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
     if (user === undefined || user.barred === true) return undefined;
     return this.#checkPassword(user.password ?? "", request.password, user);
@@ -153,6 +153,6 @@ export function withoutReserved(rules: PermissionRules, reserved: string): Permi
 }
 
 /** Whether no credentials are given. */
-export function isNobody(request: Credentials): boolean {
+export function hasNoCredentials(request: Credentials): boolean {
   return request.user === "" && request.password === "" && request.token === "" && request.nkey === "";
 }

@@ -4,8 +4,8 @@
  * Must not know sessions, sockets or messages.
  */
 export { ACCOUNT_EXPIRED, USER_EXPIRED } from "./admission.ts";
-export type { Admission, Applicant, ConnectionType, Credentials, Gate, OwnLogin } from "./admission.ts";
-export { Authorization, isNobody, withoutReserved } from "./authorization.ts";
+export type { Admission, Authenticator, ConnectionType, Credentials, LoginAttempt, OwnLogin } from "./admission.ts";
+export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
 export { sameName } from "./distinguished_names.ts";
 export { isHash, samePassword } from "./passwords.ts";

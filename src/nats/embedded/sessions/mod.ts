@@ -4,5 +4,5 @@
  * each.
  * Must not know what a line means, or who the peer is.
  */
-export { FRUGAL, GENEROUS } from "./read_buffer.ts";
+export { CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
 export { Session, type SessionHost } from "./session.ts";

@@ -12,9 +12,9 @@ export interface BufferSizes {
 }
 
 /** For client connections, which are many and often idle. */
-export const FRUGAL: BufferSizes = { smallest: SMALL, kept: LARGE };
+export const CLIENT_BUFFERS: BufferSizes = { smallest: SMALL, kept: LARGE };
 /** For connections between servers. */
-export const GENEROUS: BufferSizes = { smallest: LARGE, kept: 16 * LARGE };
+export const PEER_BUFFERS: BufferSizes = { smallest: LARGE, kept: 16 * LARGE };
 
 export class ReadBuffer {
   bytes: Uint8Array;

@@ -86,7 +86,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.ended = new Promise((resolve) => this.#end = resolve);
     this.outbox = new Outbox(connection, slabs, clock, {
       writeFailed: (error) => {
-        this.noteFailure("Write Error", `Error flushing: ${(error as Error).message}`);
+        this.logFailure("Write Error", `Error flushing: ${(error as Error).message}`);
         this.close("Write Error");
       },
     });
@@ -98,7 +98,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   abstract frame(parser: FrameParser): boolean;
 
   /** Whether the peer has yet to authenticate. */
-  protected abstract get isStranger(): boolean;
+  protected abstract get isUnauthenticated(): boolean;
 
   /** Closes a session whose credentials are refused. */
   abstract refuse(): void;
@@ -166,7 +166,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       await this.#read();
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
-      if (error.code === "EPROTO") return this.breakOff(error.message);
+      if (error.code === "EPROTO") return this.closeForViolation(error.message);
       this.close(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
     }
   }
@@ -221,26 +221,26 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   }
 
   /** Sends `-ERR` without closing. */
-  complain(text: string): void {
+  sendError(text: string): void {
     this.write(errorFrame(text));
   }
 
   /** Sends `-ERR` and closes. Monitoring shows `reason`, and the log gets `logged`. */
   fail(text: string, reason: string, logged = readable(text)): void {
     if (this.#closed) return;
-    this.noteFailure(reason, logged);
+    this.logFailure(reason, logged);
     this.outbox.write(errorFrame(text));
     this.close(reason, true);
   }
 
   /** Closes the session for a protocol error. The cause is logged, but not sent. */
-  protected breakOff(fault: string, reason = "Protocol Violation"): void {
+  protected closeForViolation(fault: string, reason = "Protocol Violation"): void {
     if (this.#closed) return;
     this.server.log.error(`${this} - ${fault}`);
     this.close(reason, true);
   }
 
-  protected noteFailure(_reason: string, logged: string): void {
+  protected logFailure(_reason: string, logged: string): void {
     this.server.log.error(`${this} - ${logged}`);
   }
 
@@ -261,18 +261,18 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     this.identified();
     this.left(reason);
     if (flush && this.outbox.pending > 0) this.#part();
-    else this.#hangUp();
+    else this.#disconnect();
   }
 
   #part(): void {
-    const hangUp = () => this.#hangUp();
+    const disconnect = () => this.#disconnect();
     const isLingering = this.parser.failure === Failure.MaxPayload;
-    drain(this.outbox, this.server.clock, isLingering ? () => this.#linger() : hangUp, hangUp);
+    drain(this.outbox, this.server.clock, isLingering ? () => this.#linger() : disconnect, disconnect);
   }
 
   /** Discards the rest of an oversized message. */
   #linger(): void {
-    this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#hangUp());
+    this.server.clock.wakeAt(this.server.clock.now() + LINGER_TIME, () => this.#disconnect());
     const rest = new Uint8Array(64 * 1024);
     const drop = async () => {
       while (await this.connection.read(rest) > 0);
@@ -281,7 +281,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     drop().catch(() => {});
   }
 
-  #hangUp(): void {
+  #disconnect(): void {
     this.outbox.close();
     void Promise.resolve(this.connection.close()).then(this.#end);
     // A message in the read buffer may be in the middle of its delivery.
@@ -330,7 +330,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
    * was full.
    */
   #push({ bytes, filled }: ReadBuffer, from: number, isCutOff = false): number {
-    if (from < filled && this.isStranger && !this.mayPrecedeLogin(bytes[from]! | 32)) {
+    if (from < filled && this.isUnauthenticated && !this.mayPrecedeLogin(bytes[from]! | 32)) {
       this.refuse();
       return filled;
     }
@@ -338,15 +338,15 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     turn.begin(this);
     const used = this.parser.push(bytes, from, filled);
     turn.end(isCutOff);
-    if (this.parser.failure !== Failure.None) this.misspoke(this.parser.failure);
+    if (this.parser.failure !== Failure.None) this.parseFailed(this.parser.failure);
     return used;
   }
 
   /** Handles a parse error. */
-  protected misspoke(failure: Failure): void {
+  protected parseFailed(failure: Failure): void {
     const fault = parseFault(this.parser, failure);
     if (failure === Failure.UnknownOperation) this.fail("Unknown Protocol Operation", "Protocol Violation", fault);
-    else this.breakOff(fault);
+    else this.closeForViolation(fault);
   }
 
   /** Slows this session down to the pace of a lagging consumer, unless that is stuck. */

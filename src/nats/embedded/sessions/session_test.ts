@@ -5,16 +5,16 @@ import { pipeOf, quietConnect, RawNatsClient } from "../../../../tests/support/r
 import { Failure, type FrameParser } from "../../wire/parser.ts";
 import { clientVerbs, Verb } from "../../wire/verbs.ts";
 import type { NatsServer } from "../mod.ts";
-import { FRUGAL, Session } from "./mod.ts";
+import { CLIENT_BUFFERS, Session } from "./mod.ts";
 
 const PINGS = { first: 60_000, longestInterval: 60_000, roundTripAge: 0 };
 
 /** A minimal kind of session, which handles only PING. */
 class PingedSession extends Session {
-  protected readonly isStranger = false;
+  protected readonly isUnauthenticated = false;
 
   constructor(id: number, connection: Session["connection"], server: NatsServer) {
-    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: FRUGAL, pings: PINGS });
+    super(id, connection, server, { verbs: clientVerbs, limits: server.limits, buffers: CLIENT_BUFFERS, pings: PINGS });
   }
 
   run(): Promise<void> {
@@ -23,7 +23,7 @@ class PingedSession extends Session {
 
   override frame(parser: FrameParser): boolean {
     if (parser.verb === Verb.Ping) this.write(new TextEncoder().encode("PONG\r\n"));
-    else this.misspoke(Failure.UnknownOperation);
+    else this.parseFailed(Failure.UnknownOperation);
     return this.isReady;
   }
 

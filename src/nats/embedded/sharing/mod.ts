@@ -4,5 +4,5 @@
  * Knows subjects, subscriptions and requesters.
  * Must not know sessions, sockets or permissions.
  */
-export { MeasuredAnswers } from "./measured_answers.ts";
+export { RemoteLatency } from "./remote_latency.ts";
 export { Sharing, type SharingHost } from "./sharing.ts";

@@ -7,8 +7,8 @@ import type { Account, Delivery } from "../delivery/mod.ts";
 import type { Message } from "../message.ts";
 import { readdressed } from "../readdressed.ts";
 import type { NatsSubscription, Target } from "../subjects/mod.ts";
-import { AnswerWay } from "./answer_way.ts";
-import type { MeasuredAnswers } from "./measured_answers.ts";
+import { ReplyRouter } from "./reply_router.ts";
+import type { RemoteLatency } from "./remote_latency.ts";
 import { addRequestInfo, requestInfoIn } from "./request_info.ts";
 import { SharingSubscription } from "./sharing_subscription.ts";
 
@@ -17,7 +17,7 @@ export interface ServiceHost {
   uniqueId(): string;
   readonly clock: Clock;
   readonly random: Random;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   /** Describes a publisher: its account, and with `isShared` its details. Returns `undefined` for an unknown origin. */
   requesterOf(origin: object, isShared: boolean): object | undefined;
 }
@@ -31,7 +31,7 @@ export class ServiceImport implements Target {
   readonly #isShared: boolean;
   readonly #exporter: Account;
   readonly #outwards: (subject: string) => string;
-  readonly #answers: AnswerWay;
+  readonly #answers: ReplyRouter;
   readonly #subscription: NatsSubscription;
   /** Set during a delivery, to break cycles of imports. */
   #busy = false;
@@ -48,7 +48,7 @@ export class ServiceImport implements Target {
     this.#isShared = one.share === true;
     this.#exporter = exporter;
     this.#outwards = outwards;
-    this.#answers = new AnswerWay(host, exporter, importer, relied);
+    this.#answers = new ReplyRouter(host, exporter, importer, relied);
     this.#subscription = new SharingSubscription(this, here, undefined, "");
     importer.addService(this.#subscription);
   }

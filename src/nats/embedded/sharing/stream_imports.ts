@@ -12,7 +12,7 @@ interface Stream extends ImportNames {
 }
 
 /** The shadow of an interest in the exporting account. It shares a queue group with that account's own members. */
-class Double extends SharingSubscription {
+class ShadowSubscription extends SharingSubscription {
   readonly exporter: Account;
 
   constructor(target: Target, subject: string, { queue }: Interest, exporter: Account) {
@@ -40,7 +40,7 @@ class Importer implements Target {
 export class StreamImports implements InterestListener {
   readonly #importer: Account;
   readonly #streams: readonly Stream[];
-  readonly #doubles = new Map<Interest, readonly Double[]>();
+  readonly #shadows = new Map<Interest, readonly ShadowSubscription[]>();
 
   constructor(importer: Account, imports: readonly AccountImport[], account: (name: string) => Account) {
     this.#importer = importer;
@@ -52,27 +52,27 @@ export class StreamImports implements InterestListener {
     const give = interest instanceof NatsSubscription
       ? (message: Message) => interest.target.deliver(interest, message)
       : (message: Message) => this.#send(interest as RemoteInterest<ServerLink>, message);
-    const doubles: Double[] = [];
+    const shadows: ShadowSubscription[] = [];
     for (const stream of this.#streams) {
       const subject = wantedThere(stream, interest.subject);
       if (subject !== undefined) {
-        doubles.push(new Double(new Importer(give, stream), subject, interest, stream.exporter));
+        shadows.push(new ShadowSubscription(new Importer(give, stream), subject, interest, stream.exporter));
       }
     }
-    if (doubles.length === 0) return;
-    this.#doubles.set(interest, doubles);
-    for (const double of doubles) double.exporter.add(double);
+    if (shadows.length === 0) return;
+    this.#shadows.set(interest, shadows);
+    for (const shadow of shadows) shadow.exporter.add(shadow);
   }
 
   removed(interest: Interest): void {
-    const doubles = this.#doubles.get(interest);
-    if (doubles === undefined) return;
-    this.#doubles.delete(interest);
-    for (const double of doubles) double.exporter.remove(double);
+    const shadows = this.#shadows.get(interest);
+    if (shadows === undefined) return;
+    this.#shadows.delete(interest);
+    for (const shadow of shadows) shadow.exporter.remove(shadow);
   }
 
   close(): void {
-    for (const interest of [...this.#doubles.keys()]) this.removed(interest);
+    for (const interest of [...this.#shadows.keys()]) this.removed(interest);
   }
 
   /** Sends a message to another server once. Of several matching interests, only the first sends it. */

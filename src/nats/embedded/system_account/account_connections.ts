@@ -11,7 +11,7 @@ const DELAY: Millis = 50;
 /** Counts are repeated every 30 seconds. A server that is silent for this long is considered gone. */
 const SILENCE: Millis = 90_000;
 
-export interface ConnectionsBoard {
+export interface ConnectionCountsHost {
   readonly clock: Clock;
   readonly serverId: string;
   readonly accounts: ReadonlyMap<string, Account>;
@@ -21,22 +21,22 @@ export interface ConnectionsBoard {
   ask(account: Account): void;
 }
 
-interface Crowd {
+interface ConnectionCounts {
   readonly connections: number;
   readonly leafNodes: number;
   readonly heard: Millis;
 }
 
 export class AccountConnections {
-  readonly #board: ConnectionsBoard;
+  readonly #board: ConnectionCountsHost;
   /** The accounts with local connections. Their counts have been requested from the other servers. */
   readonly #used = new Set<Account>();
   readonly #changed = new Set<Account>();
   /** By account, then by the server's id. */
-  readonly #elsewhere = new Map<string, Map<string, Crowd>>();
+  readonly #elsewhere = new Map<string, Map<string, ConnectionCounts>>();
   #next: Cancel | undefined;
 
-  constructor(board: ConnectionsBoard) {
+  constructor(board: ConnectionCountsHost) {
     this.#board = board;
   }
 
@@ -51,8 +51,8 @@ export class AccountConnections {
   repeat(): void {
     const now = this.#board.clock.now();
     for (const account of this.#used) this.#board.tell(account);
-    for (const [name, crowds] of this.#elsewhere) {
-      for (const [server, { heard }] of crowds) if (now - heard > SILENCE) crowds.delete(server);
+    for (const [name, counts] of this.#elsewhere) {
+      for (const [server, { heard }] of counts) if (now - heard > SILENCE) counts.delete(server);
       this.#count(name);
     }
   }
@@ -62,18 +62,18 @@ export class AccountConnections {
     const [name, server] = [said.text("acc"), said.fields("server").text("id")];
     // Only loaded accounts matter. The counts of another are requested when it is first used.
     if (server === this.#board.serverId || !this.#board.accounts.has(name)) return;
-    const crowds = this.#elsewhere.get(name) ?? new Map<string, Crowd>();
+    const counts = this.#elsewhere.get(name) ?? new Map<string, ConnectionCounts>();
     const leafNodes = said.number("leafnodes");
     const connections = said.number("conns") + leafNodes;
-    if (connections === 0) crowds.delete(server);
-    else crowds.set(server, { connections, leafNodes, heard: this.#board.clock.now() });
-    this.#elsewhere.set(name, crowds);
+    if (connections === 0) counts.delete(server);
+    else counts.set(server, { connections, leafNodes, heard: this.#board.clock.now() });
+    this.#elsewhere.set(name, counts);
     this.#count(name);
   }
 
   /** Drops the counts of a server that has stopped. */
   left(server: string): void {
-    for (const [name, crowds] of this.#elsewhere) if (crowds.delete(server)) this.#count(name);
+    for (const [name, counts] of this.#elsewhere) if (counts.delete(server)) this.#count(name);
   }
 
   close(): void {
@@ -92,13 +92,13 @@ export class AccountConnections {
   }
 
   #count(name: string): void {
-    const crowds = [...this.#elsewhere.get(name)?.values() ?? []];
-    if (crowds.length === 0) this.#elsewhere.delete(name);
+    const counts = [...this.#elsewhere.get(name)?.values() ?? []];
+    if (counts.length === 0) this.#elsewhere.delete(name);
     const account = this.#board.accounts.get(name);
     if (account === undefined) return;
     account.elsewhere = {
-      connections: crowds.reduce((sum, { connections }) => sum + connections, 0),
-      leafNodes: crowds.reduce((sum, { leafNodes }) => sum + leafNodes, 0),
+      connections: counts.reduce((sum, { connections }) => sum + connections, 0),
+      leafNodes: counts.reduce((sum, { leafNodes }) => sum + leafNodes, 0),
     };
   }
 }

@@ -10,7 +10,7 @@ import type { Client } from "../clients/mod.ts";
 import { type Account, GLOBAL_ACCOUNT } from "../delivery/mod.ts";
 import { type ShownServer, timeText, trafficOf } from "../pages/mod.ts";
 import { AccountConnections } from "./account_connections.ts";
-import type { MeasuredAnswers } from "../sharing/mod.ts";
+import type { RemoteLatency } from "../sharing/mod.ts";
 import type { InProcessBus } from "../in_process_bus.ts";
 import { clientView, serverView } from "./event_texts.ts";
 import { ACCOUNT_PAGES, PAGES, parametersOf, PARTS } from "./page_requests.ts";
@@ -25,7 +25,7 @@ export interface SystemHost extends ShownServer, Pick<ControlledServer, "reloadC
   /** Returns a monitoring page by its path below the base path. */
   readonly pages: (path: string, query: URLSearchParams) => Awaitable<Page | undefined>;
   uniqueId(): string;
-  readonly measures: MeasuredAnswers;
+  readonly measures: RemoteLatency;
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
   readonly metaStepDown?: ((request: string) => string | undefined) | undefined;
 }
@@ -78,7 +78,7 @@ export class SystemAccount {
     const inbox = `$SYS._INBOX.${serverId}.CONNS`;
     const connections = this.#connections = new AccountConnections({
       ...{ clock, serverId, accounts },
-      tell: (account) => this.#tellCrowd(account),
+      tell: (account) => this.#publishConnections(account),
       ask: ({ name }) => this.#ask(`$SYS.REQ.ACCOUNT.${name}.CONNS`, inbox, { acc: name }),
     });
     const heard = (text: string) => {
@@ -93,7 +93,9 @@ export class SystemAccount {
     });
     this.answer("$SYS.REQ.ACCOUNT.*.CONNS", (_, subject) => {
       const account = accounts.get(subject.split(".")[3]!);
-      return account === undefined || account.connections === 0 ? undefined : JSON.stringify(this.#crowd(account));
+      return account === undefined || account.connections === 0
+        ? undefined
+        : JSON.stringify(this.#connectionEvent(account));
     });
     this.serve(server.measures.subject, (text) => {
       server.measures.heard(text);
@@ -108,7 +110,7 @@ export class SystemAccount {
   }
 
   /** Called when a connection joins or leaves an account. */
-  crowdChanged(account: Account): void {
+  connectionsChanged(account: Account): void {
     // The global account has no limits, so its connections are not counted across the cluster.
     if (account.name !== GLOBAL_ACCOUNT) this.#connections.changed(account);
   }
@@ -202,14 +204,14 @@ export class SystemAccount {
   }
 
   /** Different releases of nats-server subscribe to different subjects. */
-  #tellCrowd(account: Account): void {
+  #publishConnections(account: Account): void {
     for (const subject of [`$SYS.ACCOUNT.${account.name}.SERVER.CONNS`, `$SYS.SERVER.ACCOUNT.${account.name}.CONNS`]) {
       const to = latin1Bytes(subject);
-      if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#crowd(account))));
+      if (this.#bus.isHeard(to)) this.#bus.publish(to, encoder.encode(JSON.stringify(this.#connectionEvent(account))));
     }
   }
 
-  #crowd(account: Account) {
+  #connectionEvent(account: Account) {
     const { connections, leafNodes } = account;
     // The in-process buses do not count towards limits.
     const counts = { conns: connections - leafNodes, total_conns: connections };

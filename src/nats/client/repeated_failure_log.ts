@@ -3,7 +3,7 @@
 /** The limit on distinct lines for one failure, because a peer can vary its error text. */
 const MAX_LINES = 100;
 
-export class LastingTrouble {
+export class RepeatedFailureLog {
   readonly #said = new Set<string>();
 
   /** Whether `line` should be logged. */

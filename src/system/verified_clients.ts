@@ -9,7 +9,7 @@ const MOST_CERTIFICATES = 65_536;
 /** A reload may bring other authorities. */
 const MOST_AUTHORITIES = 16;
 
-export class ProvedClients {
+export class VerifiedClients {
   readonly #byAuthorities = new Map<string, Set<string>>();
 
   /** Records that a full handshake has verified the certificate with this fingerprint. */

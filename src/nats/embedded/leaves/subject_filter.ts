@@ -36,7 +36,7 @@ export function deniedInDomain(rules: SubjectRules | undefined, domainPrefix: st
   return domainPrefix === "" ? [] : requests.map((entry) => domainPrefix + entry.slice(JETSTREAM_API.length));
 }
 
-export class Passage {
+export class SubjectFilter {
   readonly #allow: readonly string[];
   readonly #deny: readonly string[];
   /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../tests/support/deadline.ts";
 import type { LogSink } from "./log.ts";
-import { PatientSink } from "./patient_sink.ts";
+import { PatientSink } from "./stall_tolerant_sink.ts";
 
 class World {
   hangs = false;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MemoryNetwork } from "../../../tests/support/memory_network.ts";
 import { runMicrotasks } from "../../../tests/support/microtasks.ts";
-import { openFrom } from "./waiting_room.ts";
+import { openFrom } from "./deferred_listener.ts";
 
 const address = { host: "10.0.0.1", port: 4222 };
 

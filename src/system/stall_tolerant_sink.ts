@@ -5,11 +5,11 @@ import { diskCalls } from "./disk_calls.ts";
 import type { LogSink } from "./log.ts";
 
 /** How long one line may block the process. */
-const PATIENCE: Millis = 100;
+const TIMEOUT: Millis = 100;
 /** How often a stalled disk is checked. */
 const LOOK_INTERVAL: Millis = 100;
 /** How long closing the log may block. */
-const LAST_PATIENCE: Millis = 1000;
+const CLOSE_TIMEOUT: Millis = 1000;
 const LINES_MAX = 10_000;
 
 type Line = Parameters<LogSink["write"]>;
@@ -18,7 +18,7 @@ type Line = Parameters<LogSink["write"]>;
 export function tryDiskOf(descriptor: () => number): Unanswered | undefined {
   const calls = diskCalls();
   const known = calls === undefined ? -1 : descriptor();
-  const call = known < 0 ? undefined : calls!.ask(known, "write", PATIENCE);
+  const call = known < 0 ? undefined : calls!.ask(known, "write", TIMEOUT);
   return call?.isDone(0) === false ? call : undefined;
 }
 
@@ -50,7 +50,7 @@ export class PatientSink implements LogSink {
   }
 
   close(): Awaitable<void> {
-    this.#goOn(LAST_PATIENCE);
+    this.#resume(CLOSE_TIMEOUT);
     return this.#probe === undefined ? this.#inner.close() : undefined;
   }
 
@@ -63,13 +63,13 @@ export class PatientSink implements LogSink {
 
   #lookLater(): void {
     Deno.unrefTimer(setTimeout(() => {
-      this.#goOn(0);
+      this.#resume(0);
       if (this.#probe !== undefined) this.#lookLater();
     }, LOOK_INTERVAL));
   }
 
   /** Writes the queued lines if the disk responds within `limit`. */
-  #goOn(limit: Millis): void {
+  #resume(limit: Millis): void {
     if (this.#probe?.isDone(limit) !== true) return;
     this.#probe = undefined;
     if (this.#isMoved) this.#inner.reopen();

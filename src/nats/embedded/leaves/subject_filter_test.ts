@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Message } from "../message.ts";
-import { ownSubjects, Passage } from "./passage.ts";
+import { ownSubjects, SubjectFilter } from "./subject_filter.ts";
 
 function messageOn(subject: string): Message {
   const buffer = new TextEncoder().encode(subject);
@@ -9,7 +9,7 @@ function messageOn(subject: string): Message {
 
 Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () => {
   const passed = (name: string | undefined) => {
-    const passage = new Passage({ deny: ownSubjects({ name }) });
+    const passage = new SubjectFilter({ deny: ownSubjects({ name }) });
     const subjects = [
       "$JS.API.INFO",
       "$JS.shop.API.INFO",
@@ -28,5 +28,5 @@ Deno.test("the Raft subjects of a cluster do not cross a leaf connection", () =>
   assert.deepEqual(passed("office"), ["$JS.shop.API.INFO", ...always]);
   assert.deepEqual(passed(undefined), ["$JS.shop.API.INFO", "_STAN.raft.c.n.a.d", "_STAN.raft.c.who", ...always]);
   // Admin commands may cross.
-  assert.ok(new Passage({ deny: ownSubjects({ name: "office" }) }).admits(messageOn("_STAN.raft.c.node.remove")));
+  assert.ok(new SubjectFilter({ deny: ownSubjects({ name: "office" }) }).admits(messageOn("_STAN.raft.c.node.remove")));
 });

@@ -16,7 +16,7 @@ const DIAL_TIMEOUT: Millis = 2_000;
 const SILENCE: Millis = 500;
 const FIRST_SIZE = 4 * 1024;
 
-export interface ApproachParts {
+export interface ServerHandshakeDependencies {
   readonly network: Network;
   readonly clock: Clock;
   /** If absent, TLS is used only when the server requires it, with the system's certificate authorities. */
@@ -24,7 +24,7 @@ export interface ApproachParts {
 }
 
 /** A connection whose INFO has arrived. */
-export interface Greeted {
+export interface HandshakeResult {
   readonly connection: Connection;
   /** INFO, and the bytes that arrived with it. */
   readonly received: Uint8Array<ArrayBuffer>;
@@ -33,21 +33,21 @@ export interface Greeted {
 /** The servers that are known to want TLS first. */
 const tlsFirst = new WeakSet<Server>();
 
-export class Approach {
-  readonly #parts: ApproachParts;
+export class ServerHandshake {
+  readonly #parts: ServerHandshakeDependencies;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
   #isGivenUp = false;
   /** The server has sent INFO before TLS, so a failure of the TLS-first attempt is irrelevant. */
   #speaksFirst = false;
 
-  constructor(server: Server, parts: ApproachParts) {
+  constructor(server: Server, parts: ServerHandshakeDependencies) {
     this.#server = server;
     this.#parts = parts;
   }
 
   /** Rejects with NetworkFailed or NatsFailed. */
-  async greeted(): Promise<Greeted> {
+  async greeted(): Promise<HandshakeResult> {
     try {
       const greeted = await this.#greeted();
       this.#connections.delete(greeted.connection);
@@ -65,7 +65,7 @@ export class Approach {
     this.#connections.clear();
   }
 
-  async #greeted(): Promise<Greeted> {
+  async #greeted(): Promise<HandshakeResult> {
     if (tlsFirst.has(this.#server)) {
       // The server's configuration may have changed.
       tlsFirst.delete(this.#server);
@@ -87,7 +87,7 @@ export class Approach {
   }
 
   /** Whether the attempt succeeds or fails before the server counts as silent. */
-  async #isSettled(spoken: Promise<Greeted>): Promise<boolean> {
+  async #isSettled(spoken: Promise<HandshakeResult>): Promise<boolean> {
     const { clock } = this.#parts;
     let cancel: Cancel = () => {};
     const silence = new Promise<boolean>((resolve) => {
@@ -99,17 +99,17 @@ export class Approach {
     return isSettled;
   }
 
-  async #spokenFirst(): Promise<Greeted> {
+  async #spokenFirst(): Promise<HandshakeResult> {
     let isUpgradable = this.#parts.tls !== undefined;
     let connection = await this.#reach(isUpgradable);
-    let greeting = await readGreeting(connection);
+    let greeting = await readInfoLine(connection);
     this.#speaksFirst = true;
     if (greeting.info.tls_required === true && !isUpgradable) {
       // Upgradable streams are slower, so they are used only if the server wants TLS.
       connection.close();
       isUpgradable = true;
       connection = await this.#reach(isUpgradable);
-      greeting = await readGreeting(connection);
+      greeting = await readInfoLine(connection);
     }
     const { info, received, length } = greeting;
     if (!isUpgradable) return { connection, received };
@@ -120,9 +120,9 @@ export class Approach {
     return { connection: await this.#secured(connection), received };
   }
 
-  async #encryptedFirst(): Promise<Greeted> {
+  async #encryptedFirst(): Promise<HandshakeResult> {
     const connection = await this.#secured(await this.#reach(true));
-    return { connection, received: (await readGreeting(connection)).received };
+    return { connection, received: (await readInfoLine(connection)).received };
   }
 
   /** Tries all addresses that the server's name resolves to, beginning with a different one each time. */
@@ -168,7 +168,7 @@ export class Approach {
 }
 
 /** Reads the INFO line. `length` is its length within the received bytes. */
-async function readGreeting(
+async function readInfoLine(
   connection: Connection,
 ): Promise<{ info: ServerInfo; received: Uint8Array<ArrayBuffer>; length: number }> {
   const parser = new MessageParser();

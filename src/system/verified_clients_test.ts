@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { ProvedClients } from "./proved_clients.ts";
+import { VerifiedClients } from "./verified_clients.ts";
 
 Deno.test("a certificate counts as verified only for the authorities of its handshake, and the oldest are evicted", () => {
-  const proved = new ProvedClients();
+  const proved = new VerifiedClients();
   proved.add("A", "first");
   assert.deepEqual([proved.has("A", "first"), proved.has("B", "first"), proved.has("A", "second")], [
     true,

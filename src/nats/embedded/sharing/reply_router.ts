@@ -16,7 +16,7 @@ const THRESHOLD: Millis = 120_000;
 /** The limit on pending requests. The oldest are evicted first. */
 const MAX_WAITING = 1_000_000;
 
-type AnswerRules = Pick<AccountExport, "manyAnswers" | "threshold" | "latency">;
+type ReplyRules = Pick<AccountExport, "manyAnswers" | "threshold" | "latency">;
 
 interface Waiting {
   /** The requester's reply subject. */
@@ -25,11 +25,11 @@ interface Waiting {
   readonly measured: Measured | undefined;
 }
 
-export class AnswerWay implements Target {
+export class ReplyRouter implements Target {
   readonly #host: ServiceHost;
   readonly #asked: Account;
   readonly #asker: Account;
-  readonly #rules: AnswerRules;
+  readonly #rules: ReplyRules;
   readonly #reports: LatencyReports | undefined;
   /** The pending requests by their reply subject in the service's account, in the order of expiry. */
   readonly #waiting = new Map<string, Waiting>();
@@ -37,13 +37,13 @@ export class AnswerWay implements Target {
   #subscription: NatsSubscription | undefined;
   #nextLook: Cancel | undefined;
   /** For replies that have a reply subject themselves. */
-  #back: AnswerWay | undefined;
+  #back: ReplyRouter | undefined;
 
   constructor(
     host: ServiceHost,
     asked: Account,
     asker: Account,
-    rules: AnswerRules = {},
+    rules: ReplyRules = {},
   ) {
     this.#host = host;
     this.#asked = asked;
@@ -94,7 +94,7 @@ export class AnswerWay implements Target {
       return false;
     }
     this.#waiting.delete(subject);
-    this.#back ??= message.hasReply ? new AnswerWay(this.#host, this.#asker, this.#asked) : undefined;
+    this.#back ??= message.hasReply ? new ReplyRouter(this.#host, this.#asker, this.#asked) : undefined;
     const reply = message.hasReply && !message.replyText.startsWith("$JS.ACK.") ? this.#back!.open(message) : undefined;
     const answer = readdressed(message, latin1Bytes(waiting.reply), reply);
     answer.crossed = true;

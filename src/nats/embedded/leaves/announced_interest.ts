@@ -14,7 +14,7 @@ export interface Listening extends Origin {
   write(bytes: Uint8Array): void;
 }
 
-export class ToldInterest implements PlaceWatcher {
+export class AnnouncedInterest implements PlaceWatcher {
   readonly #other: Listening;
   /** The weight of each `subject [queue]`. */
   readonly #told = new Map<string, number>();
@@ -32,7 +32,7 @@ export class ToldInterest implements PlaceWatcher {
    * Sends the whole interest in batches. `pause` is awaited between them, and returns `false` if the connection has
    * closed.
    */
-  async tellEverything(account: Account, mark: string, pause: () => Promise<boolean>): Promise<void> {
+  async announceAll(account: Account, mark: string, pause: () => Promise<boolean>): Promise<void> {
     let lines = `LS+ ${mark}\r\n`;
     let looked = 0;
     for (const { subject, queue, place } of account.tree.places()) {

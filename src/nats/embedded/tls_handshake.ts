@@ -14,12 +14,12 @@ const REFUSAL = errorFrame("Authorization Violation");
 const PEEKED_BYTES = 512;
 
 /** A connection that is ready for its session, and whether INFO has been sent. */
-export interface Greeted {
+export interface HandshakeResult {
   readonly connection: Connection;
   readonly informed: boolean;
 }
 
-export interface GreetingParts {
+export interface HandshakeDependencies {
   readonly network: Network;
   readonly clock: Clock;
   readonly tls: ClientTlsOptions;
@@ -28,7 +28,7 @@ export interface GreetingParts {
 }
 
 /** Sends INFO and performs the TLS handshake. Rejects with NetworkFailed, after which the connection is unusable. */
-export async function greet(raw: Connection, parts: GreetingParts): Promise<Greeted> {
+export async function greet(raw: Connection, parts: HandshakeDependencies): Promise<HandshakeResult> {
   const { tls } = parts;
   const first = tls.handshakeFirst ?? false;
   if (typeof first === "boolean" && tls.allowNonTls !== true) {
@@ -48,7 +48,7 @@ export async function greet(raw: Connection, parts: GreetingParts): Promise<Gree
 /** Performs the TLS handshake and checks the TLS rules. Rejects with NetworkFailed. */
 export async function secure(
   connection: Connection,
-  { network, tls }: Pick<GreetingParts, "network" | "tls">,
+  { network, tls }: Pick<HandshakeDependencies, "network" | "tls">,
   refusal?: Uint8Array,
 ): Promise<Connection> {
   const secured = await network.secureServer(connection, {

@@ -17,7 +17,7 @@ const MAX_WAITING = 10_000;
 /** A request without a reply is dropped after this time. */
 const LONGEST_SERVICE: Millis = 600_000;
 /** A reply and its measurement may take different routes. This is how long the reply waits for the measurement. */
-const PATIENCE: Millis = 1_000;
+const TIMEOUT: Millis = 1_000;
 
 /** The service's server takes the second measurement, and the requester's server the first. */
 const SECOND = 2;
@@ -41,7 +41,7 @@ export interface RemoteMeasure {
   readonly service: number;
 }
 
-export class MeasuredAnswers implements Target {
+export class RemoteLatency implements Target {
   readonly #host: MeasuringHost;
   /** The tracked requests from other servers, by reply subject. */
   readonly #expected = new Map<
@@ -127,7 +127,7 @@ export class MeasuredAnswers implements Target {
       return done(known);
     }
     const { clock } = this.#host;
-    const cancel = clock.wakeAt(clock.now() + PATIENCE, () => end());
+    const cancel = clock.wakeAt(clock.now() + TIMEOUT, () => end());
     const end = (measure?: RemoteMeasure) => {
       cancel();
       this.#awaited.delete(request);
