@@ -90,8 +90,8 @@ Deno.test("no message is lost, duplicated or reordered between two servers when 
       mesh.pass(1_000);
       const talk = (duration: Millis) => {
         for (const end = mesh.clock.now() + duration; mesh.clock.now() < end;) {
-          if (random.randomState(0.5)) a.tell(b, random.below(random.randomState(0.1) ? 200_000 : 100));
-          if (random.randomState(0.5)) b.tell(a, random.below(100));
+          if (random.chance(0.5)) a.tell(b, random.below(random.chance(0.1) ? 200_000 : 100));
+          if (random.chance(0.5)) b.tell(a, random.below(100));
           mesh.pass(random.below(50));
         }
       };
