@@ -164,8 +164,8 @@ const troubles: Record<string, (pair: Pair, acquaintance: Acquaintance) => Promi
 
 for (const acquaintance of ["listed", "learned by name", "learned by address"] as const) {
   for (const [admitted, admission] of Object.entries(admissions)) {
-    for (const [failures, run] of Object.entries(troubles)) {
-      Deno.test(`a server ${acquaintance} that admits ${admitted} ${failures}`, async () => {
+    for (const [failure, run] of Object.entries(troubles)) {
+      Deno.test(`a server ${acquaintance} that admits ${admitted} ${failure}`, async () => {
         const pair = new Pair(admission, acquaintance);
         try {
           await run(pair, acquaintance);
