@@ -21,15 +21,16 @@ export class DeliveryHistory {
   readonly #floors: { readonly floor: Sequence; readonly count: number }[] = [];
   /** The last first delivery of the current term. */
   #lastFirst: Sequence = 0;
+  #highestNumber = 0;
 
   constructor(readonly name: string, readonly hasAcks: boolean) {}
 
   record(delivery: Delivery): void {
     const { term, sequence, number, deliveries } = delivery;
     const previous = this.#deliveries.at(-1);
-    // A new leader may not know the last deliveries of the old one, and repeats them.
+    // A new leader may not know the last deliveries of the old one. It repeats them, or learns of them from acks.
     if (previous?.term !== term) this.#lastFirst = 0;
-    else if (number !== previous.number + 1) {
+    else if (number <= previous.number || number > this.#highestNumber + 1) {
       throw new Violation("ordered dispatch", `${this.name}: consumer sequence ${number} follows ${previous.number}`);
     }
     if (deliveries === 1 && sequence <= this.#lastFirst) {
@@ -39,6 +40,7 @@ export class DeliveryHistory {
       throw new Violation("one holder at a time", `${this.name}: ${sequence} was sent after its ack was confirmed`);
     }
     if (deliveries === 1) this.#lastFirst = sequence;
+    this.#highestNumber = Math.max(this.#highestNumber, number);
     this.#sent.add(sequence);
     this.#deliveries.push(delivery);
   }

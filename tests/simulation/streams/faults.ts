@@ -53,11 +53,14 @@ export async function injectFault(site: Site): Promise<void> {
   note("FAULT: healed");
 }
 
-/** Disconnects the edge from the hub, briefly or for longer than the heartbeat timeout of a mirror. */
+/** Disconnects the edge from the hub, briefly or for longer than the heartbeat timeout of a mirror, or drops messages. */
 export async function cutLink({ environment: { random, net, note, sleep } }: Site): Promise<void> {
-  note("FAULT: the link between the sites is down");
-  net.isCut = (from, to) => siteOf(from) !== siteOf(to);
+  const isLossy = random.chance(0.5);
+  note(`FAULT: the link between the sites is ${isLossy ? "lossy" : "down"}`);
+  const losses = random.fork();
+  if (isLossy) net.loses = (from, to) => siteOf(from) !== siteOf(to) && losses.chance(0.15);
+  else net.isCut = (from, to) => siteOf(from) !== siteOf(to);
   await sleep(random.chance(0.15) ? 16_000 : random.between(10, 2_000));
-  net.isCut = () => false;
+  net.isCut = net.loses = () => false;
   note("FAULT: healed");
 }
