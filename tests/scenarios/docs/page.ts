@@ -1,4 +1,4 @@
-/** A page of the documentation as its readers use it: sections with blocks to type, to save and to compare with. */
+/** Parses a page of the manual into blocks: commands to run, files to save and output to expect. */
 
 const root = new URL("../../../", import.meta.url);
 
@@ -9,9 +9,9 @@ export interface Block {
   readonly section: string;
   readonly language: string;
   readonly text: string;
-  /** Where the paragraph before ends with "`name.ext`:", the block is that file … */
+  /** The block is a file if the preceding paragraph ends with "`name.ext`:". */
   readonly file: string | undefined;
-  /** … and where it names a host behind that, as in "`cluster.conf` on host1:", it is there. {@link EACH}: "on each host:". */
+  /** The host, if the preceding paragraph ends with "on host1:"; {@link EACH} for "on each host:". */
   readonly host: string;
 }
 
@@ -49,7 +49,8 @@ export function blocksOf(path: string, page = readPage(path)): Block[] {
     } else if (open !== undefined) open.lines.push(line.slice(open.indent).trimEnd());
     else if (fence !== null) open = { language: fence[1]!, line: i + 1, indent: line.indexOf("`"), lines: [] };
     else if (/^#+ /.test(line)) section = line.replace(/^#+ /, "");
-    else if (line.trim() !== "") before = line.trim();
+    // The formatter may wrap a paragraph anywhere.
+    else if (line.trim() !== "") before = `${before} ${line.trim()}`;
   }
   return blocks;
 }
@@ -60,12 +61,12 @@ export function commandsOf(text: string): string[] {
     .filter((line) => line !== "");
 }
 
-/** The words of a simple command: quotes hold words together, and nothing else means anything. */
+/** Splits a simple command into words. Only quotes are interpreted. */
 export function wordsOf(command: string): string[] {
   return [...command.matchAll(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g)].map(([word]) => word.replaceAll(/['"]/g, ""));
 }
 
-/** The name by which a heading can be linked to. */
+/** The link anchor of a heading. */
 export function anchorOf(heading: string): string {
   return heading.toLowerCase().replaceAll(/[^\p{L}\p{N}\s_-]/gu, "").replaceAll(" ", "-");
 }

@@ -1,9 +1,9 @@
 /**
- * Somebody who follows a page: saves its files, types its commands and compares what comes with what is printed there. The
- * page's ports become free ones, its hosts this machine, its programs those of this repository.
+ * Follows a page of the manual: saves its files, runs its commands and compares their output with the page's. Ports are
+ * mapped to free ones, hosts to directories on this machine, and programs to those of this repository.
  */
 import assert from "node:assert/strict";
-import { connect } from "@nats-io/transport-node";
+import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
 import { natsServerPath } from "../../support/nats_server.ts";
 import { freePort } from "../../support/ports.ts";
@@ -15,55 +15,63 @@ import { type Block, commandsOf, EACH, wordsOf } from "./page.ts";
 
 const root = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
 
-/** A streaming server is up when it serves, waits as a standby, or is a node that knows what it does next. */
+/** A streaming server has started when it serves, is a standby, or has logged its cluster start report. */
 export const UP = /Streaming Server is ready$|Starting in standby mode$|cluster start report:$/;
 
-/** Requests that end by themselves. */
+/** Flags with which the server exits by itself. */
 const ONE_SHOT = /^--?(v|version|h|help|help_tls|sl|signal|cluster_force_members)(=|$)/;
 
-/** Commands that do not end by themselves. */
+/** Commands that run until they are stopped. */
 const FOLLOWING = /^nats-streaming-server jetstream copy (?!.*--once)/;
 
-/** A page uses another maker's program that this machine does not have. */
+/** A page uses a third-party program that is not installed. */
 export class ProgramMissing extends Error {
   override readonly name = "ProgramMissing";
 }
 
+/** Throws {@link ProgramMissing} unless all of these are installed. */
+export function requirePrograms(...programs: readonly string[]): void {
+  const missing = programs.find((program) => findProgram(program) === undefined);
+  if (missing !== undefined) throw new ProgramMissing(missing);
+}
+
+type Step = (reader: Reader) => Promise<unknown>;
+
 export interface ReaderOptions {
-  /** Given to every streaming server, because the text asks for it. */
-  readonly flags?: readonly string[];
-  /** What has happened, or what the text asks for in words, when a section begins. */
-  readonly begin?: Readonly<Record<string, (reader: Reader) => Promise<unknown>>>;
-  /** The same right before a command that begins like this. */
-  readonly before?: Readonly<Record<string, (reader: Reader) => Promise<unknown>>>;
-  /** The hosts of a page that says what is the same on all of them. */
+  /** Establishes what the page assumes. */
+  readonly setUp?: Step;
+  /** By section: performs what the text describes in words, before the section's first block. */
+  readonly begin?: Readonly<Record<string, Step>>;
+  /** The same, by the prefix of the command that follows. */
+  readonly before?: Readonly<Record<string, Step>>;
+  /** The hosts that "on each host" refers to. */
   readonly hosts?: readonly string[];
-  /** Commands that begin like this are not run. */
-  readonly left?: readonly string[];
-  /** Printed lines with this text do not come here. */
+  /** Prefixes of commands that are not run. */
+  readonly skipped?: readonly string[];
+  /** Quoted lines that contain one of these are not expected in the output. */
   readonly unseen?: readonly string[];
 }
 
-/** What a streaming server was told. */
+/** What a server's flags and configuration file say. */
 interface Settings {
-  /** The folder of its store, from the reader's; empty: in memory. */
+  /** The store directory, relative to the reader's; empty for a memory store. */
   readonly store: string;
-  /** Of its own NATS server; empty where it uses another. */
+  /** The embedded NATS server's port; empty with an external one. */
   readonly port: string;
   readonly monitorPort: string;
-  /** Its file has monitoring pages by HTTPS. */
+  /** The configuration file sets a monitoring address. */
   readonly isMonitored: boolean;
   readonly clustered: boolean;
 }
 
-/** Somebody who connects to the NATS server on port 4222 of a host. */
-interface Visitor extends ClientOptions {
+/** A STAN client of port 4222 on a host. */
+interface StanOptions extends ClientOptions {
   readonly host?: string;
 }
 
 interface Running extends Settings {
   readonly process: ServerProcess;
-  /** What it logs when it is up. */
+  /** The log line that says that it has started. */
   readonly up: RegExp;
 }
 
@@ -73,18 +81,21 @@ export class Reader {
   readonly #ports = new Map<string, number>();
   readonly #hosts = new Set<string>();
   #running: Running[] = [];
-  /** Not waited for yet: the nodes of a cluster need one another. */
+  /** Launched but not awaited yet, because the nodes of a cluster need each other to start. */
   #starting: Running[] = [];
   #section = "";
   #clients = 0;
-  /** What the last commands printed, and how many lines each server had logged before them. */
+  /** The output of the last block's commands, and the number of lines that each server had logged before it. */
   #printed: string[] = [];
   #seen = new Map<ServerProcess, number>();
 
   constructor(world: Scenario, options: ReaderOptions = {}) {
     this.world = world;
     this.#options = options;
-    for (const host of options.hosts ?? []) this.#hosts.add(host);
+    for (const host of options.hosts ?? []) {
+      this.#hosts.add(host);
+      Deno.mkdirSync(this.#folder(host));
+    }
     Deno.mkdirSync(`${world.folder}/bin`);
     this.#provide("nats-streaming-server", serverCommand());
     this.#provide("deno", [Deno.execPath()]);
@@ -104,21 +115,21 @@ export class Reader {
     }
   }
 
-  /** Types commands, one after the other, and waits until the servers that they started are up. */
+  /** Runs commands in order, and waits until the servers that they launched have started. */
   async type(text: string, on = ""): Promise<void> {
     this.#printed = [];
     this.#seen = new Map(this.world.servers.map((process) => [process, process.lines.length]));
     for (const command of commandsOf(text)) {
-      if (this.#options.left?.some((beginning) => command.startsWith(beginning))) continue;
-      for (const [beginning, happen] of Object.entries(this.#options.before ?? {})) {
-        if (command.startsWith(beginning)) await happen(this);
+      if (this.#options.skipped?.some((prefix) => command.startsWith(prefix))) continue;
+      for (const [prefix, step] of Object.entries(this.#options.before ?? {})) {
+        if (command.startsWith(prefix)) await step(this);
       }
-      for (const host of on === EACH ? this.#hosts : [on]) await this.#run(this.#here(command, host), host);
+      for (const host of on === EACH ? this.#hosts : [on]) await this.#run(this.#localize(command, host), host);
     }
     await this.#allAreUp();
   }
 
-  /** What a page's port, 4222 say, is on this machine. */
+  /** Returns the local port that stands for a page's port on a host. */
   port(port: number | string, host = "localhost"): number {
     const name = `${host}:${port}`;
     const known = this.#ports.get(name) ?? freePort();
@@ -126,15 +137,20 @@ export class Reader {
     return known;
   }
 
-  /** A client publishes a message. */
-  async publish(text: string, as: Visitor = {}, channel = "foo"): Promise<void> {
+  /** Connects a NATS client to port 4222 of a host. */
+  connect({ host, ...options }: NodeConnectionOptions & { readonly host?: string } = {}): Promise<NatsConnection> {
+    return connect({ ...options, servers: `localhost:${this.port(4222, host)}` });
+  }
+
+  /** Publishes a message with a STAN client. */
+  async publish(text: string, as: StanOptions = {}, channel = "foo"): Promise<void> {
     const client = await this.#client(as);
     await client.publish(channel, text);
     await client.close();
   }
 
-  /** A client reads these messages from the beginning of a channel. */
-  async read(texts: readonly string[], as: Visitor = {}, channel = "foo"): Promise<void> {
+  /** Asserts that a channel begins with these messages. */
+  async read(texts: readonly string[], as: StanOptions = {}, channel = "foo"): Promise<void> {
     const client = await this.#client(as);
     const subscription = await client.subscribe(channel, { start: "first" });
     const messages = await subscription.takeDistinct(texts.length);
@@ -142,7 +158,7 @@ export class Reader {
     await client.close();
   }
 
-  /** Waits until the server of each store has so many messages. */
+  /** Waits until every server with a file store has `count` messages. */
   async spread(count: number): Promise<void> {
     for (const { store, monitorPort } of this.#running.filter((one) => one.store !== "")) {
       const page = `http://127.0.0.1:${monitorPort}/streaming/serverz`;
@@ -151,8 +167,8 @@ export class Reader {
     }
   }
 
-  /** Asks again while nobody answers: a cluster may be between two leaders. */
-  #client({ host, ...options }: Visitor): Promise<StanClient> {
+  /** Retries, because a cluster may be electing a leader. */
+  #client({ host, ...options }: StanOptions): Promise<StanClient> {
     const connect = () => {
       this.#clients += 1;
       const url = `nats://127.0.0.1:${this.port(4222, host)}`;
@@ -161,7 +177,7 @@ export class Reader {
     return eventually(connect, "a client's connection");
   }
 
-  /** Kills the servers of these stores, and their disks are lost. */
+  /** Kills the servers of these stores and deletes the stores. */
   async lose(...stores: readonly string[]): Promise<void> {
     for (const { process } of this.#take(({ store }) => stores.includes(store))) await process.kill();
     for (const store of stores) Deno.removeSync(`${this.world.folder}/${store}`, { recursive: true });
@@ -173,7 +189,7 @@ export class Reader {
       try {
         process.signal("SIGTERM");
       } catch {
-        // It has just ended by itself.
+        // The process has already exited.
       }
       await process.exit();
     }
@@ -185,12 +201,12 @@ export class Reader {
     return taken;
   }
 
-  /** Saves a file of a page; {@link EACH}: on every host. */
+  /** Saves a page's file on one host, or on all with {@link EACH}. */
   save(file: string, text: string, host = ""): void {
     for (const one of host === EACH ? this.#hosts : [host]) {
       if (one !== "") this.#hosts.add(one);
       Deno.mkdirSync(this.#folder(one), { recursive: true });
-      Deno.writeTextFileSync(`${this.#folder(one)}/${file}`, `${this.#here(text, one)}\n`);
+      Deno.writeTextFileSync(`${this.#folder(one)}/${file}`, `${this.#localize(text, one)}\n`);
     }
   }
 
@@ -210,11 +226,10 @@ export class Reader {
   }
 
   async #run(typed: string, host: string): Promise<void> {
-    const command = withoutTask(typed);
+    const command = typed.replaceAll("$(hostname)", host);
     const words = wordsOf(command);
     const assignments = words.splice(0, words.findIndex((word) => !/^\w+=/.test(word)));
-    const valueIn = (word: string) => word.replace(/^\w+=/, "").replace("$(hostname)", host);
-    const env = Object.fromEntries(assignments.map((word) => [word.split("=")[0]!, valueIn(word)]));
+    const env = Object.fromEntries(assignments.map((word) => [word.split("=")[0]!, word.replace(/^\w+=/, "")]));
     const [program = "", ...args] = words;
     const isCommand = args[0]?.startsWith("-") === false || args.some((word) => ONE_SHOT.test(word));
     const isStreaming = program === "nats-streaming-server" && !isCommand;
@@ -222,17 +237,16 @@ export class Reader {
     if (FOLLOWING.test(command)) return await this.#follow(args);
     await this.#allAreUp();
     if (program === "nats-server") await this.#startNats(args, host);
-    else if (program === "nats") await this.#request(args);
     else await this.#shell(command, program, host);
   }
 
-  /** A command that works until it is ended. */
+  /** Launches a command that runs until it is stopped. */
   async #follow(args: readonly string[]): Promise<void> {
     const process = this.world.launch([...args, "-nats_server", `nats://localhost:${this.port(4222)}`]);
     await process.line(/until this command is ended$/);
   }
 
-  /** A server takes the place of one that has its store or port: the text said to stop that. */
+  /** First stops any server with the same store or port, as the page's text tells the reader to. */
   async #start(args: readonly string[], host: string, how: LaunchOptions): Promise<void> {
     const cwd = this.#folder(host);
     const file = valueOf(args, "-c");
@@ -241,7 +255,7 @@ export class Reader {
     await this.stop((one) => (store !== "" && one.store === store) || (port !== "" && one.port === port));
     const isStreaming = how.command === undefined;
     const monitoring = settings.isMonitored ? [] : ["-m", monitorPort];
-    const own = isStreaming ? ["-p", port || "-1", ...monitoring, ...this.#options.flags ?? []] : [];
+    const own = isStreaming ? ["-p", port || "-1", ...monitoring] : [];
     const process = this.world.launch(["-a", "127.0.0.1", ...own, ...args], { cwd, ...how });
     this.#starting.push({ ...settings, process, up: isStreaming ? UP : /Server is ready$/ });
   }
@@ -253,7 +267,7 @@ export class Reader {
     if (started.some(({ clustered }) => clustered)) await this.#hasLeader();
   }
 
-  /** A NATS server; where there is none, the one that a streaming server of another name brings along. */
+  /** Without nats-server, the embedded server of an unrelated streaming server stands in where it can. */
   async #startNats(args: readonly string[], host: string): Promise<void> {
     if (natsServerPath !== undefined) return await this.#start(args, host, { command: [natsServerPath] });
     if (!args.includes("-c") && !args.includes("-js")) {
@@ -263,43 +277,32 @@ export class Reader {
   }
 
   #settings(args: readonly string[], config: string, host: string): Settings {
-    const folder = valueOf(args, "-dir") || (/\bdir: "?([\w-]+)/.exec(config)?.[1] ?? "");
-    const port = valueOf(args, "-p") || (/^port: (\d+)/m.exec(config)?.[1] ?? String(this.port(4222)));
+    const folder = valueOf(args, "-dir") || valueOf(args, "-sd") || (/(?:\b|_)dir: "?([\w-]+)/.exec(config)?.[1] ?? "");
+    const port = valueOf(args, "-p") ||
+      (/^port: (\d+)/m.exec(config)?.[1] ?? String(this.port(4222, host || undefined)));
     return {
       store: host === "" || folder === "" ? folder : `${host}/${folder}`,
       port: args.includes("-nats_server") || config.includes("nats_server_url") ? "" : port,
       monitorPort: valueOf(args, "-m") || String(this.port(8222, `${host} ${folder}`)),
-      isMonitored: /^https: /m.test(config),
-      clustered: args.includes("-clustered") || /^ +cluster \{/m.test(config),
+      isMonitored: /^https?: /m.test(config),
+      clustered: args.includes("-clustered") || args.includes("-routes") || /^ *cluster \{/m.test(config),
     };
   }
 
-  /** `nats request`, without that program. Asks again while nobody answers: a cluster may be between two leaders. */
-  async #request([verb, subject = "", payload = ""]: readonly string[]): Promise<void> {
-    assert.equal(verb, "request", `this test knows no "nats ${verb}"`);
-    const connection = await connect({ port: this.port(4222) });
-    try {
-      const ask = () => connection.request(subject, payload, { timeout: 10_000 }).catch(() => undefined);
-      const answer = await eventually(ask, `an answer to ${subject}`);
-      this.#printed.push(...answer.string().split("\n"));
-    } finally {
-      await connection.close();
-    }
-  }
-
   async #shell(command: string, program: string, host: string): Promise<void> {
-    if (!["nats-streaming-server", "deno", "node", "while"].includes(program) && findProgram(program) === undefined) {
-      throw new ProgramMissing(program);
-    }
-    // Scripts get the packages of the import map.
-    const text = this.#addressed(command).replace(
-      /^node /,
-      `'${Deno.execPath()}' run --quiet -A --config '${root}deno.json' `,
-    );
+    if (!["nats-streaming-server", "deno", "node", "while"].includes(program)) requirePrograms(program);
+    // Scripts get their packages from the import map. Type checks would take longer than the examples.
+    const text = this.#addressed(command)
+      .replace(/^node /, `'${Deno.execPath()}' run --quiet -A --config '${root}deno.json' `)
+      .replace(/^deno test /, "deno test --no-check ");
     const { code, stdout, stderr } = await new Deno.Command("sh", {
       args: ["-ec", text],
       cwd: this.#folder(host),
-      env: { PATH: `${this.world.folder}/bin:${Deno.env.get("PATH")}` },
+      env: {
+        PATH: `${this.world.folder}/bin:${Deno.env.get("PATH")}`,
+        NATS_URL: `nats://127.0.0.1:${this.port(4222)}`,
+        NO_COLOR: "1",
+      },
       stdin: "null",
     }).output();
     const printed = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
@@ -307,14 +310,15 @@ export class Reader {
     this.#printed.push(...printed.split("\n"));
   }
 
-  /** Commands for running servers ask at port 4222 where they are told nothing else. */
+  /** Points an admin command that would use the default port at the mapped one. */
   #addressed(command: string): string {
     if (/ -(nats_server|c) /.test(command)) return command;
-    const order = /\bnats-streaming-server (channel|sub|pub|read|client|cluster|jetstream|backup|restore) [^|>]*[^|> ]/;
-    return command.replace(order, (typed) => `${typed} -nats_server nats://localhost:${this.port(4222)}`);
+    const adminCommand =
+      /\bnats-streaming-server (channel|sub|pub|read|client|cluster|jetstream|backup|restore|bench) [^|>]*[^|> ]/;
+    return command.replace(adminCommand, (typed) => `${typed} -nats_server nats://localhost:${this.port(4222)}`);
   }
 
-  /** Every line has to come, in the log of a server or from a command; `…` stands for anything. */
+  /** Waits for each line in a server's log or a command's output. `…` matches anything. */
   async #compare(text: string): Promise<void> {
     for (const line of text.split("\n")) {
       if (line === "" || this.#options.unseen?.some((part) => line.includes(part))) continue;
@@ -343,23 +347,16 @@ export class Reader {
     return host === "" ? this.world.folder : `${this.world.folder}/${host}`;
   }
 
-  /** A text of the page with this machine's addresses in it. Pages use the ports 4222, 6222, 8222 and those behind each. */
-  #here(text: string, host: string): string {
+  /** Replaces the page's hosts and ports with local ones. */
+  #localize(text: string, host: string): string {
     return text
       .replaceAll(/\b(host\d):(\d{4})\b/g, (_, name, port) => `127.0.0.1:${this.port(port, name)}`)
       .replaceAll("0.0.0.0", "127.0.0.1")
-      .replaceAll(/(?<![\w.])(?:[468]2[2-9]\d|7422)(?![\w.])/g, (port) => String(this.port(port, host || "localhost")));
+      .replaceAll(
+        /(?<![\w.])(?:[468]2[2-9]\d|7422|8443|3128)(?![\w.])/g,
+        (port) => String(this.port(port, host || "localhost")),
+      );
   }
-}
-
-/** A task that runs the server, as the command that it stands for. */
-function withoutTask(command: string): string {
-  const name = /^(?:npx -y deno@[\d.]+|deno) task (\w+)$/.exec(command)?.[1];
-  if (name === undefined) return command;
-  const { tasks } = JSON.parse(Deno.readTextFileSync(`${root}deno.json`));
-  const run = /^deno run .* cli\.ts (.*)$/.exec(tasks[name]?.command);
-  assert.ok(run !== null, `the task ${name} runs no server`);
-  return `nats-streaming-server ${run[1]}`;
 }
 
 function valueOf(args: readonly string[], flag: string): string {

@@ -1,19 +1,22 @@
-/** What the server can say: every text in its sources, with gaps where values are put in. */
+/** Extracts the string literals of the sources so that quoted log lines can be checked. */
 
 const root = new URL("../../../src/", import.meta.url);
 
-/** Shorter ones would fit any line. */
-const LEAST = 12;
+/** Shorter literals would match any line. */
+const LENGTH_MIN = 12;
 
-/** One pattern a text. */
-export function sourceTexts(): RegExp[] {
+/** Returns the fixed parts of each literal. */
+export function sourceLiterals(): string[][] {
   const texts = sourceFiles(root).flatMap((file) => textsOf(Deno.readTextFileSync(file)));
-  const told = texts.filter((parts) => parts.join("").length >= LEAST);
-  // What joins a text to a value before it, as in "…: text", is no part of it.
-  for (const parts of told) if (parts[0] === "" && parts.length > 1) parts[1] = parts[1]!.replace(/^[\s:,;-]+/, "");
-  return told.map((parts) =>
-    new RegExp(parts.map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&")).join(".*"))
-  );
+  const long = texts.filter((parts) => parts.join("").length >= LENGTH_MIN);
+  // Drop the separator after a leading value, as in "${value}: text".
+  for (const parts of long) if (parts[0] === "" && parts.length > 1) parts[1] = parts[1]!.replace(/^[\s:,;-]+/, "");
+  return long;
+}
+
+/** Matches a literal with any values interpolated. */
+export function patternOf(parts: readonly string[]): RegExp {
+  return new RegExp(parts.map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&")).join(".*"));
 }
 
 function sourceFiles(folder: URL): URL[] {
@@ -24,8 +27,8 @@ function sourceFiles(folder: URL): URL[] {
 }
 
 /**
- * The literals of a source, each as its fixed parts. Those that are added to one another are one. Enough of the language is
- * understood for sources in this project's form.
+ * Returns each literal of a source as its fixed parts; concatenated literals count as one. The scanner handles only the
+ * syntax that this project uses.
  */
 export function textsOf(source: string): string[][] {
   const texts: string[][] = [];
@@ -51,7 +54,7 @@ export function textsOf(source: string): string[][] {
       const { parts, next } = templateAt(source, at + 1);
       const inner = source.slice(at + 1, next - 1);
       literal(parts, next);
-      // What is put in may say something, too.
+      // Interpolated expressions can contain literals too.
       if (inner.includes("${")) {
         texts.splice(-1, 0, ...[...inner.matchAll(/"((?:\\.|[^"\\])*)"/g)].map(([, text]) => [text!]));
       }
