@@ -117,7 +117,7 @@ export interface NatsLeafOptions {
   unused: string[];
 }
 
-/** S2 compression of leaf connections. */
+/** The compression of leaf connections. */
 export interface NatsLeafCompression {
   mode: "off" | "accept" | "s2_auto" | "s2_fast" | "s2_better" | "s2_best";
   /** `s2_auto` compresses once the round-trip time exceeds this; absent: 10 ms. */

@@ -118,7 +118,7 @@ class StreamingLogin {
         const name = JSON.stringify(owner.account);
         this.#system.log.warn(
           `Streaming serves account ${name}, which owns the store, instead of ${JSON.stringify(configured)}; ` +
-            `"previous_account: ${name}" in the streaming block would hand the data over`,
+            `previous_account: ${name} in the streaming block would hand the data over`,
         );
       }
     }

@@ -31,7 +31,7 @@ export async function logInAsOwner(
 export function foreignStoreText(owner: string): string {
   const name = JSON.stringify(owner);
   return `the store belongs to account ${name}, but the configuration puts streaming in another account. Restore ` +
-    `account ${name} and its streaming login, or set "previous_account: ${name}" in the streaming block to hand the ` +
+    `account ${name} and its streaming login, or set previous_account: ${name} in the streaming block to hand the ` +
     "data over";
 }
 

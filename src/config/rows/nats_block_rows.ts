@@ -144,7 +144,7 @@ const jetstreamRows: readonly OptionRow[] = [
     type: "map",
     help: "Streams by name, with the fields of the JetStream API and a map `consumers` of durable consumers by name",
     more: "They are created or updated at start-up and on reload, and never deleted. A change that would remove " +
-      'messages is refused. Durations are quoted strings, e.g. `"24h"`.',
+      'messages is refused. Durations are quoted strings, e.g. `"24h"`. See [JetStream](jetstream.md#declaring-streams).',
   },
   {
     ...JETSTREAM,
