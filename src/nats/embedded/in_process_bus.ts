@@ -3,7 +3,8 @@
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
 import { copyBytes } from "../../protocol/bytes.ts";
-import { type Account, type Delivery, RecentSubject } from "./delivery/mod.ts";
+import { type Account, RecentSubject } from "./delivery/mod.ts";
+import type { BusHost } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { copyOf, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { Message } from "./message.ts";
@@ -15,8 +16,6 @@ import type {
   MessageBus,
   WayToNats,
 } from "../../ports/message_bus.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { LimitedLog } from "../../ports/limited_log.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import {
@@ -27,24 +26,7 @@ import {
   type Target,
   validSubject,
 } from "./subjects/mod.ts";
-import { caughtUp, type Consumer, isFarBehind, type Turn } from "./output/mod.ts";
-
-/** What a bus needs from its server. */
-export interface BusHost {
-  readonly clock: Clock;
-  readonly turn: Turn;
-  readonly delivery: Delivery;
-  /** The account and user of the bus. */
-  readonly own: { readonly account: Account; readonly user: string };
-  /** While true, subscriptions to `$JS.…` receive nothing and announce no interest. */
-  readonly isJetStreamSuspended: boolean;
-  readonly violations: LimitedLog;
-  readonly url: string;
-  readonly way: WayToNats;
-  readonly limits: { readonly maxPayload: number; readonly maxPending: number };
-  uniqueId(): string;
-  busClosed(bus: InProcessBus): void;
-}
+import { caughtUp, type Consumer, isFarBehind } from "./output/mod.ts";
 
 const none: Uint8Array = new Uint8Array(0);
 

@@ -2,10 +2,11 @@
 import type { MessageBus, WayToNats } from "../../ports/message_bus.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { AccountRegistry } from "./account_registry.ts";
+import type { BusHost } from "./bus_host.ts";
 import type { ClientPorts } from "./client_ports.ts";
 import type { Account } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
-import { type BusHost, InProcessBus } from "./in_process_bus.ts";
+import { InProcessBus } from "./in_process_bus.ts";
 import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 

@@ -44,6 +44,40 @@ export class SystemAccount {
   constructor(server: SystemHost, bus: InProcessBus) {
     this.#server = server;
     this.#bus = bus;
+    this.#serveRequests();
+    const { clock, accounts, serverId } = server;
+    const inbox = `$SYS._INBOX.${serverId}.CONNS`;
+    const connections = this.#connections = new AccountConnections({
+      ...{ clock, serverId, accounts },
+      tell: (account) => this.#publishConnections(account),
+      ask: ({ name }) => this.#ask(`$SYS.REQ.ACCOUNT.${name}.CONNS`, inbox, { acc: name }),
+    });
+    const heard = (text: string) => {
+      connections.heard(optionsIn(text) ?? new Fields({}));
+      return [];
+    };
+    this.serve("$SYS.SERVER.ACCOUNT.*.CONNS", heard);
+    this.serve(inbox, heard);
+    this.serve("$SYS.SERVER.*.SHUTDOWN", (_, subject) => {
+      connections.left(subject.split(".")[2]!);
+      return [];
+    });
+    this.answer("$SYS.REQ.ACCOUNT.*.CONNS", (_, subject) => {
+      const account = accounts.get(subject.split(".")[3]!);
+      return account === undefined || account.connections === 0
+        ? undefined
+        : JSON.stringify(this.#connectionEvent(account));
+    });
+    this.serve(server.measures.subject, (text) => {
+      server.measures.heard(text);
+      return [];
+    });
+    this.#tellStatistics();
+  }
+
+  /** Subscribes to the requests for pages and statistics, and to the commands. */
+  #serveRequests(): void {
+    const server = this.#server;
     const { serverId } = server;
     this.answer("$SYS.REQ.SERVER.PING", () => this.#statistics());
     for (const whom of ["PING", serverId]) {
@@ -74,34 +108,6 @@ export class SystemAccount {
         return this.#refused(`Account ${account} does not exist`);
       });
     }
-    const { clock, accounts } = server;
-    const inbox = `$SYS._INBOX.${serverId}.CONNS`;
-    const connections = this.#connections = new AccountConnections({
-      ...{ clock, serverId, accounts },
-      tell: (account) => this.#publishConnections(account),
-      ask: ({ name }) => this.#ask(`$SYS.REQ.ACCOUNT.${name}.CONNS`, inbox, { acc: name }),
-    });
-    const heard = (text: string) => {
-      connections.heard(optionsIn(text) ?? new Fields({}));
-      return [];
-    };
-    this.serve("$SYS.SERVER.ACCOUNT.*.CONNS", heard);
-    this.serve(inbox, heard);
-    this.serve("$SYS.SERVER.*.SHUTDOWN", (_, subject) => {
-      connections.left(subject.split(".")[2]!);
-      return [];
-    });
-    this.answer("$SYS.REQ.ACCOUNT.*.CONNS", (_, subject) => {
-      const account = accounts.get(subject.split(".")[3]!);
-      return account === undefined || account.connections === 0
-        ? undefined
-        : JSON.stringify(this.#connectionEvent(account));
-    });
-    this.serve(server.measures.subject, (text) => {
-      server.measures.heard(text);
-      return [];
-    });
-    this.#tellStatistics();
   }
 
   /** Publishes a message. Strings have one character per byte. */
