@@ -23,14 +23,22 @@ export function entryPointViolations(files: ReadonlyMap<string, string>): string
     const entryPoint = files.get(`${folder}/mod.ts`);
     if (entryPoint === undefined) {
       violations.push(`${folder} has no entry point; add a mod.ts that exports what others may use`);
-    } else if (!/^\/\*\*\n \* .+\n \* .*\b[Kk]nows\b.*\n( \* .+\n)* \* .*\b[Mm]ust not know\b/.test(entryPoint)) {
+    } else if (!statesBoundary(entryPoint)) {
       violations.push(
-        `${folder}/mod.ts does not introduce its folder; say in its first comment what it does, then a line that begins ` +
-          "`Knows` and one that begins `Must not know`",
+        `${folder}/mod.ts does not introduce its folder; say in its first comment what the folder does and what it ` +
+          "does not depend on",
       );
     }
   }
   return violations.sort();
+}
+
+/** Whether the first comment says what the folder must stay independent of. */
+function statesBoundary(text: string): boolean {
+  const comment = text.slice(0, Math.max(0, text.indexOf("*/"))).replaceAll(/\n \*/g, "");
+  return /\b(must not|(does|do) not (depend|know|interpret|use)|depends on (no|neither)|independent of)\b/i.test(
+    comment,
+  );
 }
 
 /** Checks that every file named by a README in `src/` or `tests/` exists. */

@@ -6,6 +6,7 @@ const header = "/**\n * Keeps things.\n * Knows files.\n * Must not know clocks.
 Deno.test("entry points: a folder passes if its mod.ts and its files are described", () => {
   const files = new Map([
     ["src/store/mod.ts", header],
+    ["src/raft/mod.ts", "/**\n * Replicates a log. This folder does not\n * depend on stores.\n */\n"],
     ["src/store/a.ts", "/** One thing. */\n"],
     ["src/store/a_test.ts", "import x;"],
     ["src/ports/clock.ts", "/**\n * Time.\n */"],

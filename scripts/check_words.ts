@@ -18,8 +18,9 @@ const unwanted: readonly [pattern: RegExp, remedy: string][] = [
     "state the fact in place; only what everybody can open may be cited, such as an RFC by its number",
   ],
   [
-    // Matches numbered rules and scenarios. CRC32, X509, UTF8 and P99 have more letters or higher numbers.
-    /\b(TS\d{1,3}|[CDEFILMPQST](1?\d|20))\b|(?<=est\(["'`])\d+\.\d+(?=: )/,
+    // Matches numbered rules and scenarios. CRC32, X509, UTF8 and P99 have more letters or higher numbers, and
+    // S2 is a compression format.
+    /\b(?!S2\b)(TS\d{1,3}|[CDEFILMPQST](1?\d|20))\b|(?<=est\(["'`])\d+\.\d+(?=: )/,
     "state the fact, or name the rule in words as src/raft/core/README.md and tests/simulation/README.md do",
   ],
 ];

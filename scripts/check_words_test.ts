@@ -35,7 +35,7 @@ Deno.test("words: references to private documents and numbered rules are reporte
 
 Deno.test("words: standards, types, percentiles and colours are not taken for rules", () => {
   const text =
-    "CRC32 CRC-32C SHA256 UTF8 UTF-16 X509 IPV4 MP3 ISO8601 BASE32 UINT64 INT32 POLY1305 P50 P99 #F00 0xE7 H2 " +
+    "CRC32 CRC-32C SHA256 UTF8 UTF-16 X509 IPV4 MP3 ISO8601 BASE32 UINT64 INT32 POLY1305 P50 P99 #F00 0xE7 H2 S2 " +
     "RFC 2253, section 2.4; RFC 8446 section 4.1.3; the specification; in this section; version 0.25.6; log.slice(1.5)";
   assert.deepEqual(wordViolations(new Map([["src/a.ts", text]])), []);
 });
