@@ -39,7 +39,7 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
   const similar = state.channelsByFold.get(fold)?.name ?? planned.get(fold);
   if (similar === name) return undefined;
   if (similar !== undefined) return refused(caseConflict(name, similar));
-  const stream = name.startsWith(APART) ? undefined : streamThatGathers(state, name);
+  const stream = name.startsWith(APART) ? undefined : streamCapturing(state, name);
   if (stream !== undefined) return refused(gatheredBy(name, stream));
   const { maxChannels } = state.limits;
   // Streams are made on request alone, and have no such limit.
@@ -47,8 +47,8 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
   return isFull ? refused(Text.tooManyChannels) : undefined;
 }
 
-/** The stream of many subjects that gets what is published to this one. */
-function streamThatGathers({ streams, subjects }: State, subject: string): string | undefined {
+/** Returns the name of the indexed stream that captures the subject. */
+function streamCapturing({ streams, subjects }: State, subject: string): string | undefined {
   return subjects.findCovering(subject, ({ value }) => streams.get(value)!.stream!.index !== undefined)?.value;
 }
 
@@ -89,7 +89,7 @@ export function addChannel(state: State, channel: Channel): void {
   state.channelsByFold.set(foldCase(channel.name), channel);
 }
 
-/** Creates the channel; when it exists already its incarnation is the answer. */
+/** Creates the channel. When it already exists, the outcome has its incarnation. */
 export function createChannel(context: Context, operation: CreateChannel, index: number, now: Millis): Outcome {
   const { state } = context;
   context.planned.clear();
@@ -108,7 +108,7 @@ export function createChannel(context: Context, operation: CreateChannel, index:
   return { kind: "channel created", incarnation: channel.incarnation };
 }
 
-/** What holds for a channel: a stream brings limits of its own, and does not end by itself. */
+/** Returns a channel's limits. A stream has its own, and is never deleted for inactivity. */
 export function channelLimits(state: State, { name, stream }: Pick<Channel, "name" | "stream">): ChannelLimits {
   const limits = limitsOf(name, state.limits);
   return stream === undefined ? limits : streamLimits(limits, stream.config, stream.index !== undefined);
@@ -174,7 +174,7 @@ export function setLimits(context: Context, operation: SetLimits, now: Millis): 
   return DONE;
 }
 
-/** Puts the limits in force that hold for the channel now. */
+/** Applies the channel's current limits. */
 export function limitChannel(context: Context, channel: Channel, now: Millis): void {
   const before = channel.limits.maxInactivity;
   channel.limits = channelLimits(context.state, channel);
@@ -237,7 +237,7 @@ export function idled(context: Context, channel: Channel, now: Millis): void {
   context.emit({ kind: "delete channel", channel: name, incarnation, last });
 }
 
-/** A deletion did not come about: the wait starts again. */
+/** The deletion was not committed: the idle timer starts again. */
 export function keepChannel(context: Context, channel: Channel, now: Millis): void {
   channel.deleting = false;
   startIdling(context, channel, now);

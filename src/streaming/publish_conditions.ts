@@ -30,15 +30,15 @@ export interface Judgement {
   /** Other streams from which messages were copied, by their keys. */
   readonly origins?: readonly string[];
   readonly previous?: readonly Sequence[];
-  /** Of a stream of many subjects: its first message then, or what comes next. */
+  /** In an indexed stream: its first message after this publish, or the next sequence. */
   readonly firstLeft?: Sequence;
-  /** Undoes what was noted meanwhile: the store could not take it. */
+  /** Rolls back the staged changes. */
   undo(): void;
 }
 
 const parts = new MessageParts();
 
-/** Judges a publish whose first message would get the sequence after `last`; remembered until it is applied. */
+/** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
 export function judge(context: Context, publish: Publish, last: Sequence): PackedMessages {
   const channel = context.state.channels.get(publish.channel);
   const stream = channel?.stream;
@@ -81,14 +81,14 @@ function arrivalOf({ sizing }: Stream, bytes: Uint8Array, { rollup, ttl }: Publi
   };
 }
 
-/** What was judged of a publish that is applied now. */
+/** Removes and returns the judgement of a staged publish. */
 export function takeJudgement(context: Context, publish: Publish): Judgement | undefined {
   const judgement = context.judgements.get(publish);
   if (context.judgements.delete(publish)) judgement!.stream.staged--;
   return judgement;
 }
 
-/** Forgets the judgement of a publish that was not stored: it may be given again. */
+/** Rolls back a publish that was not stored. */
 export function unjudge(context: Context, publish: Publish): void {
   takeJudgement(context, publish)?.undo();
 }
@@ -101,10 +101,10 @@ class Judging {
   readonly #kept: number[] = [];
   readonly #unstored: Unstored[] = [];
   readonly #ids: string[] = [];
-  /** Messages of a stream of many subjects that came, and what they pushed out, in order. */
+  /** The messages added to the index, each with those that it removed, in order. */
   readonly #changes: { readonly added: Sequence; readonly removed: readonly Removed[] }[] = [];
   readonly #previous: Sequence[] = [];
-  /** By key: how far the stream had come with each origin before. */
+  /** The positions in the mirror or sources before this publish, by key. */
   readonly #origins = new Map<string, Sequence | undefined>();
   readonly #removalsBefore: number;
   #last: Sequence;
@@ -119,7 +119,7 @@ class Judging {
     stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
   }
 
-  /** `arrival`: set where the stream has many subjects. */
+  /** `arrival` is set in an indexed stream. */
   take(place: number, conditions: PublishConditions, arrival: Arrival | undefined): void {
     const { ids } = this.#stream;
     const { id = "" } = conditions;
@@ -131,18 +131,18 @@ class Judging {
     }
     this.#kept.push(place);
     this.#last++;
-    if (arrival !== undefined) this.#gather(arrival);
+    if (arrival !== undefined) this.#retain(arrival);
     if (id === "") return;
     ids.add({ id, sequence: this.#last, time: this.time });
     this.#ids.push(id);
   }
 
-  /** A message of another stream; one without a subject only holds the place of one that is gone there. */
+  /** Takes a mirrored or sourced message. One without a subject is a placeholder. */
   copy(place: number, { origin, after, sequence }: Copied, arrival: Arrival): void {
     const { origins } = this.#stream;
     const known = origins.get(origin);
-    const holdsPlace = arrival.subject.start === arrival.subject.end;
-    const lack = holdsPlace ? undefined : this.#lackOfRoom(arrival);
+    const isPlaceholder = arrival.subject.start === arrival.subject.end;
+    const lack = isPlaceholder ? undefined : this.#lackOfRoom(arrival);
     const why = known !== undefined && sequence <= known
       ? { duplicateOf: this.#last }
       : known !== undefined && after !== known
@@ -158,7 +158,7 @@ class Judging {
     origins.set(origin, sequence);
     this.#kept.push(place);
     this.#last++;
-    if (!holdsPlace) this.#gather(arrival);
+    if (!isPlaceholder) this.#retain(arrival);
   }
 
   #refusalOf(conditions: PublishConditions, arrival: Arrival | undefined): ApiError | undefined {
@@ -175,7 +175,7 @@ class Judging {
       : lack;
   }
 
-  #gather(arrival: Arrival): void {
+  #retain(arrival: Arrival): void {
     const { index, config } = this.#stream;
     if (config.republish !== undefined) this.#previous.push(index!.subject(arrival.subject)?.last ?? 0);
     const removed: Removed[] = [];
@@ -236,7 +236,7 @@ class Judging {
   }
 }
 
-/** Those messages alone; of the same bytes. */
+/** Returns a view of the messages at `indexes`. */
 function only({ bytes, bounds }: PackedMessages, indexes: readonly number[]): PackedMessages {
   const own = new Int32Array(indexes.length * MARKS);
   indexes.forEach((index, i) => own.set(bounds.subarray(index * MARKS, (index + 1) * MARKS), i * MARKS));

@@ -15,13 +15,13 @@ import { SubjectTable } from "./subject_table.ts";
 
 export interface IndexWatcher {
   added(sequence: Sequence, subject: ByteRun): void;
-  /** The message is about to go. */
+  /** The message is about to be removed. */
   removing(sequence: Sequence, subject: Subject): void;
   /** The index changed in a way that was not reported message by message. */
   restored(): void;
 }
 
-/** Steps from message to message that are taken before as many rows are looked through that take as long. */
+/** A search alternates between this many steps along a subject's chain and this many rows, which cost about the same. */
 const STEPS = 16;
 const ROWS = 512;
 /** From this size on, replacing the index is cheaper than removing every message. */
@@ -34,11 +34,8 @@ export class SubjectIndex implements StreamContents {
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new EndingMessages();
-  /** Not yet where a server alone has to read its store first: then nothing is concluded from what is missing. */
   isComplete = true;
-  /** How many messages there are. */
   size = 0;
-  /** Of subjects, headers and data, with what a store adds to each. */
   bytes = 0;
 
   /**
@@ -47,13 +44,13 @@ export class SubjectIndex implements StreamContents {
    */
   removals: Sequence[] | undefined;
 
-  /** `seed`: any number that those who publish do not know. */
+  /** `seed`: a hash seed that publishers do not know. */
   constructor(seed = 0) {
     this.#seed = seed;
     this.table = new SubjectTable(seed);
   }
 
-  /** The messages and subjects that there are now, to be visited whatever becomes of this. */
+  /** Returns a read-only view of the current messages and subjects, unaffected by later changes. */
   share(): SubjectIndex {
     const shared = new SubjectIndex();
     shared.#rows = this.#rows.share();
@@ -68,14 +65,14 @@ export class SubjectIndex implements StreamContents {
     return { has: (sequence) => rows.find(sequence) };
   }
 
-  /** All that it knows, for {@link restore}. */
+  /** Serializes the index for {@link restore}. */
   *pieces(): Iterable<Uint8Array> {
     yield pieceOf(Float64Array.from([this.size, this.bytes].concat(this.ending.pairs)));
     yield* this.#rows.pieces();
     yield* this.table.pieces();
   }
 
-  /** Takes over what another one knew. Throws PiecesMissing: then nothing has changed. */
+  /** Throws PiecesMissing, and is unchanged then. */
   restore(pieces: PieceReader): void {
     const numbers = pieces.numbers();
     const rows = MessageRows.fromPieces(pieces);
@@ -86,7 +83,7 @@ export class SubjectIndex implements StreamContents {
     for (let i = 2; i < numbers.length; i += 2) this.ending.add(numbers[i]!, numbers[i + 1]!, this);
   }
 
-  /** Takes over what another one knows, which is not used any more. */
+  /** Takes over the data of an index that is not used afterwards. */
   adopt(other: SubjectIndex): void {
     this.#rows = other.#rows;
     this.table = other.table;
@@ -100,7 +97,7 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.first;
   }
 
-  /** There is none behind this one. */
+  /** No message follows this sequence, which may itself be removed. */
   get last(): Sequence {
     return this.#rows.last;
   }
@@ -116,14 +113,13 @@ export class SubjectIndex implements StreamContents {
     return id === 0 ? undefined : new Subject(this, id);
   }
 
-  /** Those of which there are messages. */
   *subjects(pattern = ">"): Iterable<Subject> {
     if (hasWildcard(pattern)) return yield* this.subjectsOf([pattern]);
     const only = this.subject(pattern);
     if (only !== undefined) yield only;
   }
 
-  /** Those that match one of these patterns at least, each once; without any, all. */
+  /** Returns each subject that matches one of the patterns once. Without patterns, all match. */
   *subjectsOf(patterns: readonly string[]): Iterable<Subject> {
     if (patterns.length > 0 && !patterns.some(hasWildcard)) {
       for (const pattern of new Set(patterns)) yield* this.subjects(pattern);
@@ -157,7 +153,7 @@ export class SubjectIndex implements StreamContents {
     return first;
   }
 
-  /** Visits messages from `from` on, in order, until `visitor` answers `false`. */
+  /** Visits messages from `from` on, in order, until `visitor` returns `false`. */
   visit(from: Sequence, visitor: (sequence: Sequence, subject: Subject, size: number) => boolean): void {
     this.#rows.visit(from, (sequence, id, size) => visitor(sequence, new Subject(this, id), size));
   }
@@ -166,7 +162,6 @@ export class SubjectIndex implements StreamContents {
     this.#rows.visit(from, visitor);
   }
 
-  /** `sequence` follows on all that ever were. */
   add(sequence: Sequence, name: string | ByteRun, size: number): Subject {
     const run = runOf(name);
     const id = this.table.take(run);
@@ -175,7 +170,7 @@ export class SubjectIndex implements StreamContents {
     return new Subject(this, id);
   }
 
-  /** As {@link add}, for the subject of that number, while nobody watches. */
+  /** As {@link add}, by subject id and without notifying watchers. */
   addTo(id: number, sequence: Sequence, size: number): void {
     const { table } = this;
     const count = table.count(id);
@@ -200,7 +195,6 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.find(sequence) ? this.#rows.size : 0;
   }
 
-  /** Answers what is gone now; `undefined`: there was no such message. */
   remove(sequence: Sequence): RemovedMessage | undefined {
     const rows = this.#rows;
     const { table } = this;
@@ -237,7 +231,7 @@ export class SubjectIndex implements StreamContents {
     for (const watcher of this.watchers) watcher.restored();
   }
 
-  /** Takes a message back in that was removed. */
+  /** Undoes a removal. */
   putBack(sequence: Sequence, name: string | ByteRun, size: number): void {
     const { table } = this;
     const id = table.take(runOf(name));
@@ -260,7 +254,7 @@ export class SubjectIndex implements StreamContents {
     return this.#rows.find(sequence) ? new Subject(this, this.#rows.subject) : undefined;
   }
 
-  /** The message of the same subject that follows on this one; 0: there is none. */
+  /** Returns the next message of the same subject, or 0. */
   nextTo(sequence: Sequence): Sequence {
     return this.#rows.find(sequence) ? this.#rows.next : 0;
   }

@@ -1,8 +1,7 @@
 /** A standalone JetStream server on a virtual clock and disk, with one client. */
 import assert from "node:assert/strict";
 // Virtual time does not wait for a module that the server loads on demand.
-import "../../src/compose/plugins/file_store.ts";
-import "../../src/compose/plugins/solo_journal.ts";
+import "../../src/server/jetstream/mod.ts";
 import type { RunningServer } from "../../src/compose/serve.ts";
 import { MemoryFiles, randomSurvival } from "./memory_files.ts";
 import type { SeededRandom } from "./seeded_random.ts";

@@ -3,13 +3,13 @@
  * message ids within each stream's duplicate window.
  */
 import { Pauses } from "../../ports/clock.ts";
-import { StoreFailed } from "../../ports/store.ts";
+import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { originKey, readPublishConditions } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { isErased } from "../../protocol/erased_message.ts";
-import { millisFromNanos, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
+import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
-import { conditionsOfCopy, goneAt, sizeOf } from "../../streaming/mod.ts";
+import { type Channel, conditionsOfCopy, goneAt, type Machine, type Replay, sizeOf } from "../../streaming/mod.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import type { StreamParts } from "./streams.ts";
 
@@ -44,7 +44,7 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
   if (messages === undefined) return;
   const channel = machine.state.channels.get(name)!;
   const stream = channel.stream!;
-  const { mirror, sources, duplicate_window: window, allow_msg_ttl: hasTtl = false } = stream.config;
+  const { mirror, duplicate_window: window } = stream.config;
   const { first, last } = messages;
   const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
   const replay = machine.replay(name, first, summary);
@@ -53,9 +53,30 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
   if (replay !== undefined && mirror !== undefined && last > 0) {
     machine.recallOrigin(name, `${originKey(mirror)} ${last}`);
   }
+  const take = messageVisitor(machine, channel, replay, oldest);
+  const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
+  let next = messages.count === 0 ? last + 1 : from;
+  const pauses = new Pauses(clock);
+  while (next <= last) {
+    next = await parts.reader.read(name, next, last, BYTES_AT_ONCE, take);
+    await pauses.pause();
+    // The server stops, or the stream has gone.
+    if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
+  }
+  if (replay === undefined) return;
+  replay.end();
+  outbound.perform(machine.takeEffects());
+  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
+}
+
+/** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
+function messageVisitor(machine: Machine, channel: Channel, replay: Replay | undefined, oldest: Nanos): MessageVisitor {
+  const { name } = channel;
+  const stream = channel.stream!;
+  const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
   const found = new MessageParts();
   const time = new VarintReader();
-  const take = (sequence: Sequence, buffer: Uint8Array, start: Offset, end: Offset) => {
+  return (sequence, buffer, start, end) => {
     found.find(buffer, start, end);
     const { subjectStart, subjectEnd, headersStart, headersEnd } = found;
     // A message without a subject is a placeholder.
@@ -88,17 +109,4 @@ async function recall(parts: StreamParts, name: string): Promise<void> {
     }, at);
     return true;
   };
-  const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
-  let next = messages.count === 0 ? last + 1 : from;
-  const pauses = new Pauses(clock);
-  while (next <= last) {
-    next = await parts.reader.read(name, next, last, BYTES_AT_ONCE, take);
-    await pauses.pause();
-    // The server stops, or the stream has gone.
-    if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
-  }
-  if (replay === undefined) return;
-  replay.end();
-  outbound.perform(machine.takeEffects());
-  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
 }

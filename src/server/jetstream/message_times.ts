@@ -14,11 +14,11 @@ import type { Timers } from "../replica/mod.ts";
 import { readStored } from "./stored_copy.ts";
 import type { StreamParts } from "./streams.ts";
 
-/** How often to look at all streams at least. */
+/** The longest time between two rounds. */
 const LOOK_INTERVAL: Millis = 500;
-/** At most so often. */
+/** The shortest time between two rounds. */
 const ROUND_INTERVAL: Millis = 20;
-/** Messages that one round removes of a stream, and markers that it leaves. */
+/** One round removes this many messages of a stream at most, and leaves this many markers. */
 const AT_ONCE = 20_000;
 const MARKERS_AT_ONCE = 1_000;
 const RAISED_AT_ONCE = 500;
@@ -33,7 +33,7 @@ export class MessageTimes {
     this.#parts = parts;
   }
 
-  /** Looks again and again while this server leads. */
+  /** Runs rounds while this server leads. */
   async watch(): Promise<void> {
     const { machine, timers, clock, outbound, journal } = this.#parts;
     let next = clock.now() + LOOK_INTERVAL;
@@ -130,7 +130,7 @@ export class MessageTimes {
       if (stored === undefined || isEnd(new TextDecoder().decode(stored.headers))) continue;
       const headers = encoder.encode(
         `NATS/1.0\r\n${MARKER}\r\nNats-TTL: ${Math.round(ttl / SECOND)}s\r\nNats-Rollup: sub\r\n` +
-          // Somebody may publish meanwhile.
+          // A client may publish to the subject in the meantime.
           `Nats-Expected-Last-Subject-Sequence: ${last}\r\n\r\n`,
       );
       packer.addPlain(encoder.encode(name), headers, 0, 0, 0, headers.length, headers.length);
@@ -147,7 +147,7 @@ function hasExpiringMessages({ stream }: Channel): boolean {
   return index !== undefined && !config.sealed && (config.allow_msg_ttl === true || index.ending.next < Infinity);
 }
 
-/** Whether it says by itself that its subject has no messages any more: then it goes without leaving a marker. */
+/** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */
 function isEnd(headers: string): boolean {
   return headers.includes(MARKER) || /^KV-Operation: *PURGE\r$/m.test(headers);
 }

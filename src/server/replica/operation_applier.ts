@@ -1,6 +1,6 @@
 /**
- * Applies agreed operations, run by run: channels and messages go into the store first, durably, then into the machine;
- * everything else into the machine first, which says what to store. Waits only where the store does.
+ * Applies committed operations in runs. Channels and messages are made durable in the store first, and then applied to the
+ * machine. Every other operation is applied first, and its effects are flushed before its outcome is returned.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
@@ -28,20 +28,20 @@ export interface ApplierParts {
   readonly recorder: Recorder;
   readonly outbound: Outbound;
   readonly clock: Clock;
-  /** Is told of messages that have an age. */
+  /** Records the arrival of messages that expire by age. */
   readonly arrivals: Arrivals;
-  /** In a cluster: is told which requests took effect. */
+  /** In a cluster: records the requests that took effect. */
   readonly recent: RecentRequests | undefined;
-  /** Is told on which channels messages were stored. */
+  /** Called with the channels that got messages. */
   readonly published: (channels: ReadonlySet<string>) => void;
-  /** Channels of which the store may hold what is none of this cluster's. */
+  /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly doubted: Set<string>;
 }
 
 /** Outcomes by place; missing where there is none yet. */
 type PartialOutcomes = readonly (Outcome | undefined)[];
 
-/** What is to be done in the store of a channel. */
+/** A write to a channel's store. */
 interface Step {
   readonly channel: string;
   readonly act: () => Awaitable<void>;
@@ -62,7 +62,7 @@ export class OperationApplier {
   /** The store was full for an operation of the present apply. */
   #failure: StoreFailed | undefined;
   readonly #failed = new Set<Operation>();
-  /** What became of operations of which some found no room, by place: these are missing, and may be given again. */
+  /** The outcomes of an entry that a full store interrupted. The operations without one are applied when it is retried. */
   #unfinished: { readonly index: number; readonly outcomes: PartialOutcomes } | undefined;
 
   constructor(parts: ApplierParts) {
@@ -96,7 +96,7 @@ export class OperationApplier {
     throw new PartlyStored(outcomes, this.#failure);
   }
 
-  /** Puts the agreed limits in force in the stores of all channels. */
+  /** Passes the committed limits to the stores of all channels. */
   limitAll(): void {
     for (const channel of this.#machine.state.channels.keys()) this.#limit(channel);
   }
@@ -109,7 +109,7 @@ export class OperationApplier {
   /** Applies operations from position `i` on. */
   #applyFrom(operations: readonly Operation[], i: number, index: number, outcomes: Outcome[]): Awaitable<void> {
     while (i < operations.length) {
-      // What comes next may build on what found no room: a subscription on its channel.
+      // Later operations may depend on the failed one, as a subscription does on its channel.
       if (this.#failure !== undefined) return this.#postpone(operations.slice(i), this.#failure, outcomes);
       const start = i;
       const isMessages = isPublishing(operations[i]!);
@@ -134,7 +134,7 @@ export class OperationApplier {
     return this.#flushAndApply(run, index, outcomes);
   }
 
-  /** Hands them to the store, copies only once it is durable what they take the place of. */
+  /** Writes them to the store. A copy is written only after the record of what it replaces is durable. */
   #record(run: readonly Operation[]): Awaitable<void> {
     const ends = new Map<string, End>();
     const steps: Step[] = [];
@@ -153,7 +153,7 @@ export class OperationApplier {
     return isLater(announced) ? announced.then(() => this.#take(steps)) : this.#take(steps);
   }
 
-  /** What takes its time holds up its own channel, not the others. */
+  /** A slow write delays only its own channel. */
   #take(steps: readonly Step[]): Awaitable<void> {
     const waiting = new Map<string, Promise<void>>();
     for (const { channel, act } of steps) {
@@ -178,7 +178,7 @@ export class OperationApplier {
    */
   #create(operation: CreateChannel): Awaitable<void> {
     const { channel } = operation;
-    // Before anything is stored in it: the store does not know what was agreed upon.
+    // The store does not know the committed limits, and needs them before the first append.
     const { channels, limits } = this.#machine.state;
     const limit = () => channels.has(channel) ? undefined : this.#recorder.limit(channel, limitsOf(channel, limits));
     if (this.#machine.state.channels.has(channel) || !this.#doubted.delete(channel)) {
@@ -228,7 +228,7 @@ export class OperationApplier {
   ): void {
     const now = this.#clock.now();
     const channels = new Set<string>();
-    // The last one first: each gives back what it found.
+    // Staged publishes are rolled back in reverse order.
     if (failures.size > 0) this.#unjudge(run.filter((each) => "channel" in each && failures.has(each.channel)));
     for (const operation of run) {
       const failure = "channel" in operation ? failures.get(operation.channel) : undefined;
@@ -259,7 +259,7 @@ export class OperationApplier {
     for (const operation of failed.toReversed()) if (operation.kind === "publish") this.#machine.unjudge(operation);
   }
 
-  /** Everything else: into the machine, which says what to store; durable before the outcome is told. */
+  /** Applies operations other than publishes. Their records are durable before the outcomes are returned. */
   #applyRest(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     const now = this.#clock.now();
     let waiting: Promise<void>[] | undefined;

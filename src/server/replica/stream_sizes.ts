@@ -27,7 +27,9 @@ export function measureStreams(dependencies: Dependencies, names: Iterable<strin
   const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is Channel => {
     const stream = channel?.stream;
     if (!(stream?.contents instanceof ChannelContents)) return false;
-    return !stream.contents.isComplete || (!isClustered && stream.checkpoints.latest === undefined);
+    // Without fsync, a checkpoint can outlive the messages that it describes.
+    const needsCheckpoint = !isClustered && (stream.checkpoints.latest?.last ?? Infinity) > channel!.last;
+    return !stream.contents.isComplete || needsCheckpoint;
   });
   if (channels.length > 0) return measureAll(dependencies, channels);
 }
