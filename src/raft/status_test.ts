@@ -32,7 +32,7 @@ Deno.test("every node tells what the leader finds wrong, and what others tell it
   Object.assign(follower!.replica, { troubles });
   await cluster.clock.advance(3_000);
   for (const { journal } of cluster.alive) assert.deepEqual(journal.describe().alarms, troubles.warnings);
-  Object.assign(follower!.replica, { troubles: undefined });
+  Object.assign(follower!.replica, { troubles: { failure: "", warnings: [] } });
   Object.assign(leader.replica, { troubles: { failure: "nothing is stored", warnings: [] } });
   gone!.kill();
   await cluster.clock.advance(9_000);
