@@ -62,7 +62,7 @@ function known(): [Scene, Subscription] {
   return [scene, subscription];
 }
 
-Deno.test("what was sent and acknowledged meanwhile is left out but for the newest, which raises the position", () => {
+Deno.test("a report omits deliveries that are already acknowledged, except the newest, which advances the position", () => {
   const [scene, subscription] = known();
   scene.sent(subscription, 3, 4, 5, 6);
   scene.done(subscription, 1, 3, 4, 6);
@@ -82,7 +82,7 @@ Deno.test("a report holds what changed, not all that is pending", () => {
   assert.deepEqual(scene.flush(), ["1 10002|", "1 |7"]);
 });
 
-Deno.test("a message that was passed on and came back is with its first member, and nobody else", () => {
+Deno.test("a message that was reassigned and returned is reported for its first member only", () => {
   const scene = new Scene();
   const group = { lastSent: 0 };
   const [first, second] = [new Subscription(1, group), new Subscription(2, group)];
@@ -101,7 +101,7 @@ Deno.test("a message that was passed on and came back is with its first member, 
   assert.deepEqual(scene.flush(), ["2 |5", "1 |5"]);
 });
 
-Deno.test("what nobody heard of needs no mention when another member acknowledges it", () => {
+Deno.test("an unreported delivery is not mentioned when another member acknowledges it", () => {
   const scene = new Scene();
   const group = { lastSent: 0 };
   const [first, second] = [new Subscription(1, group), new Subscription(2, group)];
@@ -115,7 +115,7 @@ Deno.test("what nobody heard of needs no mention when another member acknowledge
   assert.deepEqual(scene.flush(), ["2 3|"]);
 });
 
-Deno.test("many deliveries are reported after a tenth of a second, few after a second or along with something else", async () => {
+Deno.test("many deliveries are reported after 100 ms, few after a second or with another entry", async () => {
   const [scene, subscription] = known();
   const times = async (millis: number) => {
     await scene.clock.advance(millis);
@@ -139,7 +139,7 @@ Deno.test("many deliveries are reported after a tenth of a second, few after a s
   assert.deepEqual(await times(5_000), []);
 });
 
-Deno.test("what cannot be sent goes later, together with what came since, statements first", async () => {
+Deno.test("a report that cannot be sent is retried with later changes, complete states first", async () => {
   const scene = new Scene();
   const subscription = new Subscription(1);
   scene.open = false;
@@ -157,7 +157,7 @@ Deno.test("what cannot be sent goes later, together with what came since, statem
   assert.deepEqual(scene.taken(), ["7 1|", "1 3|", "1 |1,2"]);
 });
 
-Deno.test("what could not be reported before a snapshot is acknowledged by name: whoever has the snapshot knows of it", () => {
+Deno.test("acks are listed explicitly for deliveries that a snapshot may have revealed", () => {
   const [scene, subscription] = known();
   scene.open = false;
   scene.sent(subscription, 3, 4, 5);
@@ -167,7 +167,7 @@ Deno.test("what could not be reported before a snapshot is acknowledged by name:
   assert.deepEqual(scene.flush(), ["1 4|", "1 5|3,5"]);
 });
 
-Deno.test("a new leader cannot say what others know: it names all that is acknowledged", () => {
+Deno.test("a new leader lists all acks, because it does not know what followers know", () => {
   const [scene, subscription] = known();
   scene.reports.drop();
   scene.sent(subscription, 3);

@@ -13,7 +13,7 @@ function isolate(cluster: TestCluster, node: TestNode): void {
   cluster.net.reaches = (from, to) => (from[0] === node.name) === (to[0] === node.name);
 }
 
-Deno.test("a leader that stood still for ten seconds comes back as a silent follower", async () => {
+Deno.test("a leader that was paused for ten seconds returns as a follower and serves nothing", async () => {
   const cluster = new TestCluster(51);
   cluster.trio();
   const first = await cluster.untilLeader();
@@ -78,7 +78,7 @@ Deno.test("a failed sync ends the process, and nothing that was not synced is ac
   assert.notEqual(leader.exitCode, 0);
 });
 
-Deno.test("a leader whose disk is full hands over; the node is in step again when there is room", async () => {
+Deno.test("a leader with a full disk transfers its leadership and catches up once there is space", async () => {
   const cluster = new TestCluster(55);
   cluster.trio();
   const first = await cluster.untilLeader();
@@ -97,7 +97,7 @@ Deno.test("a leader whose disk is full hands over; the node is in step again whe
   assert.ok(first.replica.applied.some((line) => line.endsWith(":during")));
 });
 
-Deno.test("what a full disk could not take is not committed by what stands there instead", async () => {
+Deno.test("an entry that a full disk refused is not committed by the entry that replaces it", async () => {
   const cluster = new TestCluster(57);
   cluster.trio();
   const first = await cluster.untilLeader();
@@ -134,7 +134,7 @@ Deno.test("a node whose log could not be written yet does not claim to have had 
   assert.equal(readMember(again.files, "/raft/test/member")?.incarnation, before?.incarnation, again.lines.join("\n"));
 });
 
-Deno.test("a store without room delays its node; any other failure of the store ends it", async () => {
+Deno.test("a full store delays its node; any other store failure stops it", async () => {
   const cluster = new TestCluster(56);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -156,7 +156,7 @@ Deno.test("a store without room delays its node; any other failure of the store 
   await cluster.done(leader.propose("z"));
 });
 
-Deno.test("an entry larger than what NATS takes is replicated in pieces, also when that shrinks", async () => {
+Deno.test("an entry above max_payload is replicated in chunks, also when max_payload shrinks", async () => {
   const cluster = new TestCluster(57);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -167,7 +167,7 @@ Deno.test("an entry larger than what NATS takes is replicated in pieces, also wh
   assert.equal(leader.replica.applied.length, 2);
 });
 
-Deno.test("pieces that are lost are sent again", async () => {
+Deno.test("lost chunks are sent again", async () => {
   const cluster = new TestCluster(58);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -179,7 +179,7 @@ Deno.test("pieces that are lost are sent again", async () => {
   await cluster.untilEqual();
 });
 
-Deno.test("heartbeats go on while bulk data is slow", async () => {
+Deno.test("heartbeats continue while bulk data is slow", async () => {
   const cluster = new TestCluster(59);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -192,7 +192,7 @@ Deno.test("heartbeats go on while bulk data is slow", async () => {
   await cluster.done(result, 10_000);
 });
 
-Deno.test("both connections to NATS break and come back: the cluster goes on", async () => {
+Deno.test("the cluster continues after both NATS connections break and recover", async () => {
   const cluster = new TestCluster(60);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -205,7 +205,7 @@ Deno.test("both connections to NATS break and come back: the cluster goes on", a
   await cluster.untilEqual();
 });
 
-Deno.test("when NATS says that nobody listens where the leader was, another one leads long before the timeout", async () => {
+Deno.test("when NATS reports no responders for the leader, another node leads long before the timeout", async () => {
   const gaps: number[] = [];
   for (let seed = 0; seed < 20; seed++) {
     const cluster = new TestCluster(200 + seed);
@@ -222,7 +222,7 @@ Deno.test("when NATS says that nobody listens where the leader was, another one 
   assert.ok(gaps[10]! <= 600 && gaps[19]! <= 1500, `gaps until the first commit: ${gaps.map(Math.round)}`);
 });
 
-Deno.test("a node that is merely slow to answer is not taken for gone", async () => {
+Deno.test("a slow node is not taken for a failed one", async () => {
   const cluster = new TestCluster(61);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -237,7 +237,7 @@ Deno.test("a node that is merely slow to answer is not taken for gone", async ()
   assert.ok(leader.replica.leading);
 });
 
-Deno.test("however long a node was away, it is in step within a second of its return", async () => {
+Deno.test("a node catches up within a second of its return, however long it was away", async () => {
   for (const away of [3_000, 120_000]) {
     const cluster = new TestCluster(71);
     cluster.trio();
@@ -270,7 +270,7 @@ Deno.test("where NATS takes no messages of 8 KiB a node does not start", async (
   await cluster.untilLeader();
 });
 
-Deno.test("what a node's earlier process said and comes late does not end the present one", async () => {
+Deno.test("a late message from a node's earlier process does not stop the current one", async () => {
   const cluster = new TestCluster(51);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -304,7 +304,7 @@ Deno.test("a stop while the disk is full frees everything all the same", async (
   assert.notEqual(lock, undefined);
 });
 
-Deno.test("a node ends when a message shows that its cluster is not sound: two lead in one term", async () => {
+Deno.test("a node stops when a message shows two leaders in one term", async () => {
   const cluster = new TestCluster(53);
   cluster.trio();
   const leader = await cluster.untilLeader();

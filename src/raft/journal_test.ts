@@ -114,7 +114,7 @@ Deno.test("a node without id and peers joins by itself, also before there is a c
   assert.deepEqual(again.replica.applied.length, 1);
 });
 
-Deno.test("a leader that is stopped hands over first", async () => {
+Deno.test("a leader that is stopped transfers its leadership first", async () => {
   const cluster = new TestCluster(6);
   cluster.trio();
   const first = await cluster.untilLeader();
@@ -140,7 +140,7 @@ Deno.test("a leader that is stopped hands over first", async () => {
   publisher.check();
 });
 
-Deno.test("a node that stops leaves to others what it was asked for: nobody may be told that it failed", async () => {
+Deno.test("a stopping node leaves its requests to the other nodes instead of failing them", async () => {
   const cluster = new TestCluster(6);
   const nodes = cluster.trio();
   const leader = await cluster.untilLeader();
@@ -155,7 +155,7 @@ Deno.test("a node that stops leaves to others what it was asked for: nobody may 
   assert.ok(mayYetBeDone(await error(leader.propose("late"))));
 });
 
-Deno.test("without a majority the leader steps down and answers nobody; with it again all goes on", async () => {
+Deno.test("a leader without a quorum steps down and sends no replies; service resumes with the quorum", async () => {
   const cluster = new TestCluster(7);
   const nodes = cluster.trio();
   const leader = await cluster.untilLeader();
@@ -174,7 +174,7 @@ Deno.test("without a majority the leader steps down and answers nobody; with it 
   assert.ok(next.replica.applied.some((line) => line.endsWith(":after")));
 });
 
-Deno.test("a follower that lost its disk joins anew and gets everything", async () => {
+Deno.test("a follower that lost its disk rejoins and catches up", async () => {
   const cluster = new TestCluster(13);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -217,7 +217,7 @@ Deno.test("equal seeds give equal traces", async () => {
   assert.equal(await trace(), first);
 });
 
-Deno.test("a commit in a calm moment is on its way to the others before the caller goes on; more in one turn share the next", async () => {
+Deno.test("under light load a commit is sent at once, and later commits of the turn share the next append", async () => {
   const cluster = new TestCluster();
   cluster.trio();
   const leader = await cluster.untilLeader(1000);
@@ -233,7 +233,7 @@ Deno.test("a commit in a calm moment is on its way to the others before the call
   await Promise.all([first, ...others]);
 });
 
-Deno.test("a leader that stops hands over to the follower that has been there for longest", async () => {
+Deno.test("a stopping leader transfers its leadership to the follower that has kept up longest", async () => {
   for (const seed of [1, 2, 3, 4]) {
     const cluster = new TestCluster(seed);
     cluster.trio();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../tests/support/raft_cluster.ts";
 
-Deno.test("monitoring: members, their disks and what is wrong", async () => {
+Deno.test("monitoring shows the members, their disks and their problems", async () => {
   const cluster = new TestCluster(64);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -23,7 +23,7 @@ Deno.test("monitoring: members, their disks and what is wrong", async () => {
   assert.match(String(leader.journal.describe().alarms), /^node "\w" has been silent for [78] s$/);
 });
 
-Deno.test("every node tells what the leader finds wrong, and what others tell it", async () => {
+Deno.test("every node reports the problems that the leader has found or was told", async () => {
   const cluster = new TestCluster(65);
   cluster.trio();
   const leader = await cluster.untilLeader();

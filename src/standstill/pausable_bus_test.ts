@@ -24,7 +24,7 @@ messageBusConformance("PausableBus", () => {
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-Deno.test("what comes and what is said during a standstill goes on its way afterwards, in order", async () => {
+Deno.test("messages received and sent during a stall are delivered afterwards, in order", async () => {
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);
   const stall = new DiskStall(clock);
@@ -47,7 +47,7 @@ Deno.test("what comes and what is said during a standstill goes on its way after
   assert.deepEqual(heard, ["standing 1", "standing 2", "other 3"]);
 });
 
-Deno.test("what the bus beneath can do beyond the necessary, it can do during standstills, too", () => {
+Deno.test("the pausable bus keeps the optional methods of the underlying bus", () => {
   const clock = new VirtualClock();
   const plain = new MemoryNet(clock).connect("standing");
   const abilities = {

@@ -43,7 +43,7 @@ function contents(file: OpenFile): string {
   return new TextDecoder().decode(into.subarray(0, file.readAt(into, 0)));
 }
 
-Deno.test("what a disk that hangs was asked for shows at once, and is done when it answers", async () => {
+Deno.test("changes during a disk stall are visible at once and performed afterwards", async () => {
   const { files, disk, stall, clock, told } = new World();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("before"), 0);
@@ -63,7 +63,7 @@ Deno.test("what a disk that hangs was asked for shows at once, and is done when 
   assert.deepEqual(disk.tree("").map(({ path, size }) => [path, size]), [["/a", 6], ["/b", 3]]);
 });
 
-Deno.test("who syncs beside all else stands still once that takes long", async () => {
+Deno.test("a slow background fsync pauses the part", async () => {
   const { files, disk, stall, clock, told } = new World();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("x"), 0);
@@ -83,7 +83,7 @@ Deno.test("who syncs beside all else stands still once that takes long", async (
   assert.deepEqual([stall.isOn, isSynced, told.at(-1)], [false, true, "answers"]);
 });
 
-Deno.test("a long sync that turns out to have failed is told, and none is asked for of a file that was closed", async () => {
+Deno.test("a slow fsync that fails is reported, and a closed file is not synced", async () => {
   for (const isClosed of [false, true]) {
     const { files, disk, stall, clock, told } = new World();
     const file = files.open("a", { mode: "create" });
@@ -97,7 +97,7 @@ Deno.test("a long sync that turns out to have failed is told, and none is asked 
   }
 });
 
-Deno.test("what fails in the end, though it counted as done, is told", async () => {
+Deno.test("a queued change that fails is reported", async () => {
   const { files, disk, clock, told, stall } = new World();
   const file = files.open("a", { mode: "create" });
   disk.hangs = true;
@@ -110,7 +110,7 @@ Deno.test("what fails in the end, though it counted as done, is told", async () 
   assert.equal(stall.isOn, true, "nothing may build on it");
 });
 
-Deno.test("who uses the files sees no difference, whenever the disk hangs", async () => {
+Deno.test("users of the files see no difference, whenever the disk stalls", async () => {
   for (let seed = 0; seed < 200; seed++) {
     const random = new SeededRandom(seed);
     const { files, disk, clock } = new World();

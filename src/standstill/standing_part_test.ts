@@ -31,7 +31,7 @@ class World {
   }
 }
 
-Deno.test("while the disk hangs the part's timers wait, and it is told again and again since when", async () => {
+Deno.test("during a disk stall the part's timers wait, and it is told repeatedly when the stall began", async () => {
   const world = new World();
   const { clock, part } = world;
   const woken: number[] = [];
@@ -56,7 +56,7 @@ Deno.test("while the disk hangs the part's timers wait, and it is told again and
   );
 });
 
-Deno.test("connections wait for the part that stands still, and new ones are refused", async () => {
+Deno.test("connections wait for the paused part, and new ones are refused", async () => {
   const world = new World();
   const { clock, part } = world;
   const caller = world.sockets.process("b", new ProcessClock(clock));
@@ -84,7 +84,7 @@ Deno.test("connections wait for the part that stands still, and new ones are ref
   assert.deepEqual(heard, [0, 3]);
 });
 
-Deno.test("a part whose disk failed in the end does not go on", async () => {
+Deno.test("a part stops if a queued change fails", async () => {
   const world = new World();
   world.hang();
   world.files.onCall = () => ({ code: "other" });

@@ -15,7 +15,7 @@ function lastOf(...nodes: Node[]): number[] {
   return nodes.map(({ raft }) => raft.status().lastIndex);
 }
 
-Deno.test("while little is under way a majority gets entries at once, the others a little later in one piece", () => {
+Deno.test("under light load the fastest quorum gets entries at once and the other followers get them later in one batch", () => {
   const [a, b, c] = relaxed();
   const [start] = lastOf(a) as [number];
   for (let i = 1; i <= 5; i++) {
@@ -31,7 +31,7 @@ Deno.test("while little is under way a majority gets entries at once, the others
   assert.equal(c.readies.filter(({ entries }) => entries.length > 0).length, writes + 1);
 });
 
-Deno.test("where much is under way all get it at once", () => {
+Deno.test("under heavy load all followers get entries at once", () => {
   const [a, b, c] = relaxed();
   const [start] = lastOf(a) as [number];
   a.raft.propose("operations", Array.from({ length: 10 }, () => bytes(1)));
@@ -42,7 +42,7 @@ Deno.test("where much is under way all get it at once", () => {
   assert.deepEqual(lastOf(b, c), [start + 11, start + 11]);
 });
 
-Deno.test("entries do not wait for long because the quickest follower is gone, and the next ones not at all", () => {
+Deno.test("delayed entries are sent soon when the fastest follower fails, and later entries are not delayed", () => {
   const [a, , c] = relaxed();
   a.raft.propose("operations", [bytes(1)]);
   settle(a, c);
@@ -56,7 +56,7 @@ Deno.test("entries do not wait for long because the quickest follower is gone, a
   assert.equal(a.raft.status().commit, lastIndex + 1);
 });
 
-Deno.test("a change of the members, and whoever takes over, wait for nothing", () => {
+Deno.test("membership changes and leadership transfers are never delayed", () => {
   const [a, b, c] = relaxed();
   a.raft.propose("operations", [bytes(1)]);
   settle(a, b, c);

@@ -28,7 +28,7 @@ Deno.test("a leader with a slow disk applies what a majority holds; a follower w
   assert.equal(c.applied.length, before + 2);
 });
 
-Deno.test("a restarted node applies from disk what is committed behind its snapshot", () => {
+Deno.test("a restarted node applies the committed entries after its snapshot from disk", () => {
   const log = { ...summaryOf(1, 1, 1), commit: 3 };
   const a = make("a", { founders: ["a"], log, hardState: { term: 1, vote: "a" } });
   a.perform();
@@ -40,7 +40,7 @@ Deno.test("a restarted node applies from disk what is committed behind its snaps
   assert.equal(a.raft.status().applied, 3);
 });
 
-Deno.test("entries are handed out to be applied in portions, as long as earlier ones are not", () => {
+Deno.test("entries are released for application in bounded batches", () => {
   const [a, b] = form(["a", "b"], limits({ applyBytes: 150 })) as [Node, Node];
   a.appliesAtOnce = false;
   a.applied.length = 0;

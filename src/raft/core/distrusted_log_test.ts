@@ -52,7 +52,7 @@ Deno.test("trustLog() ends the distrust", () => {
   assert.equal(a.raft.role, "leader");
 });
 
-Deno.test("where most had lost something, nobody whose log is shorter than the longest is voted for, or campaigns", () => {
+Deno.test("after a majority lost entries, a node with a shorter log than the longest gets no vote and does not campaign", () => {
   const c = distrusted(3);
   c.raft.trustLog({ index: 5, term: 1 });
   c.tick(100);
@@ -116,7 +116,7 @@ function comparisonOf(node: Node, term: number): number {
   return refusal.comparison;
 }
 
-Deno.test("a leader's word from before does not end the distrust", () => {
+Deno.test("an append sent before the loss does not end the distrust", () => {
   const c = distrusted(3);
   const append = { kind: "append", ...fromLeader, term: 1, sequence: 1, prevTerm: 1, entries: [] } as const;
   c.raft.step({ ...append, prevIndex: 3, commit: 3, comparison: 0 });
@@ -135,7 +135,7 @@ Deno.test("a leader's word from before does not end the distrust", () => {
   assert(!c.raft.distrustsLog);
 });
 
-Deno.test("a new leader's word counts once it has committed something of its own", () => {
+Deno.test("a new leader ends the distrust only after it has committed an entry of its own term", () => {
   const c = distrusted(3);
   const append = { kind: "append", ...fromLeader, term: 2, sequence: 1, prevTerm: 1 } as const;
   const comparison = comparisonOf(c, 2);
@@ -148,7 +148,7 @@ Deno.test("a new leader's word counts once it has committed something of its own
   assert(!c.raft.distrustsLog);
 });
 
-Deno.test("what was acknowledged before the end was lost is not counted any more", () => {
+Deno.test("acknowledgements from before a log loss no longer count", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
   // c acknowledges an entry that the leader's own disk does not have yet; then c loses it.
   a.raft.propose("operations", [bytes(1)]);

@@ -22,7 +22,7 @@ Deno.test("after a start the first pre-vote comes within little more than a hear
   assert.equal(ticksToPreVote(make("a", { founders, timeouts, random: latest }), 100), 24);
 });
 
-Deno.test("who refuses a pre-vote because it has more in its log asks for pre-votes itself soon", () => {
+Deno.test("a node that refuses a pre-vote because its log is longer campaigns soon", () => {
   const hard = { founders, timeouts, hardState: { term: 2, vote: "" }, random: latest };
   const a = make("a", { ...hard, log: summaryOf(1, 2) });
   const b = make("b", { ...hard, log: summaryOf(1, 2, 2) });
@@ -49,7 +49,7 @@ function answer(node: Node, from: string, kind: "pre-vote reply" | "vote reply",
   node.perform();
 }
 
-Deno.test("the vote of a leader that was started again is waited for, though somebody else has refused", () => {
+Deno.test("a candidate waits for the vote of a restarted leader despite another refusal", () => {
   for (const isBack of [true, false]) {
     const [, a] = form(["b", "a", "c"], { timeouts }) as [Node, Node];
     const role = (): string => a.raft.role;
@@ -66,7 +66,7 @@ Deno.test("the vote of a leader that was started again is waited for, though som
   }
 });
 
-Deno.test("who knows a live leader does not, whatever it has in its log", () => {
+Deno.test("a node with a live leader does not campaign, whatever its log holds", () => {
   const [a, b, c] = form(founders) as [Node, Node, Node];
   a.raft.propose("operations", [bytes(1)]);
   settle(a, b);

@@ -58,7 +58,7 @@ Deno.test("there is no lease before the one of an earlier leader is over", () =>
   assert.equal(lease.until, 1_090);
 });
 
-Deno.test("answers to rounds that were never sent count for nothing", () => {
+Deno.test("replies to rounds that were never sent are ignored", () => {
   const { peers, lease } = setUp();
   lease.startRound(true);
   lease.answered(peers.get("b")!, 9, 1_000);

@@ -43,7 +43,7 @@ Deno.test("RaftLog.lastWithTermAtMost() goes back by terms", () => {
   assert.equal(log.lastWithTermAtMost(5, 3), 3);
 });
 
-Deno.test("RaftLog refuses gaps, terms that sink, and taking back what is committed", () => {
+Deno.test("RaftLog refuses gaps, decreasing terms, and the truncation of committed entries", () => {
   const log = logOf(2, 2);
   assert.throws(() => log.append(noOp(4, 2)), /comes after 2/);
   assert.throws(() => log.append(noOp(3, 1)), /is below 2/);
@@ -51,7 +51,7 @@ Deno.test("RaftLog refuses gaps, terms that sink, and taking back what is commit
   assert.throws(() => log.truncateFrom(1), /committed/);
 });
 
-Deno.test("a write that was overwritten meanwhile is durable only as far as it still stands", () => {
+Deno.test("a write that was partly truncated is durable only for the remaining entries", () => {
   const log = logOf(1, 1, 1);
   log.takeUnwritten(1);
   log.truncateFrom(2);
@@ -74,7 +74,7 @@ Deno.test("a later ticket covers the earlier ones", () => {
   assert.equal(log.durable, 2, "nothing new");
 });
 
-Deno.test("taking back a membership entry reverts to the one before", () => {
+Deno.test("truncating a membership entry restores the previous membership", () => {
   const log = emptyLog();
   const grown = foundersMembership(["a", "b", "c"]);
   log.append(noOp(1, 1));
@@ -86,7 +86,7 @@ Deno.test("taking back a membership entry reverts to the one before", () => {
   assert.equal(log.membership, founders);
 });
 
-Deno.test("an identity that is taken back is forgotten", () => {
+Deno.test("truncating the identity entry clears the identity", () => {
   const log = emptyLog();
   log.append({ kind: "identity", index: 1, term: 1, identity: "x" });
   assert.equal(log.identityInLog, "x");
@@ -94,7 +94,7 @@ Deno.test("an identity that is taken back is forgotten", () => {
   assert.equal(log.identityInLog, "");
 });
 
-Deno.test("cutThrough() keeps the term at the base, the membership in effect and the entries behind", () => {
+Deno.test("cutThrough() keeps the base term, the current membership and the later entries", () => {
   const log = emptyLog();
   const grown = foundersMembership(["a", "b", "c"]);
   log.append(noOp(1, 1));
@@ -138,7 +138,7 @@ Deno.test("RaftLog recovers from a summary, and refuses one that lacks what was 
   assert.throws(() => new RaftLog({ ...summary, commit: 8 }, founders, 0), /8 was committed/);
 });
 
-Deno.test("shrinkCache() keeps what is not durable or not handed out", () => {
+Deno.test("shrinkCache() keeps entries that are not durable or not yet released", () => {
   const log = logOf(1, 1, 1, 1);
   log.takeUnwritten(1);
   log.stored(1);

@@ -27,7 +27,7 @@ Deno.test("withoutMember() leaves the others", () => {
   assert.equal(memberOf({ members: [a] }, "b"), undefined);
 });
 
-Deno.test("isSameNode() takes anybody for an unbound member, and one incarnation for a bound one", () => {
+Deno.test("isSameNode() matches any incarnation of an unbound member and one of a bound member", () => {
   assert(isSameNode(b, "anything"));
   assert(isSameNode(a, "a1"));
   assert(!isSameNode(a, "a2"));

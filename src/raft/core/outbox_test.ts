@@ -40,7 +40,7 @@ Deno.test("tickets count writes, and only writes", () => {
   assert(!outbox.hasReady(log));
 });
 
-Deno.test("a commit that moves is something to tell", () => {
+Deno.test("an advanced commit index makes a Ready", () => {
   const { outbox, log } = setUp();
   log.append({ kind: "no-op", index: 1, term: 1 });
   outbox.take(log, []);
@@ -50,7 +50,7 @@ Deno.test("a commit that moves is something to tell", () => {
   assert(!outbox.hasReady(log));
 });
 
-Deno.test("noticeOnce() says a thing once, and remembers a bounded number of things", () => {
+Deno.test("noticeOnce() raises a notice once and remembers a bounded number of subjects", () => {
   const { outbox, log } = setUp();
   for (let i = 0; i < 3_000; i++) outbox.noticeOnce(`subject ${i % 2_000}`, { kind: "removed", index: i });
   assert.equal(outbox.take(log, []).notices.length, 1_000);

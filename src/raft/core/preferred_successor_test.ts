@@ -20,7 +20,7 @@ function nonBufferingOf(...nodes: Node[]): boolean[] {
   return nodes.map(({ raft }) => raft.skipsPublishes);
 }
 
-Deno.test("the first of the followers hears for the others, once it has heard everything for long enough", () => {
+Deno.test("the first follower becomes the preferred successor once it has buffered for long enough", () => {
   const nodes = cluster();
   pass(400, ...nodes);
   assert.deepEqual(nonBufferingOf(...nodes), [false, false, false]);
@@ -28,7 +28,7 @@ Deno.test("the first of the followers hears for the others, once it has heard ev
   assert.deepEqual(nonBufferingOf(...nodes), [false, false, true]);
 });
 
-Deno.test("when it is gone all others hear, until another one has for long enough", () => {
+Deno.test("when the preferred successor fails, all followers buffer until another has buffered for long enough", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   pass(100, a, c);
@@ -39,7 +39,7 @@ Deno.test("when it is gone all others hear, until another one has for long enoug
   assert.deepEqual(nonBufferingOf(a, b, c), [false, false, false]);
 });
 
-Deno.test("whoever is elected without having heard yields to who has, and says that nobody handed over", () => {
+Deno.test("a new leader that did not buffer yields to the preferred successor and reports the unfinished transfer", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   // Only the other one has the newest entry.
@@ -54,7 +54,7 @@ Deno.test("whoever is elected without having heard yields to who has, and says t
   assert.equal(b.raft.yield(), false);
 });
 
-Deno.test("a successor that has led since has nothing that others lack", () => {
+Deno.test("a preferred successor that has led since is not yielded to", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   for (let i = 0; i < 100 && b.raft.role !== "leader"; i++) pass(5, b, c);
@@ -64,7 +64,7 @@ Deno.test("a successor that has led since has nothing that others lack", () => {
   assert.equal(c.raft.yield(), false);
 });
 
-Deno.test("a leader whose successor does not answer goes on after a moment", () => {
+Deno.test("a new leader continues shortly if the preferred successor does not respond", () => {
   const nodes = form(["a", "b", "c", "d", "e"], { timeouts });
   const [, , c, d, e] = nodes as [Node, Node, Node, Node, Node];
   pass(600, ...nodes);
@@ -77,7 +77,7 @@ Deno.test("a leader whose successor does not answer goes on after a moment", () 
   assert.equal(c.raft.yield(), false);
 });
 
-Deno.test("a leader that hands over chooses the successor", () => {
+Deno.test("a leadership transfer chooses the preferred successor", () => {
   const [a, b, c] = cluster();
   pass(600, a, b, c);
   a.raft.transfer();

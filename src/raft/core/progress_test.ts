@@ -19,7 +19,7 @@ function entries(from: number, count: number, size = 1): Entry[] {
 
 const membership = { index: 0, membership: { members: [] } };
 
-Deno.test("a probe has one append under way until it is answered", () => {
+Deno.test("a probe has one append in flight until it gets a reply", () => {
   const peer = progress(5);
   peer.sent(entries(5, 1), 0);
   assert(peer.paused);
@@ -30,7 +30,7 @@ Deno.test("a probe has one append under way until it is answered", () => {
   assert(!peer.paused);
 });
 
-Deno.test("only the answer to a heartbeat that was sent after it gives a probe up for lost", () => {
+Deno.test("only the reply to a later heartbeat marks a probe as lost", () => {
   const peer = progress(5);
   peer.sentRound = 7;
   peer.sent(entries(5, 1), 0);
@@ -57,7 +57,7 @@ Deno.test("replicating pauses when the window is full of messages or of bytes", 
   assert.equal(peer.messagesUnderWay, 0);
 });
 
-Deno.test("match never sinks by acknowledgements, and next stays above it", () => {
+Deno.test("acknowledgements never lower match, and next stays above it", () => {
   const peer = progress();
   peer.accepted(7);
   assert(!peer.accepted(3));
@@ -66,7 +66,7 @@ Deno.test("match never sinks by acknowledgements, and next stays above it", () =
   assert.equal(peer.next, 8);
 });
 
-Deno.test("an announced snapshot pauses everything until it, or more, is there", () => {
+Deno.test("an announced snapshot pauses replication until it is installed", () => {
   const peer = progress(3);
   peer.announce({ index: 10, term: 1, membership, identity: "" }, 5);
   assert(peer.paused);
@@ -93,7 +93,7 @@ Deno.test("a snapshot that is announced again is the same, unless it could not b
   assert.equal(announced(), 20);
 });
 
-Deno.test("what was acknowledged before an append was sent is older than its refusal", () => {
+Deno.test("a refusal proves a loss only if its append was sent after the acknowledgement", () => {
   const peer = progress();
   peer.sequence = 3;
   peer.accepted(5);

@@ -68,7 +68,7 @@ Deno.test("founders who disagree do not talk, and both lists are named once", ()
   assert.equal(a.raft.term, 0);
 });
 
-Deno.test("messages of another cluster are dropped, and told once", () => {
+Deno.test("messages of another cluster are dropped and reported once", () => {
   const a = make("a", { founders: ["a", "b"], identity: "ours" });
   for (let i = 0; i < 2; i++) {
     a.raft.step({

@@ -8,7 +8,7 @@ function restored(identity: string, commit: number, ...terms: number[]): Node {
   return make("c", { founders: ["a", "b", "c"], identity, log, hardState: { term: terms.at(-1)!, vote: "" } });
 }
 
-Deno.test("entries of a disk that went back in time are not committed on the leader's word, though there are as many", () => {
+Deno.test("a heartbeat does not commit the stale entries of a rolled-back disk", () => {
   const c = restored("x", 1, 1, 1, 1, 1);
   const header = {
     from: "a",
@@ -50,7 +50,7 @@ Deno.test("a leader brings a member up to date whose old disk holds other entrie
   assert.deepEqual(old.entries.slice(-3).map((entry) => entry.term), [2, 2, 2]);
 });
 
-Deno.test("who has lost what it acknowledged hears of it before it is given that again, though the leader noticed first", () => {
+Deno.test("a follower learns of its lost entries before it gets them again, even if the leader noticed first", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
   for (let i = 1; i <= 3; i++) a.raft.propose("operations", [bytes(i)]);
   settle(a, b, c);
@@ -82,7 +82,7 @@ Deno.test("who has lost what it acknowledged hears of it before it is given that
   assert.ok(!back.raft.distrustsLog);
 });
 
-Deno.test("a vote is for whoever asked, and not for another process of the same name", () => {
+Deno.test("a vote is addressed to the requesting incarnation only", () => {
   const b = make("b", { founders: ["a", "b", "c"] });
   const ask = { from: "a", incarnation: "a7", to: "b", expected: "", identity: "", founders: "a,b,c" } as const;
   const question = { ...ask, term: 1, lastIndex: 0, lastTerm: 0, hint: false };
@@ -95,7 +95,7 @@ Deno.test("a vote is for whoever asked, and not for another process of the same 
   assert.deepEqual(answers.map((answer) => answer.expected), ["a7", "a7"]);
 });
 
-Deno.test("a follower whose disk went back in time is found out", () => {
+Deno.test("a follower whose disk was rolled back is detected", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
   a.raft.propose("operations", [bytes(1), bytes(1)]);
   settle(a, b, c);

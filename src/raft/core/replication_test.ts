@@ -10,7 +10,7 @@ import {
   summaryOf,
 } from "../../../tests/support/core_nodes.ts";
 
-Deno.test("what is proposed in one turn is one write and one append for each follower", () => {
+Deno.test("the proposals of one turn make one write and one append per follower", () => {
   const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
   a.raft.propose("operations", [bytes(1)]);
   const result = a.raft.propose("facts", [bytes(1), bytes(2)]);
@@ -43,7 +43,7 @@ Deno.test("a window is bounded by messages and by bytes, and acknowledgements re
   void b;
 });
 
-Deno.test("an entry larger than an append travels alone", () => {
+Deno.test("an entry above the append size limit is sent alone", () => {
   const [a, b] = form(["a", "b"], limits({ appendBytes: 100 })) as [Node, Node];
   a.raft.propose("operations", [bytes(10), bytes(5_000), bytes(10)]);
   a.perform();
@@ -54,7 +54,7 @@ Deno.test("an entry larger than an append travels alone", () => {
   assert.equal(a.raft.status().commit, 5);
 });
 
-Deno.test("going back costs a round for each term, not for each entry", () => {
+Deno.test("log backtracking costs one round per term, not per entry", () => {
   const followerLog = summaryOf(1, ...Array(500).fill(2), ...Array(500).fill(3));
   const leaderLog = summaryOf(1, ...Array(300).fill(2), ...Array(900).fill(4));
   const founders = ["a", "b"];
@@ -80,7 +80,7 @@ Deno.test("going back costs a round for each term, not for each entry", () => {
   assert.deepEqual(a.fetches.at(-1)?.from, 302, "behind the last common entry");
 });
 
-Deno.test("entries that left memory are asked back from disk, for followers and for applying", () => {
+Deno.test("evicted entries are read from disk for replication and application", () => {
   const [a, b, c] = form(["a", "b", "c"], limits({ cacheBytes: 0, applyBytes: 100 })) as [Node, Node, Node];
   a.raft.propose("operations", Array.from({ length: 6 }, () => bytes(60)));
   settle(a, b);

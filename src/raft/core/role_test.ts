@@ -17,6 +17,6 @@ Deno.test("the vote of the old leader itself ends its lease, not an older one th
   assert.equal(quietUntil(grants), 30);
 });
 
-Deno.test("nobody who knows of a lease means no wait", () => {
+Deno.test("a new leader does not wait if no voter knows of a lease", () => {
   assert.equal(quietUntil([{ from: "a", guardUntil: -Infinity, guardLeader: "" }]), 0);
 });

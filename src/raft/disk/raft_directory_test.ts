@@ -70,7 +70,7 @@ Deno.test("bad options are refused before anything is written", () => {
   }
 });
 
-Deno.test("a start with a bad timeout leaves nothing that a corrected one trips over", () => {
+Deno.test("a start with a bad timeout leaves nothing that blocks a corrected start", () => {
   const files = new MemoryFiles();
   assert.throws(() => open({ leaseTimeout: 9000, heartbeatTimeout: 2000 }, files));
   assert.equal(open({}, files).nodeId, "a");
@@ -83,7 +83,7 @@ Deno.test("the recovered node id wins over the flag", () => {
   assert.equal(again.nodeId, "a");
 });
 
-Deno.test("a node without a log path keeps its log with its store, unless it has one where the reference does", () => {
+Deno.test("without a log path the log is kept with the store, unless one exists in the Go server's location", () => {
   const own = { ownLogPath: "store/.raft" };
   const recovered = { store: { recovered: true, nodeId: "a" } };
   const files = new MemoryFiles();

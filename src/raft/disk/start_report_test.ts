@@ -75,7 +75,7 @@ const CASES: [what: string, change: (files: MemoryFiles) => void, lines: RegExp[
   ]],
 ];
 
-Deno.test("the report of a node that is new and joins", async () => {
+Deno.test("the start report of a new node that joins", async () => {
   const cluster = new TestCluster(9);
   const node = cluster.add("a", small);
   await cluster.clock.until(() => node.lines.some((line) => line.includes("start report")), 20_000, "the report");

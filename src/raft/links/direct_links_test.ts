@@ -45,7 +45,7 @@ Deno.test("entries and their acknowledgements go directly where nodes reach each
   assert.ok(direct >= 4, `${direct} writes for two appends and two answers`);
 });
 
-Deno.test("followers have links, too: whoever leads next can use them", async () => {
+Deno.test("followers have links to each other for the next leader to use", async () => {
   const cluster = new LinkedCluster(9);
   cluster.trio();
   const leader = await cluster.settled();
@@ -72,7 +72,7 @@ Deno.test("where a link cannot be made or breaks, entries go over NATS", async (
   assert.ok(leader.replica.leading, "links that break unseat nobody");
 });
 
-Deno.test("links are there again soon after their node was cut off, for however long", async () => {
+Deno.test("links recover soon after a partition of any length", async () => {
   const cluster = new LinkedCluster(8);
   cluster.sockets!.backsOff = true;
   cluster.trio();
@@ -88,7 +88,7 @@ Deno.test("links are there again soon after their node was cut off, for however 
   }
 });
 
-Deno.test("a link that swallows what it is given is given up soon", async () => {
+Deno.test("a link that drops everything is closed soon", async () => {
   const cluster = new LinkedCluster(3);
   cluster.trio();
   const leader = await cluster.settled();
@@ -109,7 +109,7 @@ Deno.test("nodes with links and nodes without make one cluster", async () => {
   assert.ok(leader.name === "c" ? direct === 0 : direct > 0);
 });
 
-Deno.test("a leader that NATS does not bring to the others is replaced, whatever links there are", async () => {
+Deno.test("a leader that is unreachable over NATS is replaced despite working links", async () => {
   const cluster = new LinkedCluster(5);
   cluster.trio();
   const leader = await cluster.settled();
@@ -153,7 +153,7 @@ Deno.test("a follower knows from its broken link that the leader is gone", async
   assert.ok(gaps.every((gap) => gap < 250), gaps.join(" "));
 });
 
-Deno.test("a leader that stands still is replaced once it has no lease", async () => {
+Deno.test("a paused leader is replaced once its lease has expired", async () => {
   const cluster = new LinkedCluster(8);
   cluster.trio();
   const gaps: number[] = [];

@@ -4,7 +4,7 @@ import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import { OutgoingLink } from "./outgoing_link.ts";
 
-Deno.test("who is silent is found out however much waits for it", async () => {
+Deno.test("a silent peer is detected regardless of the backlog", async () => {
   const clock = new VirtualClock();
   const forever = new Promise<never>(() => {});
   const connection = { read: () => forever, write: () => forever, close: () => Promise.resolve() };

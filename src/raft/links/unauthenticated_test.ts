@@ -77,7 +77,7 @@ async function reaches(world: World): Promise<boolean> {
   return taken;
 }
 
-Deno.test("two processes of one cluster that heard of each other have links", async () => {
+Deno.test("two processes of one cluster that discovered each other have links", async () => {
   assert.equal(await reaches(new World()), true);
   assert.equal(await reaches(new World({ secret: "the same for both" }, { secret: "the same for both" })), true);
   assert.equal(await reaches(new World({ encrypted: true })), true);
@@ -91,7 +91,7 @@ Deno.test("no links between clusters, secrets, and with nodes that are no member
   assert.equal(await reaches(new World({ isMember: () => false })), false);
 });
 
-Deno.test("who sends anything but a greeting is hung up on at the first wrong byte", async () => {
+Deno.test("a peer that sends an invalid handshake is disconnected at the first wrong byte", async () => {
   const world = new World();
   await world.meet();
   for (const words of ["GET / HTTP/1.1\r\n", "x", "NSSLINK2", `NSSLINK1${"x".repeat(40)}`]) {
@@ -105,7 +105,7 @@ Deno.test("who sends anything but a greeting is hung up on at the first wrong by
   assert.deepEqual(world.b.received, []);
 });
 
-Deno.test("what was recorded of a greeting opens no link", async () => {
+Deno.test("a replayed handshake opens no link", async () => {
   const world = new World();
   const recorded: Uint8Array[] = [];
   world.sockets.onWrite = (from, written) => {
@@ -119,7 +119,7 @@ Deno.test("what was recorded of a greeting opens no link", async () => {
   assert.deepEqual(world.b.received, ["hello"]);
 });
 
-Deno.test("silent connections are hung up on after a second, and of many all but a few at once", async () => {
+Deno.test("silent connections are closed after a second, and surplus ones at once", async () => {
   const world = new World();
   await world.meet();
   const ends: number[] = [];

@@ -38,7 +38,7 @@ Deno.test("term and vote are one record: after a crash at any call both are the 
   }
 });
 
-Deno.test("one damaged copy loses nothing, two are told", () => {
+Deno.test("one corrupt copy loses nothing, and two are reported", () => {
   const files = fresh();
   new HardStateFile(files, "/raft/vote").save({ term: 7, vote: "b" });
   const damage = (at: number) => {

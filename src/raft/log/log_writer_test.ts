@@ -64,7 +64,7 @@ function setUp(sync: boolean) {
   return { clock, storing, write, writeAndWait, told, tellsOf, syncs: () => syncs };
 }
 
-Deno.test("what was written is durable once it is synced; without syncing, at once", () => {
+Deno.test("writes are durable after the fsync, or at once if sync is off", () => {
   for (const sync of [true, false]) {
     const { storing, write, told, syncs } = setUp(sync);
     write(operations(2));
@@ -74,7 +74,7 @@ Deno.test("what was written is durable once it is synced; without syncing, at on
   }
 });
 
-Deno.test("what is waited for is written and synced in one call, unless the disk is slow", () => {
+Deno.test("an awaited write is combined with its fsync unless the disk is slow", () => {
   const { clock, storing, writeAndWait, told, syncs } = setUp(true);
   writeAndWait(true, operations(2));
   assert.deepEqual([told, syncs()], [[], 1]);
@@ -100,7 +100,7 @@ for (const blocking of [true, false]) {
   });
 }
 
-Deno.test("a slow disk is synced beside, and waited for again once it is quick", async () => {
+Deno.test("a slow disk is synced in the background until it is fast again", async () => {
   const { clock, storing, write, told, tellsOf } = setUp(true);
   let index = 1;
   /** Whether a sync was waited for. */

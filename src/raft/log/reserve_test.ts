@@ -4,7 +4,7 @@ import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { Reserve } from "./reserve.ts";
 
-Deno.test("the reserve grows piece by piece, is found again, and gives its room up", () => {
+Deno.test("the reserve grows in steps, survives a restart, and releases its space", () => {
   const files = new MemoryFiles();
   const reserve = new Reserve(files, "/reserve", 3 * 1024 * 1024);
   assert.deepEqual([reserve.isWhole, reserve.grow(), reserve.grow(), reserve.isWhole], [false, false, true, true]);
@@ -21,7 +21,7 @@ Deno.test("the reserve grows piece by piece, is found again, and gives its room 
   new Reserve(files, "/reserve", 0);
 });
 
-Deno.test("what is essential is tried again with the reserve's room, once", () => {
+Deno.test("an essential write is retried once with the reserve's space", () => {
   const files = new MemoryFiles();
   const reserve = new Reserve(files, "/reserve", 1024);
   reserve.grow();
@@ -36,7 +36,7 @@ Deno.test("what is essential is tried again with the reserve's room, once", () =
   assert.equal(tries, 3);
 });
 
-Deno.test("a follower without room on its disk still votes, and is in step again when there is room", async () => {
+Deno.test("a follower with a full disk still votes, and catches up once there is space", async () => {
   const cluster = new TestCluster(71);
   cluster.trio({ reserveBytes: 256 * 1024 });
   const leader = await cluster.untilLeader();

@@ -37,7 +37,7 @@ Deno.test("a record is read as it was written, also one of version 1", () => {
   }
 });
 
-Deno.test("whatever is changed in a record is noticed, in either version", () => {
+Deno.test("any change to a record is detected, in either version", () => {
   const end = RECORD_HEADER + payload.length;
   for (const bytes of [record(), recordOfVersion1(crc32c(payload))]) {
     for (let at = 0; at < end; at++) {

@@ -27,7 +27,7 @@ function texts(wal: Wal): string[] {
     .map((e) => `${e.index}/${e.term}/${e.kind} ${new TextDecoder().decode(e.payload)}`);
 }
 
-Deno.test("the log gives back what was appended, also after it was closed", () => {
+Deno.test("the log returns the appended entries, also after it is reopened", () => {
   const files = new MemoryFiles();
   const wal = open(files);
   wal.append([entry(1, 1), entry(2, 1)]);
@@ -59,7 +59,7 @@ Deno.test("an entry that comes again replaces everything from there on", () => {
   ]);
 });
 
-Deno.test("cutting removes whole segments and keeps the term at the base", () => {
+Deno.test("compaction removes whole segments and keeps the base term", () => {
   const files = new MemoryFiles();
   const wal = open(files, { segmentBytes: 1000 });
   for (let i = 1; i <= 100; i++) wal.append([entry(i, 1 + Math.floor(i / 40))]);
@@ -79,7 +79,7 @@ Deno.test("cutting removes whole segments and keeps the term at the base", () =>
   assert.throws(() => again.append([entry(80, 3)]), RangeError);
 });
 
-Deno.test("a restart behind a snapshot drops all entries, durably", () => {
+Deno.test("a restart after a snapshot durably drops all entries", () => {
   const files = new MemoryFiles();
   const wal = open(files);
   wal.append([entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -92,7 +92,7 @@ Deno.test("a restart behind a snapshot drops all entries, durably", () => {
   assert.deepEqual(texts(again), ["501/7/1 entry 501 of term 7"]);
 });
 
-Deno.test("a torn tail is cut; what was synced is there, whatever part of the rest was lost", () => {
+Deno.test("a torn tail is truncated and the synced entries survive", () => {
   for (let seed = 1; seed <= rounds(100, 5_000); seed++) {
     const random = new SeededRandom(seed);
     const files = new MemoryFiles();
@@ -144,7 +144,7 @@ Deno.test("a torn tail is cut; what was synced is there, whatever part of the re
   }
 });
 
-Deno.test("a flipped bit below what was synced is damage, not a tail to be cut", () => {
+Deno.test("a flipped bit in synced records is corruption, not a torn tail", () => {
   const files = new MemoryFiles();
   const wal = open(files);
   for (let i = 1; i <= 20; i++) {
@@ -171,7 +171,7 @@ Deno.test("a flipped bit below what was synced is damage, not a tail to be cut",
   }
 });
 
-Deno.test("room is made ahead where the log grows steadily, and used after a crash", () => {
+Deno.test("space is preallocated for a steadily growing log and reused after a crash", () => {
   const files = new MemoryFiles();
   const path = "/raft/log/00000001.wal";
   const sizeOf = (of: MemoryFiles) => of.tree(path)[0]!.size;
@@ -196,7 +196,7 @@ Deno.test("room is made ahead where the log grows steadily, and used after a cra
   assert.equal(open(left).lastIndex, 3);
 });
 
-Deno.test("no room is made for a burst, nor on a full disk, and none is left in a file that is full", () => {
+Deno.test("no space is preallocated for a burst or on a full disk, and none remains in a finished segment", () => {
   const files = new MemoryFiles();
   const wal = open(files, { segmentBytes: 100_000 });
   wal.append([entry(1, 1)]);
@@ -216,7 +216,7 @@ Deno.test("no room is made for a burst, nor on a full disk, and none is left in 
   assert.deepEqual([again.damage, again.lastIndex], [undefined, 4]);
 });
 
-Deno.test("a full disk refuses the whole batch, and the log goes on when there is room", () => {
+Deno.test("a full disk refuses the whole batch, and the log continues once there is space", () => {
   const files = new MemoryFiles();
   const wal = open(files);
   wal.append([entry(1, 1)]);
@@ -230,7 +230,7 @@ Deno.test("a full disk refuses the whole batch, and the log goes on when there i
   assert.equal(open(files).lastIndex, 2);
 });
 
-Deno.test("after a failed sync the log promises nothing any more", async () => {
+Deno.test("the log is unusable after a failed fsync", async () => {
   const files = new MemoryFiles();
   const wal = open(files);
   wal.append([entry(1, 1)]);
@@ -257,7 +257,7 @@ Deno.test("an encrypted log holds no plaintext", () => {
   ]);
 });
 
-Deno.test("an entry that rots after the log was opened is not handed out", () => {
+Deno.test("an entry that is corrupted after the log was opened is not returned", () => {
   const files = new MemoryFiles();
   const wal = open(files, { cacheEntries: 0 });
   wal.append([entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -272,7 +272,7 @@ Deno.test("an entry that rots after the log was opened is not handed out", () =>
   }
 });
 
-Deno.test("entries that stand close together come with one read, whatever was noted or replaced between them", () => {
+Deno.test("adjacent entries share one read, despite marks or replaced entries between them", () => {
   const files = new MemoryFiles();
   const wal = open(files, { cacheEntries: 0 });
   wal.append([entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -309,7 +309,7 @@ Deno.test("entries that stand close together come with one read, whatever was no
   assert.equal(reads, 1, "entries 5 and 6");
 });
 
-Deno.test("what is far from the rest, or in another file, is read by itself", () => {
+Deno.test("distant entries and entries in another segment are read separately", () => {
   const files = new MemoryFiles();
   const wal = open(files, { cacheEntries: 0, segmentBytes: 300_000 });
   wal.append([entry(1, 1), entry(2, 1)]);
@@ -324,7 +324,7 @@ Deno.test("what is far from the rest, or in another file, is read by itself", ()
   assert.ok(read[0]! < 100 && read.every((bytes) => bytes <= 256 * 1024), `${read}`);
 });
 
-Deno.test("what a full disk left behind does not come back behind a segment that is full", () => {
+Deno.test("the remains of a write to a full disk do not reappear after a finished segment", () => {
   const before = new MemoryFiles();
   const first = open(before);
   first.append([entry(1, 1), entry(2, 1)]);
@@ -343,7 +343,7 @@ Deno.test("what a full disk left behind does not come back behind a segment that
   assert.equal(again.lastIndex, 3);
 });
 
-Deno.test("a segment that a full disk had no room for leaves the end of the one before as it was: maybe torn", () => {
+Deno.test("a segment that cannot be created on a full disk leaves the previous one's end recoverable", () => {
   const files = new MemoryFiles();
   const wal = open(files, { segmentBytes: 200 });
   wal.append([entry(1, 1), entry(2, 1)]);

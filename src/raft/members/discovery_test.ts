@@ -16,7 +16,7 @@ function pair() {
   return { clock, net, heard, a: make("a"), b: make("b") };
 }
 
-Deno.test("what was damaged on the way is not taken for anybody's word", async () => {
+Deno.test("a corrupt presence is ignored", async () => {
   const { clock, net, heard, a } = pair();
   let bit = 0;
   net.fate = (_from, _to, _subject, payload) => {
@@ -35,7 +35,7 @@ Deno.test("what was damaged on the way is not taken for anybody's word", async (
   assert.deepEqual(heard, ["a boot-a 0123456789abcdef"]);
 });
 
-Deno.test("who is asked by its boot id answers, or is not there", async () => {
+Deno.test("a process is confirmed by its boot id only if it replies", async () => {
   const { clock, heard, a, b } = pair();
   const answers = Promise.all([a.answers("boot-b"), a.answers("boot-c")]);
   await clock.advance(300);
@@ -47,7 +47,7 @@ Deno.test("who is asked by its boot id answers, or is not there", async () => {
   assert.equal(await again, false);
 });
 
-Deno.test("a survey asks as often as it is told to, and hears the same", async () => {
+Deno.test("a survey repeats its request at the given interval", async () => {
   const { clock, heard, a } = pair();
   const questions = () => heard.splice(0).filter((line) => line.startsWith("a ") && !line.endsWith("!")).length;
   const often = a.survey(200);

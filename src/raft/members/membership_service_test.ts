@@ -17,7 +17,7 @@ function members(node: TestNode): string[] {
   return node.journal.status().members.map((member) => member.id).sort();
 }
 
-Deno.test("without the option to add and remove nodes nobody listens to operators", async () => {
+Deno.test("operators' requests get no responder unless adding and removing nodes is enabled", async () => {
   const cluster = new TestCluster(41);
   cluster.trio();
   await cluster.untilLeader();
@@ -87,7 +87,7 @@ Deno.test("of two nodes of one name, the one that waits is added, not the one th
   assert.equal(again.replica.applied.length, 1);
 });
 
-Deno.test("a node that is being removed does not ask to be taken in, not itself either", async () => {
+Deno.test("a node that is being removed does not ask to join", async () => {
   const cluster = new TestCluster(46);
   cluster.trio(allowed);
   const leader = await cluster.untilLeader();
@@ -103,7 +103,7 @@ Deno.test("a node that is being removed does not ask to be taken in, not itself 
   assert.ok(!members(leader).includes(leader.name), "the removal is still open");
 });
 
-Deno.test("what makes no sense is refused, what is already so is fine", async () => {
+Deno.test("invalid membership requests are refused, and redundant ones succeed", async () => {
   const cluster = new TestCluster(45);
   cluster.trio(allowed);
   const leader = await cluster.untilLeader();
@@ -149,7 +149,7 @@ Deno.test("clusters of different names on one NATS do not see each other", async
   assert.equal(other.journal.status().leader, "");
 });
 
-Deno.test("the leader is lost during a change: the operator hears so, and later what is true", async () => {
+Deno.test("if the leader fails during a change, the operator is told so and later gets the true state", async () => {
   const cluster = new TestCluster(49);
   const five = ["a", "b", "c", "d", "e"];
   for (const name of five) cluster.add(name, { peers: five, ...allowed });
@@ -170,7 +170,7 @@ Deno.test("the leader is lost during a change: the operator hears so, and later 
   for (const node of cluster.alive) assert.deepEqual(members(node), five.filter((name) => name !== target.name));
 });
 
-Deno.test("with force a node that never made contact is added, but as a learner: it costs nobody the quorum", async () => {
+Deno.test("a forced add makes an unknown node a learner, which does not affect the quorum", async () => {
   const cluster = new TestCluster(50);
   cluster.trio(allowed);
   const leader = await cluster.untilLeader();

@@ -19,7 +19,7 @@ Deno.test("listedIncarnation() finds exactly the node that is asked for", () => 
   );
 });
 
-Deno.test("IDs of letters, digits, - and _ stand in lists as they are, as other releases expect them", () => {
+Deno.test("IDs of letters, digits, - and _ appear unescaped in lists, as other releases expect", () => {
   assert.equal(listText(["node-1", "b_2"]), "node-1,b_2");
   assert.equal(memberText("a.b", "00ff"), "a.b=00ff");
 });

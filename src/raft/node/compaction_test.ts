@@ -21,7 +21,7 @@ function baseOf(node: TestNode): number {
   return Math.min(lastIndex, snapshotIndex);
 }
 
-Deno.test("a log that grew is cut behind a snapshot, and a restart goes on from both", async () => {
+Deno.test("a grown log is compacted after a snapshot, and a restart resumes from both", async () => {
   const cluster = new TestCluster(21);
   cluster.trio(small);
   const leader = await cluster.untilLeader();
@@ -39,7 +39,7 @@ Deno.test("a log that grew is cut behind a snapshot, and a restart goes on from 
   assert.deepEqual(cluster.leader!.replica.applied, before);
 });
 
-Deno.test("a log that grows beyond its snapshot is cut now and then, not at every tick: each cut is a sync", async () => {
+Deno.test("a log that grows beyond its snapshot is not compacted at every tick, because each compaction is an fsync", async () => {
   const cluster = new TestCluster(9);
   const node = cluster.add("a", { snapshotEntries: 80, trailingLogs: 100, bootstrap: true });
   await cluster.untilLeader();
@@ -61,7 +61,7 @@ Deno.test("a log that grows beyond its snapshot is cut now and then, not at ever
   assert.ok(node.journal.status().lastIndex > 300);
 });
 
-Deno.test("a follower that was down while the log was cut gets a snapshot and the messages it names", async () => {
+Deno.test("a follower that missed a compaction gets a snapshot and its messages", async () => {
   const cluster = new TestCluster(22);
   cluster.trio(small);
   const leader = await cluster.untilLeader();
@@ -79,7 +79,7 @@ Deno.test("a follower that was down while the log was cut gets a snapshot and th
   await cluster.untilEqual();
 });
 
-Deno.test("a fresh node joins a cluster whose log was cut, over a snapshot in many pieces", async () => {
+Deno.test("a new node joins a cluster with a compacted log through a snapshot of many chunks", async () => {
   const cluster = new TestCluster(23);
   cluster.net.maxPayload = 16 * 1024;
   cluster.trio(small);
@@ -93,7 +93,7 @@ Deno.test("a fresh node joins a cluster whose log was cut, over a snapshot in ma
   assert.equal(leader.journal.status().members.find((member) => member.id === "d")?.voter, true);
 });
 
-Deno.test("the node that serves a snapshot dies midway; another one goes on", async () => {
+Deno.test("another node takes over when the node that serves a snapshot fails", async () => {
   const cluster = new TestCluster(24);
   cluster.net.maxPayload = 16 * 1024;
   const five = ["a", "b", "c", "d", "e"];
@@ -151,7 +151,7 @@ Deno.test("all nodes lost the same messages: they start from what exists and say
   await cluster.done(again.propose("goes on"));
 });
 
-Deno.test("a snapshot that cannot be written changes nothing, and is tried again later and later", async () => {
+Deno.test("a snapshot that cannot be written changes nothing and is retried with backoff", async () => {
   const cluster = new TestCluster(26);
   const nodes = cluster.trio(small);
   const leader = await cluster.untilLeader();
@@ -178,7 +178,7 @@ Deno.test("a snapshot that cannot be written changes nothing, and is tried again
   assert.ok(leader.journal.status().snapshotIndex > 60);
 });
 
-Deno.test("a snapshot that found no room is taken when there is some, also where nothing more comes", async () => {
+Deno.test("a snapshot that found the disk full is retried even if no more entries arrive", async () => {
   const cluster = new TestCluster(31);
   const nodes = cluster.trio(small);
   const leader = await cluster.untilLeader();
@@ -200,7 +200,7 @@ Deno.test("a snapshot that found no room is taken when there is some, also where
   await cluster.untilEqual();
 });
 
-Deno.test("a snapshot that does not come back from the disk as it was written is none, and the log stays", async () => {
+Deno.test("a snapshot that reads back differently is discarded and the log is kept", async () => {
   const files = new MemoryFiles();
   const snapshots = new Snapshots(files, "/snapshots", { clusterId: "test", keep: 2 });
   const mark = { index: 5, term: 1, membership: { index: 0, membership: { members: [] } }, identity: "" };

@@ -52,7 +52,7 @@ function applyingOf(replica: ListReplica) {
   return { applier, clock, applied, full };
 }
 
-Deno.test("what a snapshot covers is not applied on top of it, though it was committed and waited", async () => {
+Deno.test("queued entries that a snapshot covers are not applied on top of it", async () => {
   const replica = new SlowReplica();
   const { applier, clock, applied } = applyingOf(replica);
   applier.release();
@@ -71,7 +71,7 @@ Deno.test("what a snapshot covers is not applied on top of it, though it was com
   assert.deepEqual(applied, [1, 5, 6]);
 });
 
-Deno.test("who waits for an entry that a snapshot covers is answered", async () => {
+Deno.test("a wait for an entry ends when a snapshot covers it", async () => {
   const { applier, clock } = applyingOf(new ListReplica());
   let reached = false;
   void applier.reached(4).then(() => reached = true);
@@ -80,7 +80,7 @@ Deno.test("who waits for an entry that a snapshot covers is answered", async () 
   assert.ok(reached);
 });
 
-Deno.test("entries that came meanwhile are not mixed into what is tried again", async () => {
+Deno.test("later entries are not added to a run that is retried", async () => {
   const replica = new ListReplica();
   const { applier, clock, full } = applyingOf(replica);
   const tried: number[] = [];

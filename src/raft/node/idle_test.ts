@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 
-Deno.test("nodes at rest keep no entries in memory, and whoever was away gets them from the disk", async () => {
+Deno.test("idle nodes cache no entries, and a returning follower gets them from disk", async () => {
   const cluster = new TestCluster(71);
   cluster.trio();
   const leader = await cluster.untilLeader();

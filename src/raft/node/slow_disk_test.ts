@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 
-Deno.test("nobody waits for a leader's slow disk, and after three syncs longer than its lease it hands over", async () => {
+Deno.test("commits do not wait for a leader's slow disk, and three fsyncs above the lease cause a transfer", async () => {
   const cluster = new TestCluster(61);
   cluster.trio();
   const slow = await cluster.untilLeader();
@@ -25,7 +25,7 @@ Deno.test("nobody waits for a leader's slow disk, and after three syncs longer t
   await cluster.untilEqual();
 });
 
-Deno.test("where nobody else can lead the leader stays", async () => {
+Deno.test("a leader with a slow disk stays if no other node can lead", async () => {
   const cluster = new TestCluster(62);
   const leader = cluster.add("a", { bootstrap: true });
   await cluster.untilLeader(10_000);
@@ -36,7 +36,7 @@ Deno.test("where nobody else can lead the leader stays", async () => {
   assert.ok(!leader.lines.some((line) => line.includes("hands over")));
 });
 
-Deno.test("what a leader acknowledged ahead of its own disk outlives a power loss of all machines", async () => {
+Deno.test("entries committed ahead of the leader's own disk survive a power loss of all machines", async () => {
   for (let seed = 0; seed < 10; seed++) {
     const cluster = new TestCluster(640 + seed);
     cluster.trio({ snapshotEntries: 5, trailingLogs: 2 });

@@ -89,7 +89,7 @@ async function recovered(): Promise<ReturnType<typeof node>> {
   return made;
 }
 
-Deno.test("a newer snapshot takes the place of one whose messages cannot be had; nothing is applied before it is whole", async () => {
+Deno.test("a newer snapshot supersedes one whose messages are unavailable, and nothing is applied until it is complete", async () => {
   const { events, waiting, snapshotter, settle } = node();
   void snapshotter.recover();
   await settle();
@@ -112,7 +112,7 @@ Deno.test("a snapshot waits until another one is in place", async () => {
   assert.equal(events[events.length - 1], "begin state 60");
 });
 
-Deno.test("doubt is not ended while a state is being replaced: it would be that one's", async () => {
+Deno.test("verification does not end while the state is being replaced", async () => {
   const { events, waiting, member, snapshotter, settle } = await recovered();
   void snapshotter.install("b", snapshotOf(50).mark);
   await settle();
@@ -130,7 +130,7 @@ Deno.test("doubt is not ended while a state is being replaced: it would be that 
   assert.deepEqual([events.slice(-2), member.doubtful], [["end of doubt", "release"], false]);
 });
 
-Deno.test("doubt ends with a snapshot of this node's own: it needs nobody else to go on from that", async () => {
+Deno.test("a node's own snapshot ends the verification of its store", async () => {
   const { events, member, snapshotter, settle } = await recovered();
   member.doubtful = true;
   await snapshotter.take(20);
@@ -138,7 +138,7 @@ Deno.test("doubt ends with a snapshot of this node's own: it needs nobody else t
   assert.deepEqual([events.slice(-4), member.doubtful], [["wrote 20", "took 20", "end of doubt", "release"], false]);
 });
 
-Deno.test("a node that stops while a snapshot is put in place says no more of it: its log is not written to any more", async () => {
+Deno.test("a node that stops during an installation no longer writes its log", async () => {
   const { events, waiting, state, snapshotter, settle } = await recovered();
   void snapshotter.install("b", snapshotOf(50).mark);
   await settle();

@@ -24,7 +24,7 @@ Deno.test("states are compared as of the last round that both know, or of the la
   assert.equal(digests.compare({ ...none, index: 2 * ROUND_ENTRIES + 5, digest: 1 }).result, "different");
 });
 
-Deno.test("what only one of the two knows is not compared", () => {
+Deno.test("a digest that only one node knows is not compared", () => {
   const digests = new StateDigests(3);
   digests.note(ROUND_ENTRIES, 7);
   for (
@@ -42,7 +42,7 @@ Deno.test("what only one of the two knows is not compared", () => {
   assert.deepEqual(digests.marks, { ...none, index: 2 * ROUND_ENTRIES });
 });
 
-Deno.test("only so many rounds are remembered, the newest", () => {
+Deno.test("only the newest rounds are remembered", () => {
   const digests = new StateDigests(3);
   for (let round = 1; round <= 1000; round++) digests.note(round * ROUND_ENTRIES, round);
   assert.equal(digests.compare({ ...none, roundIndex: ROUND_ENTRIES, roundDigest: 1 }).result, "unknown");

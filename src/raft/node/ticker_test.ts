@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { type Activity, Ticker } from "./ticker.ts";
 
-Deno.test("it ticks often while no leader is heard, seldom while there is nothing to do", async () => {
+Deno.test("the ticker is fast without a leader and slow while idle", async () => {
   const clock = new VirtualClock();
   let activity: Activity = "alone";
   let ticks = 0;
@@ -32,7 +32,7 @@ Deno.test("it ticks often while no leader is heard, seldom while there is nothin
   assert.equal(await ticksIn(600), 0);
 });
 
-Deno.test("where a short pause counts as a stall, it ticks more often than that", async () => {
+Deno.test("the tick interval stays below the pause that counts as a stall", async () => {
   const clock = new VirtualClock();
   let ticks = 0;
   const ticker = new Ticker(clock, 1_000, 200, () => {

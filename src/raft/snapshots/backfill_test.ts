@@ -78,35 +78,35 @@ class Holder {
   }
 }
 
-Deno.test("all that is asked for is handed out in order", async () => {
+Deno.test("all requested messages are delivered in order", async () => {
   assert.equal(await new Holder(1, 9).fetch(3, 9), "3, 4, 5, 6, 7, 8, 9");
 });
 
-Deno.test("what has expired elsewhere is told before anything is handed out", async () => {
+Deno.test("expiry on other nodes is reported before any message is delivered", async () => {
   assert.equal(await new Holder(6, 9).fetch(3, 9), "expired before 6, 6, 7, 8, 9");
   assert.equal(await new Holder(10, 12).fetch(3, 9), "expired before 10");
 });
 
-Deno.test("what expires while it is read is told before anything newer is handed out", async () => {
+Deno.test("expiry during a fetch is reported before any newer message is delivered", async () => {
   const holder = new Holder(1, 12);
   // The third request is for the second piece.
   holder.evicts.set(3, 9);
   assert.equal(await holder.fetch(3, 12), "3, 4, 5, expired before 10, 10, 11, 12");
 });
 
-Deno.test("what expires while it is read, on one node after the other, is not taken for lost", async () => {
+Deno.test("messages that expire on one node after another during a fetch do not count as lost", async () => {
   const [a, b] = [new Holder(1, 12), new Holder(1, 12)];
   a.evicts.set(2, 9);
   b.evicts.set(3, 9);
   assert.equal(await a.fetch(3, 12, b), "expired before 10, 10, 11, 12");
 });
 
-Deno.test("what a node that is up to date has lost is left out, and named", async () => {
+Deno.test("messages that an up-to-date node has lost are skipped and reported", async () => {
   assert.equal(await new Holder(1, 9, [5, 6]).fetch(3, 9), "3, 4, lost 5 to 6, 7, 8, 9");
   assert.equal(await new Holder(1, 9, [3, 7]).fetch(3, 9), "lost 3 to 3, 4, 5, 6, lost 7 to 7, 8, 9");
 });
 
-Deno.test("what one node cannot read, or has lost, comes from another one", async () => {
+Deno.test("messages that one node has lost or cannot read are fetched from another", async () => {
   const [a, b] = [new Holder(1, 12), new Holder(1, 12)];
   [a.damaged, b.damaged] = [5, 9];
   assert.equal(await a.fetch(3, 12, b), "3, 4, 5, 6, 7, 8, 9, 10, 11, 12");
@@ -114,13 +114,13 @@ Deno.test("what one node cannot read, or has lost, comes from another one", asyn
   assert.equal(await c.fetch(3, 9, d), "3, 4, 5, 6, 7, 8, 9");
 });
 
-Deno.test("nobody waits for a node that does not answer where another one has everything", async () => {
+Deno.test("a fetch does not wait for a silent node if another has everything", async () => {
   const [a, b] = [new Holder(1, 9), new Holder(1, 9)];
   b.isGone = true;
   assert.equal(await a.fetch(7, 9, b), "7, 8, 9");
 });
 
-Deno.test("what nobody has come to is lost", async () => {
+Deno.test("messages that no node has reached are lost", async () => {
   assert.equal(await new Holder(1, 6).fetch(3, 9), "3, 4, 5, 6, lost 7 to 9");
 });
 
@@ -166,7 +166,7 @@ function agree(own: Reader, first: number, last: number): Promise<boolean> {
   return new Backfill({ client, replica: own, ...parts, wantedIndex }).agrees("foo", 1, first, last);
 }
 
-Deno.test("a node that has come less far, and waits for this one, tells by what it has whose messages these are", async () => {
+Deno.test("a lagging node's messages are enough to verify the store", async () => {
   assert.equal(await agree(storing(2, 20, 30), 2, 3), true);
   assert.equal(await agree(storing(2, 21, 30), 2, 3), false);
 });

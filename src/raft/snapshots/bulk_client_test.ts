@@ -43,11 +43,11 @@ Deno.test("a node that was away while the members changed asks those that the sn
   assert.equal(await asked({ known: members(2, "cxy"), leader: "b", from: "b", told: members(8, "abc") }), "ba");
 });
 
-Deno.test("members that changed behind the snapshot, as this node knows, are asked", async () => {
+Deno.test("a membership that this node knows to be newer than the snapshot's is used", async () => {
   assert.equal(await asked({ known: members(12, "bcde"), leader: "d", from: "a", told: members(8, "abc") }), "adbe");
 });
 
-Deno.test("what this node's log says behind its end is overruled by a snapshot that reaches further", async () => {
+Deno.test("a snapshot beyond the end of this node's log overrides the log's membership", async () => {
   assert.equal(await asked({ known: members(9, "cxy"), leader: "a", from: "a", told: members(8, "abc") }), "ab");
 });
 

@@ -17,13 +17,13 @@ const request: fc.Arbitrary<BulkRequest> = fc.oneof(
   ): BulkRequest => ({ what: "messages", channel, incarnation, from, to, max })),
 );
 
-Deno.test("a request for bulk data comes back as it was", () => {
+Deno.test("a bulk request survives encoding and decoding", () => {
   fc.assert(fc.property(text, text, request, (clusterId, identity, asked) => {
     assert.deepEqual(decodeRequest(encodeRequest(clusterId, identity, asked)), { clusterId, identity, request: asked });
   }));
 });
 
-Deno.test("a changed request is none: it could name a channel that was never there", () => {
+Deno.test("a corrupt request is rejected, because it could name another channel", () => {
   fc.assert(
     fc.property(text, text, request, fc.nat(), fc.integer({ min: 1, max: 255 }), (id, identity, asked, at, change) => {
       const bytes = encodeRequest(id, identity, asked);
@@ -33,7 +33,7 @@ Deno.test("a changed request is none: it could name a channel that was never the
   );
 });
 
-Deno.test("noise is no request, and a changed answer is no answer", () => {
+Deno.test("random bytes are no request, and a corrupt reply is rejected", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
     try {
       decodeRequest(noise);

@@ -34,7 +34,7 @@ function deleted(channel: string, incarnation: number, last = 3): Operation {
   return { kind: "delete channel", channel, incarnation, last };
 }
 
-Deno.test("the log tells where an incarnation is deleted, and of what is stored whether it can only be of one", () => {
+Deno.test("the log shows where an incarnation is deleted and whether stored messages can only be its own", () => {
   const wal = logOf(NOTHING, made("foo"), made("bar"), deleted("foo", 2), made("foo"));
   const lifetimes = new ChannelLifetimes(() => wal);
   assert.deepEqual([lifetimes.deletion("foo", 2), lifetimes.deletion("foo", 5), lifetimes.deletion("bar", 3)], [
@@ -51,7 +51,7 @@ Deno.test("the log tells where an incarnation is deleted, and of what is stored 
   assert.deepEqual([lifetimes.deletion("foo", 5), lifetimes.deletion("bar", 3)], [6, 7]);
 });
 
-Deno.test("entries that are replaced or cut off count no more", () => {
+Deno.test("replaced or compacted entries no longer count", () => {
   const wal = logOf(made("foo"), deleted("foo", 1), made("foo"), deleted("foo", 3), NOTHING);
   const lifetimes = new ChannelLifetimes(() => wal);
   assert.equal(lifetimes.deletion("foo", 3), 4);
@@ -94,7 +94,7 @@ async function answer(wal: Wal, stateIndex: number, known: number | undefined, i
   return `${body.number()} to ${body.number()}`;
 }
 
-Deno.test("what a store holds of a channel that the state has not come to is handed out only where it is certain whose it is", async () => {
+Deno.test("a channel that the state has not reached is served only if its incarnation is certain", async () => {
   const wal = logOf(NOTHING, made("foo"), deleted("foo", 2), made("foo"));
   assert.equal(await answer(wal, 4, 4, 4), "1 to 3");
   assert.equal(await answer(wal, 0, undefined, 4), "silence", "of the first foo, or of the second");

@@ -20,7 +20,7 @@ function sent(pace: Pace, millis: number, each: () => void): number {
   return bytes;
 }
 
-Deno.test("an idle node sends as fast as it is asked; one that serves clients no more than its share", () => {
+Deno.test("an idle node sends at full speed, and one that serves clients is throttled", () => {
   let work = 0;
   const idle = sent(new Pace(() => work), 1000, () => {});
   assert.ok(idle > 600 * 1024 * 1024, `${idle} bytes a second`);
@@ -28,7 +28,7 @@ Deno.test("an idle node sends as fast as it is asked; one that serves clients no
   assert.ok(busy <= BUSY_RATE + 2 * BUSY_PIECE_BYTES && busy > BUSY_RATE * 0.9, `${busy} bytes a second`);
 });
 
-Deno.test("a tenth of a second after the last client's request it is full speed again", () => {
+Deno.test("throttling ends 100 ms after the last client request", () => {
   let work = 0;
   const pace = new Pace(() => work);
   work++;

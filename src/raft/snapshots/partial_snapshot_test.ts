@@ -25,7 +25,7 @@ async function behind(seed: number): Promise<{ cluster: TestCluster; leader: Tes
   return { cluster, leader, late };
 }
 
-Deno.test("a transfer goes on where it was when its receiver was killed", async () => {
+Deno.test("a transfer resumes after its receiver was killed", async () => {
   const { cluster, leader, late } = await behind(41);
   cluster.net.delay = (from) => from.endsWith("raft_snap") ? 5 : 0.2;
   const first = cluster.restart(late, small);
@@ -43,7 +43,7 @@ Deno.test("a transfer goes on where it was when its receiver was killed", async 
   assert.equal(partial(second.files), undefined);
 });
 
-Deno.test("a receiver that is killed at any step of an installation ends with the new state, and went on from the old one", async () => {
+Deno.test("a receiver that is killed at any step of an installation resumes and ends with the new state", async () => {
   for (let moment = 0; moment < 100; moment += rounds(27, 1)) {
     const { cluster, leader, late } = await behind(800 + moment);
     const files = late.files.afterKill();
@@ -75,7 +75,7 @@ Deno.test("a receiver that is killed at any step of an installation ends with th
   }
 });
 
-Deno.test("of a partial snapshot only what its checksums prove is kept", () => {
+Deno.test("only the verified part of a partial snapshot is kept", () => {
   const files = new MemoryFiles();
   files.makeDirectory("/s");
   const first = new PartialSnapshot(files, "/s", 10, 2);

@@ -15,11 +15,11 @@ function holding(last: number) {
 
 const FOUND = [snapshot(130), snapshot(120), snapshot(110)];
 
-Deno.test("the newest snapshot is it where the store lacks nothing", () => {
+Deno.test("the newest snapshot is chosen if the store lacks nothing", () => {
   assert.equal(chooseSnapshot(FOUND, 105, true, holding(130)), undefined);
 });
 
-Deno.test("an older snapshot is it when the log behind it holds what the store lacks, alone or not", () => {
+Deno.test("an older snapshot is chosen if the log after it holds the missing messages", () => {
   for (const isAlone of [false, true]) {
     const choice = chooseSnapshot(FOUND, 105, isAlone, holding(125))!;
     assert.equal(choice.snapshot, FOUND[1]);
@@ -34,7 +34,7 @@ Deno.test("an older snapshot is it when the log behind it holds what the store l
   }
 });
 
-Deno.test("what neither the log nor another node has is named, and as little as can be is given up", () => {
+Deno.test("messages that neither the log nor another node has are reported, and the loss is minimal", () => {
   const choice = chooseSnapshot(FOUND, 105, true, holding(0))!;
   assert.equal(choice.snapshot, FOUND[2]);
   assert.equal(

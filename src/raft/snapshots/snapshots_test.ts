@@ -8,7 +8,7 @@ function markOf(index: number) {
   return { index, term: 1, identity: "", membership: { index: 0, membership: { members: [] } } };
 }
 
-Deno.test("a snapshot that cannot be read does not push out those that are written after it", async () => {
+Deno.test("an unreadable snapshot does not displace later ones", async () => {
   const files = new MemoryFiles();
   const open = () => new Snapshots(files, "/snapshots", { clusterId: "test", keep: 1 });
   for (const index of [10, 20]) await open().write({ mark: markOf(index), state }, () => ({ index: 10, term: 1 }));
@@ -26,7 +26,7 @@ Deno.test("a snapshot that cannot be read does not push out those that are writt
   assert.equal(snapshots.sound(() => {}).length, 1);
 });
 
-Deno.test("a snapshot that a killed run left is on the disk before anything builds on it", async () => {
+Deno.test("a snapshot left by a killed process is made durable before it is used", async () => {
   const files = new MemoryFiles();
   const open = (on: MemoryFiles) => new Snapshots(on, "/snapshots", { clusterId: "test", keep: 2 });
   await open(files).write({ mark: markOf(10), state }, () => undefined);

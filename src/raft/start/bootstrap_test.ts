@@ -43,7 +43,7 @@ Deno.test("two servers bootstrap at about the same time: one leads, the other sa
   }
 });
 
-Deno.test("bootstrap beside a cluster of peers is refused, and only that cluster agrees on anything", async () => {
+Deno.test("bootstrapping beside a cluster of peers is refused, and only that cluster commits", async () => {
   const cluster = new TestCluster(720);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -57,7 +57,7 @@ Deno.test("bootstrap beside a cluster of peers is refused, and only that cluster
   );
 });
 
-Deno.test("bootstrap beside a cluster of peers is refused also while that one has no leader", async () => {
+Deno.test("bootstrapping beside a cluster of peers is refused even while it has no leader", async () => {
   const cluster = new TestCluster(721);
   const [a, b] = cluster.trio();
   await cluster.untilLeader();

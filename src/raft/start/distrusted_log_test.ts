@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 
-Deno.test("a disk that went back in time is noticed and its node catches up before it votes", async () => {
+Deno.test("a rolled-back disk is detected, and its node catches up before it votes", async () => {
   const cluster = new TestCluster(82);
   cluster.trio();
   const leader = await cluster.untilLeader();
@@ -18,7 +18,7 @@ Deno.test("a disk that went back in time is noticed and its node catches up befo
   await cluster.untilEqual();
 });
 
-Deno.test("one machine was restarted while its log was not synced: it votes only once a leader has brought it in step", async () => {
+Deno.test("a node whose machine rebooted with an unsynced log votes only after it has caught up", async () => {
   const cluster = new TestCluster(85);
   const options = { sync: false, machineBoot: "first" };
   cluster.trio(options);
@@ -35,7 +35,7 @@ Deno.test("one machine was restarted while its log was not synced: it votes only
   await cluster.untilLeader(10_000);
 });
 
-Deno.test("a log that was not synced and is cut where a record is damaged may lack what was acknowledged", async () => {
+Deno.test("an unsynced log that is truncated at a corrupt record may lack acknowledged entries", async () => {
   for (const [seed, sync] of [[1, false], [2, false], [3, false], [4, true]] as const) {
     const cluster = new TestCluster(seed);
     const options = { sync, machineBoot: "first" };
@@ -83,7 +83,7 @@ Deno.test("a log that is not trusted stays so when the process alone is restarte
   assert.ok(cluster.alive.some((node) => node.lines.some((line) => line.includes("may be lost"))));
 });
 
-Deno.test("all machines were restarted while their logs were not synced: the longest log goes on, and that is said", async () => {
+Deno.test("after all machines rebooted with unsynced logs, the longest log wins and the loss is logged", async () => {
   for (let seed = 0; seed < 10; seed++) {
     const cluster = new TestCluster(400 + seed);
     const options = { sync: false, machineBoot: "first" };
@@ -125,7 +125,7 @@ Deno.test("where all machines were restarted, the longest log leads, though its 
   assert.equal((await cluster.untilLeader(5_000)).name, keeps.name);
 });
 
-Deno.test("who was brought in step is counted as such at once by another one that loses power", async () => {
+Deno.test("a repaired node counts as trusted at once for another node that loses power", async () => {
   const cluster = new TestCluster(88);
   const options = { sync: false, machineBoot: "first" };
   cluster.trio(options);

@@ -55,7 +55,7 @@ for (const count of [10, 150]) {
   });
 }
 
-Deno.test("two of three are left: the first goes on, the other gives up its log and joins", async () => {
+Deno.test("with two of three nodes left, the first keeps its log and the second discards its own and joins", async () => {
   const { cluster, nodes: [a, b] } = await trio(502, 150);
   const [fa, fb] = [a!.files.afterKill(), b!.files.afterKill()];
   const list = ["a", "b"];
@@ -70,7 +70,7 @@ Deno.test("two of three are left: the first goes on, the other gives up its log 
   assert.equal(other.journal.status().identity, seed.journal.status().identity);
 });
 
-Deno.test("whoever was lost comes back: it is told to stop, and what was forced is not disturbed", async () => {
+Deno.test("a lost node that returns is told to stop, and the forced cluster is not disturbed", async () => {
   const { cluster, nodes: [a, b, c] } = await trio(503, 20);
   const files = a!.files.afterKill();
   const replica = await force(cluster, "a", files, ["a"]);
@@ -87,7 +87,7 @@ Deno.test("whoever was lost comes back: it is told to stop, and what was forced 
   await cluster.done(seed.propose("undisturbed"));
 });
 
-Deno.test("what cannot be is refused: in use, not in the list, no member, bad names", async () => {
+Deno.test("forcing is refused for a directory in use, an unlisted node, a non-member and invalid names", async () => {
   const { cluster, nodes: [a] } = await trio(504, 5);
   const files = a!.files.afterKill();
   await assert.rejects(force(cluster, "a", files, ["b"]), { message: /this is node a, which is not among b/ });
@@ -98,7 +98,7 @@ Deno.test("what cannot be is refused: in use, not in the list, no member, bad na
   running.kill();
 });
 
-Deno.test("killed at any step, it is done by running it again, and no node starts in between", async () => {
+Deno.test("interrupted forcing completes when it is repeated, and no node starts in between", async () => {
   const { cluster, nodes: [a] } = await trio(505, 60);
   for (let moment = 0; moment < 60; moment++) {
     const files = a!.files.afterKill();

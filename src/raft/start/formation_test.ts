@@ -76,7 +76,7 @@ Deno.test("a leader of a new cluster that is wiped at any moment founds no secon
   assert.ok(acknowledged > tried / 6 && acknowledged < tried, `${acknowledged} of ${tried}`);
 });
 
-Deno.test("nodes of any names form a cluster, and one that lost its disk is taken in again", async () => {
+Deno.test("nodes with arbitrary names form a cluster, and one that lost its disk rejoins", async () => {
   const names = ['"stan-1"', "a", "a=b,c", "../ü 100%2C", ">"];
   const cluster = new TestCluster(77);
   for (const name of names) cluster.add(name, { peers: names });
@@ -91,7 +91,7 @@ Deno.test("nodes of any names form a cluster, and one that lost its disk is take
   oneCluster(cluster, "odd names");
 });
 
-Deno.test("nodes without a past that cannot hear the third one yet wait for it a while before they found anything", async () => {
+Deno.test("new nodes wait a while for a missing third node before they found a cluster", async () => {
   for (const routed of [300, 900, 1_700]) {
     const cluster = new TestCluster(1_100 + routed);
     for (const name of ["a", "b"]) cluster.add(name, { peers: PEERS });

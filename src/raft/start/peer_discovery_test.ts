@@ -5,7 +5,7 @@ import { rounds } from "../../../tests/support/series.ts";
 
 const NAMES = ["c", "a", "b"];
 
-Deno.test("nodes that meet form one cluster, however far apart they are started", async () => {
+Deno.test("nodes that discover each other form one cluster, however far apart they are started", async () => {
   for (const apart of [0, 1, 140, 500, 950, 1_000, 1_050, 1_300, 5_000]) {
     for (let seed = 0; seed < rounds(2, 20); seed++) {
       const cluster = new TestCluster(1_300 + seed);
@@ -23,7 +23,7 @@ Deno.test("nodes that meet form one cluster, however far apart they are started"
   }
 });
 
-Deno.test("a node that is alone, or has met too few, begins nothing; it joins what began without it", async () => {
+Deno.test("a node that finds too few peers founds nothing, and later joins the cluster", async () => {
   const cluster = new TestCluster(1_350);
   const alone = cluster.add("a", { leastNodes: 3 });
   cluster.add("b", { leastNodes: 3 });

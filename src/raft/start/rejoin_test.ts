@@ -168,7 +168,7 @@ for (const [what, identityOf, options, end] of CASES) {
   });
 }
 
-Deno.test("a majority with damaged logs is refused, each with its own reason; what is left is not touched", async () => {
+Deno.test("a majority with corrupt logs is refused, each with its own reason, and the remaining data is untouched", async () => {
   const [cluster, leader] = await trio(603);
   const victims = cluster.alive.filter((node) => node !== leader);
   for (const victim of victims) victim.kill();
@@ -187,7 +187,7 @@ Deno.test("a majority with damaged logs is refused, each with its own reason; wh
   assert.equal(leader.fatal, undefined);
 });
 
-Deno.test("two of five lose their logs at once: both come back, and nothing that was agreed is lost", async () => {
+Deno.test("two of five nodes lose their logs at once, both rejoin, and nothing committed is lost", async () => {
   const cluster = new TestCluster(604);
   const peers = ["a", "b", "c", "d", "e"];
   for (const name of peers) cluster.add(name, { peers });
@@ -211,7 +211,7 @@ Deno.test("two of five lose their logs at once: both come back, and nothing that
   );
 });
 
-Deno.test("the cluster's word counts, not that of a leader which has lost its majority", async () => {
+Deno.test("rejoining needs a quorum, not only a leader that has lost its majority", async () => {
   const [cluster, leader, victim] = await trio(605);
   const other = cluster.alive.find((node) => node !== leader && node !== victim)!;
   victim.kill();
@@ -227,7 +227,7 @@ Deno.test("the cluster's word counts, not that of a leader which has lost its ma
   assert.ok(files.exists("/raft/test/log/00000001.wal"));
 });
 
-Deno.test("a node that begins anew may be killed at any step: the next start goes on, and one damaged state is kept", async () => {
+Deno.test("a rejoining node may be killed at any step: the next start resumes, and one corrupt state is kept", async () => {
   for (let moment = 0; moment < 60; moment += rounds(5, 1)) {
     const [cluster, leader, victim] = await trio(700 + moment);
     victim.kill();
@@ -264,7 +264,7 @@ Deno.test("a node that begins anew may be killed at any step: the next start goe
   }
 });
 
-Deno.test("an old disk that comes back after its node began anew is taken in as a learner, with what it has", async () => {
+Deno.test("an old disk that returns after its node has rejoined is accepted as a learner with its data", async () => {
   const [cluster, leader, victim] = await trio(608);
   victim.kill();
   const old = victim.files.afterKill();

@@ -10,7 +10,7 @@ class LogLines {
 
 const VOTERS = ["a", "b", "c"];
 
-Deno.test("clocks agree while a majority's do, as heard lately; a jump of this node's own counts at once", async () => {
+Deno.test("clocks agree while a majority's recent readings do, and a jump of the local clock counts at once", async () => {
   const clock = new VirtualClock();
   const clocks = new Clocks(clock, silentLog);
   const wall = () => Number(clock.wall() / 1_000_000n);
@@ -36,7 +36,7 @@ Deno.test("clocks agree while a majority's do, as heard lately; a jump of this n
   assert.ok(!clocks.agree(VOTERS, "a"), "too long ago");
 });
 
-Deno.test("a clock that is set right as this one goes wrong is no witness for it, however close that is", async () => {
+Deno.test("a clock that was just corrected does not confirm one that just went wrong", async () => {
   const clock = new VirtualClock();
   const clocks = new Clocks(clock, silentLog);
   const ahead = 600_000;
@@ -73,7 +73,7 @@ Deno.test("a clock that is more than a minute off does not count, and is warned 
   assert.deepEqual(lines, [`the clock of node "b" is 90 s ahead of this node's: expiry waits until most clocks agree`]);
 });
 
-Deno.test("a jump of the wall clock is told", () => {
+Deno.test("a jump of the wall clock is logged", () => {
   const clock = new VirtualClock();
   const { log, lines } = new LogLines();
   const clocks = new Clocks(clock, log);
@@ -90,7 +90,7 @@ Deno.test("a jump of the wall clock is told", () => {
   ]);
 });
 
-Deno.test("clocks that do not agree are told while their members are heard", async () => {
+Deno.test("disagreeing clocks are reported while their members respond", async () => {
   const clock = new VirtualClock();
   const clocks = new Clocks(clock, silentLog);
   const wall = Number(clock.wall() / 1_000_000n);

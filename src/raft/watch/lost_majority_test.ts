@@ -29,7 +29,7 @@ function warnings(node: TestNode): string[] {
   return node.lines.filter((line) => line.startsWith("WRN no leader"));
 }
 
-Deno.test("two of three nodes come back empty: all name them, what is left, and the command that helps", async () => {
+Deno.test("when two of three nodes return empty, all report them, the surviving log and the remedy", async () => {
   const cluster = await filled(2_100);
   const left = cluster.nodes.get("b")!;
   const { lastIndex } = left.journal.status();
@@ -48,7 +48,7 @@ Deno.test("two of three nodes come back empty: all name them, what is left, and 
   }
 });
 
-Deno.test("a leader that took one of the two in before it lost its place names the other", async () => {
+Deno.test("a leader that accepted one of the two empty nodes before it stepped down reports the other", async () => {
   const cluster = await filled(2_104);
   const left = cluster.leader!;
   const lost = PEERS.filter((name) => name !== left.name);
@@ -63,7 +63,7 @@ Deno.test("a leader that took one of the two in before it lost its place names t
   assert.match(warnings(left).join("\n"), new RegExp(`-cluster_force_members ${left.name},${joined} in front`));
 });
 
-Deno.test("replaced nodes with new names are told as well, and those that are silent", async () => {
+Deno.test("replaced nodes with new names and silent nodes are reported too", async () => {
   const cluster = await filled(2_101);
   const left = cluster.nodes.get("b")!;
   await lose(cluster, "a", "c");
@@ -100,7 +100,7 @@ Deno.test("of several nodes that are left the one with the longest log comes fir
   }
 });
 
-Deno.test("a node that is only waited for is not called lost, nor one that is replaced while the others serve", async () => {
+Deno.test("a node that is merely absent, or replaced while the others serve, is not reported as lost", async () => {
   const cluster = await filled(2_103);
   const b = cluster.nodes.get("b")!;
   cluster.nodes.get("a")!.kill();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 
-Deno.test("the reserve is made while nothing else is written, or after half a minute", async () => {
+Deno.test("the reserve grows while the disk is idle, or after half a minute", async () => {
   const size = 8 * 1024 * 1024;
   const cluster = new TestCluster(7);
   cluster.trio({ reserveBytes: size });

@@ -19,7 +19,7 @@ Deno.test("an even number of voters is warned of at each start, and shown", asyn
   }
 });
 
-Deno.test("a node that gets everything anew is no reason to advise another number of nodes", async () => {
+Deno.test("a rejoining node causes no warning about the number of voters", async () => {
   const cluster = new TestCluster(64);
   const nodes = cluster.trio();
   const leader = await cluster.untilLeader();
@@ -35,7 +35,7 @@ Deno.test("a node that gets everything anew is no reason to advise another numbe
   }
 });
 
-Deno.test("two clusters under one name that meet late: the younger one stops, the older one goes on", async () => {
+Deno.test("of two clusters with one name that meet late, the younger stops and the older continues", async () => {
   const cluster = new TestCluster(10);
   cluster.net.reaches = (from, to) => from[0] === to[0];
   cluster.add("a", { bootstrap: true });

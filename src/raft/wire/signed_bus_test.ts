@@ -20,7 +20,7 @@ function pair(theirSecret = SECRET, theirCluster = "test") {
   return { clock, net, ours, theirs, counts, heard };
 }
 
-Deno.test("who knows the secret is heard, with exactly what was said", async () => {
+Deno.test("a message signed with the secret arrives unchanged", async () => {
   const { clock, theirs, counts, heard, net, ours } = pair();
   assert.ok(theirs.publish(bytes("foo"), bytes("..hello.."), 2, 7));
   assert.ok(theirs.publish(bytes("foo"), new Uint8Array(0)));
@@ -65,7 +65,7 @@ Deno.test("a secret is good for one cluster id", async () => {
   assert.deepEqual(heard, []);
 });
 
-Deno.test("an unsigned answer is none", async () => {
+Deno.test("an unsigned reply is ignored", async () => {
   const { clock, net, ours, counts } = pair();
   const plain = net.connect("plain");
   plain.subscribe("ask", ({ buffer, replyStart, replyEnd }) => {
@@ -81,7 +81,7 @@ Deno.test("an unsigned answer is none", async () => {
   assert.equal(counts.ours, 1);
 });
 
-Deno.test("a cluster with a secret takes in whoever knows it, and nobody else", async () => {
+Deno.test("a cluster with a secret accepts only nodes that know it", async () => {
   const cluster = new TestCluster(91);
   cluster.trio({ secret: SECRET });
   const leader = await cluster.untilLeader();

@@ -142,7 +142,7 @@ Deno.test("CRC-32C of the well-known check value, in one piece or several", () =
   assert.equal(crc32c(new Uint8Array(0)), 0);
 });
 
-Deno.test("a message comes back as it was", () => {
+Deno.test("a message survives encoding and decoding", () => {
   fc.assert(fc.property(message, (sent) => {
     const { message: got, envelope: around } = decodeMessage(encodeMessage(sent, envelope), "test");
     assert.deepEqual(got, sent);
@@ -150,14 +150,14 @@ Deno.test("a message comes back as it was", () => {
   }));
 });
 
-Deno.test("an entry comes back from the log as it was", () => {
+Deno.test("an entry survives encoding and decoding", () => {
   fc.assert(fc.property(body, (one) => {
     const entry = { ...one, index: 7, term: 3 } as Entry;
     assert.deepEqual(entryFrom(entryKind(entry), 7, 3, entryPayload(entry)), entry);
   }));
 });
 
-Deno.test("whatever is changed or cut off in a message is noticed", () => {
+Deno.test("any change or truncation of a message is detected", () => {
   fc.assert(fc.property(message, fc.nat(), fc.integer({ min: 1, max: 255 }), (sent, where, change) => {
     const bytes = encodeMessage(sent, envelope);
     const at = where % bytes.length;
@@ -198,7 +198,7 @@ Deno.test("noise on the subjects is refused and nothing else happens", () => {
   );
 });
 
-Deno.test("pieces make the message again; lost, doubled or mixed ones never make another", () => {
+Deno.test("chunks reassemble into the message, and lost, duplicated or mixed chunks never yield another", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const random = new SeededRandom(seed);
     const faults = seed % 2 === 0;
@@ -225,7 +225,7 @@ Deno.test("pieces make the message again; lost, doubled or mixed ones never make
   }
 });
 
-Deno.test("a message beyond the limit is given up, whatever is still to come of it; one at the limit is not", () => {
+Deno.test("a message above the size limit is dropped, and one at the limit is not", () => {
   for (const [size, isWhole] of [[5000, true], [5001, false]] as const) {
     const reassembly = new Reassembly(5000);
     const pieces = cutIntoChunks(new Uint8Array(size), "a", "00000000000000aa", 1, 2048);

@@ -54,7 +54,7 @@ class World {
   }
 }
 
-Deno.test("who leads carries requests out at once; who does not keeps them for when it does", async () => {
+Deno.test("the leader executes requests at once, and a follower buffers them until it leads", async () => {
   const world = new World();
   await world.ask("one");
   assert.deepEqual(world.told(), []);
@@ -69,7 +69,7 @@ Deno.test("who leads carries requests out at once; who does not keeps them for w
   assert.deepEqual(world.told(), ["late publish three", "close three"]);
 });
 
-Deno.test("who is spared hears no publishes, but all else, until it hears for itself again", async () => {
+Deno.test("a follower that skips publishes still buffers other requests, and resumes buffering publishes later", async () => {
   const world = new World();
   await world.ask("one");
   world.buffers.spare(true);
@@ -80,7 +80,7 @@ Deno.test("who is spared hears no publishes, but all else, until it hears for it
   assert.deepEqual(world.told(), ["late publish three", "close one", "close two", "close three"]);
 });
 
-Deno.test("once the state is another node's, what may be in it is not carried out", async () => {
+Deno.test("requests that an installed snapshot may include are not replayed", async () => {
   const world = new World();
   await world.ask("before");
   world.machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
@@ -92,7 +92,7 @@ Deno.test("once the state is another node's, what may be in it is not carried ou
   assert.deepEqual(world.told(), ["late publish after", "close after"]);
 });
 
-Deno.test("stopped, it hears nothing and has nothing", async () => {
+Deno.test("stopped buffers receive and hold nothing", async () => {
   const world = new World();
   await world.ask("one");
   world.buffers.stop();

@@ -66,7 +66,7 @@ class World {
   }
 }
 
-Deno.test("what was kept is handed over once, in order, and who begins to lead is told when it is answered", async () => {
+Deno.test("buffered publishes are replayed once and in order, and release() resolves when they have replies", async () => {
   const world = new World();
   assert.equal(world.buffer.release(false), undefined);
   await world.publish("one");
@@ -77,7 +77,7 @@ Deno.test("what was kept is handed over once, in order, and who begins to lead i
   assert.deepEqual(world.release(), []);
 });
 
-Deno.test("who takes in what was published to a stream is told its subject, also where more came than a slab holds", async () => {
+Deno.test("a buffered JetStream publish keeps its subject, also across slabs", async () => {
   const world = new World();
   const taken: string[] = [];
   const text = ({ buffer }: Inbound, start: number, end: number) =>
@@ -112,7 +112,7 @@ Deno.test("expired publishes are not replayed, publishes without a reply subject
   assert.deepEqual(world.release(), ["silent ", "young r", "flush"]);
 });
 
-Deno.test("requests that are too old give their room back while nothing follows them", async () => {
+Deno.test("expired publishes are freed while no others arrive", async () => {
   const world = new World();
   await world.publish("old");
   world.buffer.maintain();
@@ -123,7 +123,7 @@ Deno.test("requests that are too old give their room back while nothing follows 
   assert.deepEqual(world.release(), [], "nothing is left to be looked through");
 });
 
-Deno.test("what may have been applied before anything is known of it is not taken in", async () => {
+Deno.test("publishes whose decisions may have been forgotten are not replayed", async () => {
   const world = new World();
   await world.publish("uncertain");
   await world.clock.advance(1_500);
@@ -132,7 +132,7 @@ Deno.test("what may have been applied before anything is known of it is not take
   assert.deepEqual(world.release(), ["certain r", "flush"]);
 });
 
-Deno.test("after the state was replaced by a recent one, what arrived before and just after is forgotten", async () => {
+Deno.test("after a recent snapshot, publishes from before and just after it are not replayed", async () => {
   const world = new World();
   await world.publish("before");
   world.ledger.missedDecisions(world.clock.now());
@@ -142,7 +142,7 @@ Deno.test("after the state was replaced by a recent one, what arrived before and
   assert.deepEqual(world.release(), ["later r", "flush"]);
 });
 
-Deno.test("after the state was replaced by an older one, only what that may hold is forgotten", async () => {
+Deno.test("after an older snapshot, only the publishes that it may include are skipped", async () => {
   const world = new World();
   await world.publish("may be in it");
   await world.clock.advance(500);
@@ -159,7 +159,7 @@ Deno.test("large requests and many of them come back whole", async () => {
   assert.deepEqual(world.release(), [...texts.map((text) => `${text} r`), "flush"]);
 });
 
-Deno.test("only so much is held: the oldest goes first", async () => {
+Deno.test("the buffer is bounded and evicts the oldest requests first", async () => {
   const world = new World();
   const large = "x".repeat(1_000_000);
   for (let i = 0; i < 100; i++) await world.publish(`${i} ${large}`);
@@ -169,7 +169,7 @@ Deno.test("only so much is held: the oldest goes first", async () => {
   assert.equal(taken[0], 100 - taken.length);
 });
 
-Deno.test("publishers may ask again, unless nobody can have waited in vain", async () => {
+Deno.test("retries are expected unless no publisher can have missed an ack", async () => {
   const world = new World();
   world.buffer.release(true);
   assert.deepEqual(world.expected, []);

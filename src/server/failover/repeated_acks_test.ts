@@ -24,7 +24,7 @@ function setUp(answered: Promise<void> | undefined) {
   return { clock, acknowledged, done, end: () => isOver = true };
 }
 
-Deno.test("each is acknowledged once, the youngest first", async () => {
+Deno.test("each publish is acknowledged once, newest first", async () => {
   const { clock, acknowledged, done } = setUp(undefined);
   assert.deepEqual(acknowledged.slice(0, 5), [8_000, 8_001, 8_002, 8_003, 8_004]);
   assert.ok(acknowledged.slice(5).every((each) => each >= 7_400));
@@ -33,7 +33,7 @@ Deno.test("each is acknowledged once, the youngest first", async () => {
   assert.deepEqual([...acknowledged].sort((a, b) => a - b), Array.from({ length: 8_005 }, (_, i) => i));
 });
 
-Deno.test("few are acknowledged before what everybody waits for is answered", async () => {
+Deno.test("only a few acks are repeated before the replayed publishes have their replies", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const { clock, acknowledged, done } = setUp(promise);
   await clock.settle();
@@ -44,7 +44,7 @@ Deno.test("few are acknowledged before what everybody waits for is answered", as
   assert.equal(acknowledged.length, 8_005);
 });
 
-Deno.test("none is acknowledged once this server does not lead", async () => {
+Deno.test("no ack is repeated after the leadership is lost", async () => {
   const { clock, acknowledged, done, end } = setUp(undefined);
   const { length } = acknowledged;
   end();

@@ -67,7 +67,7 @@ class World {
   }
 }
 
-Deno.test("what was kept is carried out once, in order", async () => {
+Deno.test("buffered requests are executed once and in order", async () => {
   const world = new World();
   await world.ask("discover", "a");
   await world.ask("close", "b");
@@ -76,7 +76,7 @@ Deno.test("what was kept is carried out once, in order", async () => {
   assert.deepEqual(world.release(), []);
 });
 
-Deno.test("requests that nobody waits for any more, or that have no reply, are not carried out", async () => {
+Deno.test("expired requests and requests without a reply subject are not executed", async () => {
   const world = new World();
   await world.ask("discover", "old");
   await world.ask("discover", "silent", "");
@@ -85,7 +85,7 @@ Deno.test("requests that nobody waits for any more, or that have no reply, are n
   assert.deepEqual(world.release(), ["connect young"]);
 });
 
-Deno.test("what was carried out already is only answered; of two alike the second one is carried out", async () => {
+Deno.test("an executed request only gets its reply again, and a second identical one is executed", async () => {
   const world = new World();
   await world.ask("close", "a");
   await world.ask("close", "a");
@@ -93,7 +93,7 @@ Deno.test("what was carried out already is only answered; of two alike the secon
   assert.deepEqual(world.release(), ["closed before a", "close a"]);
 });
 
-Deno.test("what a client asked before it connected anew, heard by another leader, is not carried out", async () => {
+Deno.test("a request from before its client reconnected is not executed", async () => {
   const world = new World();
   const connId = new Uint8Array(0);
   await world.ask("close", "a");
@@ -108,7 +108,7 @@ Deno.test("what a client asked before it connected anew, heard by another leader
   assert.deepEqual(world.release(), ["close b", "connected before a", "subscribe a", "close b"]);
 });
 
-Deno.test("a close that was carried out without an answer is answered", async () => {
+Deno.test("a close that was executed without a reply gets one", async () => {
   const world = new World();
   world.connections.set("a", {});
   await world.ask("close", "a");
@@ -117,7 +117,7 @@ Deno.test("a close that was carried out without an answer is answered", async ()
   assert.deepEqual(world.release(), ["closed before a"]);
 });
 
-Deno.test("what a client asked on a connection that was replaced since is not carried out, also where the new one was not heard of", async () => {
+Deno.test("a request from a replaced connection is not executed, even if the new connect was not received", async () => {
   const world = new World();
   for (const client of ["a", "b"]) world.connections.set(client, {});
   for (const client of ["a", "b", "c"]) await world.ask("close", client);
@@ -127,7 +127,7 @@ Deno.test("what a client asked on a connection that was replaced since is not ca
   assert.deepEqual(world.release(), ["close b", "close c"]);
 });
 
-Deno.test("what was refused before another request of the same client was carried out stays refused", async () => {
+Deno.test("a request that precedes an executed request of the same client stays refused", async () => {
   const world = new World();
   await world.ask("sub", "a");
   await world.ask("sub", "b");
@@ -140,7 +140,7 @@ Deno.test("what was refused before another request of the same client was carrie
   assert.deepEqual(world.release(), ["subscribe b", "ended before a", "close a"]);
 });
 
-Deno.test("a connection that was asked for several times is made once", async () => {
+Deno.test("a repeated connect request is executed once", async () => {
   const world = new World();
   const connId = new Uint8Array(0);
   for (let i = 0; i < 3; i++) await world.ask("discover", "a");
@@ -152,7 +152,7 @@ Deno.test("a connection that was asked for several times is made once", async ()
   assert.deepEqual(world.release(), ["connect a", "connected before b", "connected before b"]);
 });
 
-Deno.test("after the state was replaced, what may be in it is not carried out", async () => {
+Deno.test("requests that a snapshot may include are not executed", async () => {
   const world = new World();
   await world.ask("close", "before");
   world.buffer.replaced();
@@ -163,7 +163,7 @@ Deno.test("after the state was replaced, what may be in it is not carried out", 
   assert.deepEqual(world.release(), ["close after"]);
 });
 
-Deno.test("only so much is held: the oldest goes first", async () => {
+Deno.test("the buffer is bounded and evicts the oldest requests first", async () => {
   const world = new World();
   for (let i = 0; i < 20; i++) await world.ask("close", `c${i}`, "r", 500_000);
   const taken = world.release();

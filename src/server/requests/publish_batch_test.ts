@@ -46,7 +46,7 @@ Deno.test("messages of one channel are one publish, in order of arrival, under o
   assert.equal((operations[0] as Publish).time, 7n);
 });
 
-Deno.test("messages of several channels are dealt out, channels in order of first use", () => {
+Deno.test("messages of several channels are split by channel, in order of first use", () => {
   const batch = new PublishBatch(10);
   for (const [channel, text] of [["foo", "1"], ["bar", "2"], ["foo", "3"], ["baz", "4"], ["bar", "5"]] as const) {
     add(batch, channel, text);

@@ -25,7 +25,7 @@ function takeAll(queue: PublishQueue): (readonly string[])[] {
   return taken;
 }
 
-Deno.test("many new channels go in several batches, and what is for others in between", () => {
+Deno.test("many new channels are split into several batches, which alternate with those for existing channels", () => {
   const queue = new PublishQueue(1024);
   for (let i = 0; i < 150; i++) add(queue, `new.${i}`, true);
   add(queue, "old", false);
@@ -34,7 +34,7 @@ Deno.test("many new channels go in several batches, and what is for others in be
   assert.deepEqual([queue.size, queue.take()], [0, undefined]);
 });
 
-Deno.test("messages of a channel that was made meanwhile do not overtake those that still wait", () => {
+Deno.test("messages for a newly created channel do not overtake queued ones", () => {
   const queue = new PublishQueue(1024);
   for (let i = 0; i < 64; i++) add(queue, `new.${i}`, true);
   const early = queue.take()!;
@@ -46,7 +46,7 @@ Deno.test("messages of a channel that was made meanwhile do not overtake those t
   assert.equal(add(queue, "new.0", false), add(queue, "new.1", false));
 });
 
-Deno.test("it is known whose messages wait, and for which channels", () => {
+Deno.test("the queue knows the clients and channels of its messages", () => {
   const queue = new PublishQueue(1024);
   add(queue, "foo", true);
   add(queue, "bar", false);
@@ -57,7 +57,7 @@ Deno.test("it is known whose messages wait, and for which channels", () => {
   assert.ok(queue.size > 0);
 });
 
-Deno.test("batches that are full wait their turn, before what came later", () => {
+Deno.test("full batches are committed before later ones", () => {
   const queue = new PublishQueue(1024);
   const first = add(queue, "foo", false);
   assert.ok(queue.close(first));

@@ -102,7 +102,7 @@ Deno.test("a message is acknowledged once its channel has it", async () => {
   assert.equal(world.machine.state.channels.get("foo")?.last, 2);
 });
 
-Deno.test("what the store could not hold is refused before it is agreed upon", async () => {
+Deno.test("a channel that the store cannot hold is refused before it is committed", async () => {
   const world = new World(true);
   assert.equal(await world.publish("server.dat"), "cannot be stored");
   assert.equal(await world.publish("foo"), "");
@@ -118,7 +118,7 @@ Deno.test("a connection id alone identifies the publisher; without one the clien
   assert.equal(await world.publish("foo", { clientId: "you" }), "stan: invalid publish request");
 });
 
-Deno.test("requests without a guid, to names that no channel can have, or that are none at all are refused", async () => {
+Deno.test("malformed requests, requests without a guid and invalid channel names are refused", async () => {
   const world = new World();
   for (const name of ["", "foo.*", "foo*", ".foo", "foo.", "a..b", "a/b", ">", "foo.>"]) {
     assert.equal(await world.publish(name), "stan: invalid publish request", name);
@@ -130,7 +130,7 @@ Deno.test("requests without a guid, to names that no channel can have, or that a
   }
 });
 
-Deno.test("what a channel may not be created for is told to its publishers, and leaves no channel behind", async () => {
+Deno.test("a refused channel creation is reported to its publishers and leaves no channel", async () => {
   const world = new World();
   world.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
   assert.equal(await world.publish("Foo"), "");
@@ -142,7 +142,7 @@ Deno.test("what a channel may not be created for is told to its publishers, and 
   assert.deepEqual([...world.machine.state.channels.keys()], ["Foo"]);
 });
 
-Deno.test("without agreement the publisher is refused, unless whoever leads next has the request as well", async () => {
+Deno.test("a failed commit refuses the publisher unless the next leader may replay the request", async () => {
   for (
     const [clustered, code, answer] of [
       [false, "unknown", "sorry"],
@@ -157,7 +157,7 @@ Deno.test("without agreement the publisher is refused, unless whoever leads next
   }
 });
 
-Deno.test("refused publishes are counted by reason, and the store's is known for a while", async () => {
+Deno.test("refused publishes are counted by reason, and the store's error is remembered for a while", async () => {
   const world = new World();
   const { refused } = world.publisher;
   world.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
@@ -187,7 +187,7 @@ Deno.test("after a change of leader a message that is stored is acknowledged tho
   assert.equal(world.machine.state.channels.get("foo")?.last, 1);
 });
 
-Deno.test("what is known from a change of leader is let go in time, though nobody publishes", async () => {
+Deno.test("the publishes known from a leader change expire even without traffic", async () => {
   const world = new World(true);
   const connId = encoder.encode("conn-me");
   await world.publish("foo", { connId });
@@ -201,7 +201,7 @@ Deno.test("what is known from a change of leader is let go in time, though nobod
   assert.equal(await world.publish("foo", { connId }), "stan: invalid publish request");
 });
 
-Deno.test("little is agreed upon at a time, and publishers are held back while much waits", async () => {
+Deno.test("the bytes in flight are limited, and publishers get backpressure while many wait", async () => {
   const world = new World(false, { underWay: 1_000, waiting: 5_000, most: 8_000 });
   await world.publish("foo");
   world.commits = 0;
@@ -223,7 +223,7 @@ Deno.test("little is agreed upon at a time, and publishers are held back while m
   assert.deepEqual([world.commits, world.machine.state.channels.get("foo")?.last], [6, 61]);
 });
 
-Deno.test("publishers are read on after what they sent is answered, where that takes long", async () => {
+Deno.test("publishers get backpressure while replies are slow", async () => {
   const world = new World(false, { underWay: 10_000, waiting: 50_000, most: 80_000 });
   await world.publish("foo");
   const agreed = Promise.withResolvers<void>();
@@ -243,7 +243,7 @@ Deno.test("publishers are read on after what they sent is answered, where that t
   assert.equal(world.heldBack.length, 1);
 });
 
-Deno.test("what would be too much to keep is refused, and taken in again when there is room", async () => {
+Deno.test("publishes above the memory limit are refused until there is space again", async () => {
   const world = new World(false, { underWay: 1_000, waiting: 1_000, most: 100 });
   const agreed = Promise.withResolvers<void>();
   world.agreement = agreed.promise;
