@@ -144,7 +144,7 @@ Deno.test("a full store delays its node; any other store failure stops it", asyn
   await cluster.clock.advance(2000);
   assert.equal(full!.fatal, undefined);
   assert.deepEqual(full!.lines.filter((line) => line.includes("no space")), [
-    "ERR the store takes nothing now; it is tried again until it does: no space left on device",
+    "ERR the store is full or unavailable, retrying: no space left on device",
   ]);
   full!.replica.failure = undefined;
   await cluster.clock.advance(2000);

@@ -24,7 +24,7 @@ scenario(
     await lost!.process.kill();
     Deno.removeSync(`${world.folder}/log-${lost!.id}`, { recursive: true });
     const back = cluster.start(lost!.id);
-    await back.process.line(/done: this node begins anew as incarnation/);
+    await back.process.line(/done: this node starts empty as incarnation/);
     await back.process.line(/cluster members: a, b, c$/);
     await holds(back, 50);
 

@@ -44,7 +44,7 @@ export function openNodeFiles(
   }
   const vote = checked(() => new HardStateFile(files, `${directory}/vote`));
   if (vote.wasRepaired) {
-    report(`one of the two copies in ${directory}/vote was damaged, and is made anew from the other`);
+    report(`one of the two copies in ${directory}/vote was damaged, and was restored from the other`);
   }
   let wal: Wal | undefined;
   try {

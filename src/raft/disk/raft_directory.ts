@@ -191,8 +191,8 @@ export class RaftDirectory {
       ...{ ...record, machineBoot: this.#machineBoot, stopped: false, identity, doubtful, settingAside: true },
       renewal: renewal === undefined ? undefined : "begun",
     });
-    if (hadState) this.report.done(`the former state was set aside in ${quarantinePath(this.path)}`);
-    this.report.done(`this node begins anew as incarnation ${incarnation}, without a vote until it has caught up`);
+    if (hadState) this.report.done(`the former state was moved to ${quarantinePath(this.path)}`);
+    this.report.done(`this node starts empty as incarnation ${incarnation}, without a vote until it has caught up`);
     if (doubtful) this.report.done("messages in the store are kept where they agree with those of other nodes");
     this.#finishRenewal();
     this.#stateLoss = undefined;
@@ -366,7 +366,7 @@ export class RaftDirectory {
     if (loss !== undefined) report.disagreed(`the log may have lost synced entries: ${loss}`);
     else if (wal.torn > 0) {
       report.disagreed(`the log ended in an unfinished write of ${wal.torn} bytes`);
-      const harmless = distrusted ? "" : ": nobody was told of it";
+      const harmless = distrusted ? "" : ": it was never acknowledged";
       report.done(`cut ${wal.torn} bytes of an unfinished write off the log${harmless}`);
     }
     if (distrusted) {
@@ -376,12 +376,12 @@ export class RaftDirectory {
   }
 }
 
-const DIVERGED_TEXT = "the state of this node had gone its own way, and is not used any more";
+const DIVERGED_TEXT = "the state of this node has diverged from the cluster's and is no longer used";
 const CORRUPTION_REMEDY =
-  "Where other nodes have everything, move this directory and the store's away: this one then joins them anew. Where there " +
+  "Where other nodes have everything, move this directory and the store's away: this node then joins them again. Where there " +
   "are none, keep both: started without -clustered, and with server.dat removed, it goes on with what its store has.";
 const LOST_REMEDY =
-  "Only if that log is lost, move the store away: the node then joins its cluster anew and gets everything from the others.";
+  "Only if that log is lost, move the store away: the node then joins its cluster again and gets everything from the others.";
 
 /** Explains where a Go server kept its log, for a node that is now started in another working directory. */
 function formerPlace({ clusterId, nodeId }: CheckedOptions): string {

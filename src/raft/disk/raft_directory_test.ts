@@ -53,14 +53,14 @@ Deno.test("bad options are refused before anything is written", () => {
     [
       { store: { recovered: true, nodeId: "a" }, logPath: "raft" },
       'streaming state was recovered but cluster log path "raft" is empty. Give the log path that this node had. ' +
-      "Only if that log is lost, move the store away: the node then joins its cluster anew and gets everything from the others.",
+      "Only if that log is lost, move the store away: the node then joins its cluster again and gets everything from the others.",
     ],
     [
       { store: { recovered: true, nodeId: "a" }, ownLogPath: "store/.raft" },
       'streaming state was recovered but cluster log path "store/.raft" is empty. Give the log path that this ' +
       "node had. If it had none, a Go server kept the log in test/a below the folder that it was started in: start this " +
       "one there, too, or name that place with -cluster_log_path. Only if that log is lost, move the store away: the " +
-      "node then joins its cluster anew and gets everything from the others.",
+      "node then joins its cluster again and gets everything from the others.",
     ],
   ];
   for (const [options, text] of cases) {

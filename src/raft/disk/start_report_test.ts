@@ -58,7 +58,7 @@ const CASES: [what: string, change: (files: MemoryFiles) => void, lines: RegExp[
     NODE,
     STATE,
     /^disagreed: the log ended in an unfinished write of 3 bytes$/,
-    /^done: cut 3 bytes of an unfinished write off the log: nobody was told of it$/,
+    /^done: cut 3 bytes of an unfinished write off the log: it was never acknowledged$/,
   ]],
   [
     "a snapshot that cannot be read",

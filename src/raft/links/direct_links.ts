@@ -276,7 +276,7 @@ export class DirectLinks {
     silent.close();
     for (const peer of this.#peers.values()) {
       if (peer.outgoing !== silent) continue;
-      this.#parts.log.notice(`direct link to node ${JSON.stringify(peer.nodeId)} closed: nothing is heard there`);
+      this.#parts.log.notice(`direct link to node ${JSON.stringify(peer.nodeId)} closed: the node does not respond`);
       this.#unlinked(peer);
     }
   }

@@ -45,7 +45,7 @@ const MAX_BATCH_BYTES = 256 * 1024;
 
 /** Returns the log line for a full store. */
 export function fullStoreText(reason: StoreFailed): string {
-  return `the store takes nothing now; it is tried again until it does: ${reason.message}`;
+  return `the store is full or unavailable, retrying: ${reason.message}`;
 }
 
 export class EntryApplier {

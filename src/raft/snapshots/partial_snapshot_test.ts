@@ -37,7 +37,7 @@ Deno.test("a transfer resumes after its receiver was killed", async () => {
   first.kill();
   const second = cluster.restart(first, small);
   await cluster.untilEqual(30_000);
-  const line = second.lines.find((each) => each.includes("going on at byte"));
+  const line = second.lines.find((each) => each.includes("resuming at byte"));
   assert.ok(line !== undefined && Number(/byte (\d+)/.exec(line)![1]) > 50_000, second.lines.join("\n"));
   assert.deepEqual(second.replica.messages, leader.replica.messages);
   assert.equal(partial(second.files), undefined);

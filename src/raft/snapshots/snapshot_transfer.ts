@@ -31,7 +31,7 @@ export class SnapshotTransfer {
     const { client, clusterId, log } = this.#parts;
     client.announced = mark;
     const partial = this.#partialOf(index, term);
-    if (partial.size > 0) log.notice(`snapshot ${index}: going on at byte ${partial.size}`);
+    if (partial.size > 0) log.notice(`snapshot ${index}: resuming at byte ${partial.size}`);
     for (const id of partial.isWhole ? [from] : [from, ...client.others.filter((id) => id !== from)]) {
       if (!await this.#complete(id, partial)) continue;
       try {
@@ -41,7 +41,7 @@ export class SnapshotTransfer {
         }
       } catch (error) {
         log.warn(
-          `snapshot ${index} from node ${JSON.stringify(id)} is not sound: ${(error as Error).message}`,
+          `snapshot ${index} from node ${JSON.stringify(id)} is corrupt: ${(error as Error).message}`,
         );
       }
       partial.restart();

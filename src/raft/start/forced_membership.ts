@@ -76,7 +76,7 @@ class ForcedMembership implements BaseJournal {
     const { member } = directory;
     if (directory.stateLoss !== undefined && this.#isFirst) {
       const { text } = directory.stateLoss;
-      throw new StartFailed(`${text}; the first node of the list needs a sound log: name another one first`);
+      throw new StartFailed(`${text}; the first node of the list needs an intact log: name another one first`);
     }
     if (this.#isApart && (!this.#isFirst || directory.predecessor !== undefined)) refuseStandaloneStore(directory);
     if (directory.predecessor !== undefined) return await this.#inherit(directory.predecessor, replica);

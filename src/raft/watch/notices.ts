@@ -84,7 +84,7 @@ export class Notices {
       case "other founders":
         return this.#compareFounders(notice.peer, notice.theirs, notice.ours);
       case "other incarnation":
-        return log.warn(`node ${JSON.stringify(notice.peer)} comes with an empty cluster log; it has to join anew`);
+        return log.warn(`node ${JSON.stringify(notice.peer)} comes with an empty cluster log; it has to join again`);
       case "removed":
         return this.#removed(notice.index);
       case "check leader":

@@ -61,7 +61,7 @@ test("a follower whose state differs is named, stops, and gets everything anew",
   assert.equal(await world.agreed((node) => node.server!.machine.state.channels.get("foo")!.lastSubscriptionId), 0);
   await world.pass(10_000);
   assert.ok([...world.nodes.values()].every((node) => node.alive));
-  assert.ok(again.log.lines.some((line) => line.includes("the former state was set aside in /raft/sim/damaged")));
+  assert.ok(again.log.lines.some((line) => line.includes("the former state was moved to /raft/sim/damaged")));
 });
 
 test("a leader whose state differs from the majority's is the one that stops", async (world) => {

@@ -37,7 +37,7 @@ function restartWith(world: Harness, node: SimulatedNode, change: (files: Memory
 
 /** Waits until a node that lost its log has begun anew. */
 async function begunAnew(world: Harness, node: SimulatedNode): Promise<void> {
-  const line = /this node begins anew as incarnation/;
+  const line = /this node starts empty as incarnation/;
   await world.clock.until(() => node.log.lines.some((each) => line.test(each)), 20_000, "the node that lost its log");
 }
 
