@@ -1,7 +1,8 @@
 /** Summarises the log on disk for the core. */
 import { FileFailed } from "../../ports/files.ts";
 import { StartFailed } from "../../protocol/errors.ts";
-import type { LogSummary, MembershipAt, TermRun } from "../core/mod.ts";
+import { Malformed } from "../../protocol/varint.ts";
+import type { Entry, LogSummary, MembershipAt, TermRun } from "../core/mod.ts";
 import type { Wal, WalEntry } from "../log/mod.ts";
 import type { Snapshot } from "../snapshots/mod.ts";
 import { entryFrom, kindNumber } from "../wire/mod.ts";
@@ -20,8 +21,7 @@ export function summarize(wal: Wal, snapshot: Snapshot | undefined): LogSummary 
     if (runs.length === 0 || runs[runs.length - 1]!.term !== term) runs.push({ from: index, term });
     const kind = wal.kind(index);
     if (kind !== MEMBERSHIP && kind !== IDENTITY) continue;
-    const stored = readEntry(wal, index);
-    const entry = entryFrom(stored.kind, index, term, stored.payload);
+    const entry = decodeEntry(wal, readEntry(wal, index));
     if (entry.kind === "membership") memberships.push({ index, membership: entry.membership });
     else if (entry.kind === "identity") {
       identityIndex = index;
@@ -39,6 +39,18 @@ export function summarize(wal: Wal, snapshot: Snapshot | undefined): LogSummary 
     identityInLog,
     commit: Math.min(wal.commitHint, wal.lastIndex),
   };
+}
+
+/** The record's checksum matched, so a payload that cannot be decoded was written with a key. */
+function decodeEntry(wal: Wal, { kind, index, term, payload }: WalEntry): Entry {
+  try {
+    return entryFrom(kind, index, term, payload);
+  } catch (cause) {
+    if (!(cause instanceof Malformed)) throw cause;
+    const text =
+      `cluster log ${wal.directory}: entry ${index} cannot be decoded; if the log is encrypted, give its key`;
+    throw new StartFailed(text, 1, { cause });
+  }
 }
 
 function readEntry(wal: Wal, index: number): WalEntry {
