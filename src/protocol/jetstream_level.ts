@@ -1,9 +1,6 @@
 /** What clients may ask of JetStream, as NATS 2.11 and later count it. */
 export const API_LEVEL = 1;
 
-/** The nats-server release whose JetStream features this server offers. Clients choose their requests by it. */
-export const JETSTREAM_VERSION = "2.11.0";
-
 /** Whether a `Nats-Required-Api-Level` header with this value asks for more than this server offers. */
 export function exceedsApiLevel(required: string): boolean {
   return !/^[+-]?\d+$/.test(required) || Number(required) > API_LEVEL;

@@ -1,5 +1,6 @@
 /** Stream and consumer configurations as replies show them, and as repeated create requests compare them. */
-import { API_LEVEL, JETSTREAM_VERSION } from "../jetstream_level.ts";
+import { API_LEVEL } from "../jetstream_level.ts";
+import { JETSTREAM_NATS_VERSION } from "../nats_version.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
 import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
@@ -47,7 +48,7 @@ function withServerMetadata(metadata: StreamConfig["metadata"], requiredLevel: n
     ...userMetadata(metadata),
     "_nats.level": String(API_LEVEL),
     "_nats.req.level": String(requiredLevel),
-    "_nats.ver": JETSTREAM_VERSION,
+    "_nats.ver": JETSTREAM_NATS_VERSION,
   };
 }
 
