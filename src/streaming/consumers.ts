@@ -188,7 +188,8 @@ export function configureOutlet(
   outlet: Subscription,
   { ack_wait: ackWait = 30 * SECOND, max_ack_pending: most = -1 }: ConsumerConfig,
 ): void {
-  outlet.ackWaitInSecs = ackWait / SECOND;
+  // A backoff value may be 0, and a message would then be redelivered without any pause.
+  outlet.ackWaitInSecs = Math.max(0.001, ackWait / SECOND);
   outlet.maxInFlight = most > 0 ? most : UNLIMITED;
 }
 

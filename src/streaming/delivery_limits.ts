@@ -9,7 +9,7 @@ export function repeatWait({ group, channel }: Subscription, redeliveries: numbe
   const { backoff } = consumer ?? channel.limits;
   if (backoff === undefined || backoff.length === 0) return usual;
   const wait = backoff[Math.min(redeliveries, backoff.length - 1)]!;
-  return consumer === undefined ? wait : wait / MILLISECOND;
+  return consumer === undefined ? wait : Math.max(1, wait / MILLISECOND);
 }
 
 /** Whether a message has been delivered as often as it may be. */
