@@ -113,12 +113,13 @@ export class Sessions {
     if (isRefusal(admitted)) {
       return this.#parts.outbound.answerWhenSpeaking(() => {
         this.#parts.refusals.error(() => refusedClose(request, this.#parts.info().close));
-        this.#parts.outbound.answer(reply, CloseResponse.encode({ error: admitted.text }));
+        this.#refuse(reply, CloseResponse.encode({ error: admitted.text }));
       });
     }
     this.#disconnect(admitted.clientId).then((failure) => {
       if (failure === "elsewhere") return;
-      this.#parts.outbound.answer(reply, failure === undefined ? EMPTY : CloseResponse.encode({ error: failure.text }));
+      if (failure === undefined) this.#parts.outbound.answer(reply, EMPTY);
+      else this.#refuse(reply, CloseResponse.encode({ error: failure.text }));
     });
   }
 
@@ -187,7 +188,7 @@ export class Sessions {
       // Whoever is there already may be the same client, which did not hear the first answer.
       if (error !== Text.clientIdRegistered) refusals.error(() => refusedConnect(request, error));
       else if (log.debugging) log.debug(`[Client:${request!.clientId}] Connect failed; already connected`);
-      outbound.answer(reply, ConnectResponse.encode({ error }));
+      this.#refuse(reply, ConnectResponse.encode({ error }));
     });
   }
 
@@ -210,6 +211,12 @@ export class Sessions {
     } finally {
       publisher.clientsChanged();
     }
+  }
+
+  /** Sends a refusal once no later leader can replay the request. */
+  #refuse(reply: Uint8Array | undefined, response: Uint8Array): void {
+    const { publisher, outbound } = this.#parts;
+    publisher.replies.refuse(reply, () => outbound.answer(reply, response));
   }
 
   #welcome(request: ConnectRequest): Partial<ConnectResponse> {

@@ -32,7 +32,11 @@ class World {
     const sessions = new Sessions(
       {
         ...{ machine: this.machine, journal, outbound, bus, clock: this.clock, clustered: false },
-        ...{ publisher: { flush() {}, clientsChanged() {} }, log: {}, refusals: { error() {} } },
+        ...{
+          publisher: { flush() {}, clientsChanged() {}, replies: { refuse: (_: unknown, send: () => void) => send() } },
+          log: {},
+          refusals: { error() {} },
+        },
         info: () => serverInfo("cid", "_STAN.discover", ""),
       } as never,
     );

@@ -197,6 +197,7 @@ export class Subscriptions {
 
   #refuse(reply: Uint8Array | undefined, error: string, lines: () => string | readonly string[]): void {
     this.#parts.refusals.error(lines);
-    this.#parts.outbound.answer(reply, SubscriptionResponse.encode({ error }));
+    const { publisher, outbound } = this.#parts;
+    publisher.replies.refuse(reply, () => outbound.answer(reply, SubscriptionResponse.encode({ error })));
   }
 }

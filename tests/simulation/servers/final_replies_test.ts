@@ -174,3 +174,17 @@ Deno.test("a STAN publish that was refused for an unknown client is not stored o
     world.stop();
   }
 });
+
+Deno.test("a STAN connect that was refused as a duplicate does not replace the client under the next leader", async () => {
+  const world = await Harness.start();
+  try {
+    assert.equal(await world.connect("me", "first"), "");
+    assert.equal(await world.connect("me", "second"), "stan: clientID already registered");
+    world.silence("me", "first");
+    const next = await world.failOver();
+    await world.pass(1_000);
+    assert.equal(next.server!.machine.state.clients.get("me")!.heartbeatInbox, "_INBOX.hb.me.first");
+  } finally {
+    world.stop();
+  }
+});
