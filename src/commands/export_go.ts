@@ -7,9 +7,14 @@ import { StoreFailed } from "../ports/store.ts";
 import { choiceOf, loadParts, type System } from "../compose/mod.ts";
 import { inspectServer } from "../store/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
+import { APART } from "../protocol/jetstream/mod.ts";
 import { type Command, CommandFailed } from "./command.ts";
 import { OverlayFiles } from "./overlay_files.ts";
 import { readServer } from "./read_server.ts";
+
+const STREAMS_NOT_EXPORTED = "the definitions of JetStream streams, consumers and buckets are not exported. Their " +
+  "messages become plain channels under the channel limits, also if this server takes over again. Only the " +
+  "directory named above still has the definitions";
 
 export const exportGo: Command = {
   name: "export-go",
@@ -97,8 +102,10 @@ async function exportNode(options: Options, system: System): Promise<string> {
   files.rename(fresh(target), target);
   files.syncDirectory(parentFolder(target));
   removeEmpty(files, dir, parentFolder(directory));
+  const hasStreams = options.nats.jetstream || state.channels.some(({ name }) => name.startsWith(APART));
   const notes = [
     ...warnings,
+    ...(hasStreams ? [STREAMS_NOT_EXPORTED] : []),
     ...lostMessages(files, dir, state.channels.map(({ name }) => name)),
     ...learners.map((id) => `node ${id} had no vote yet; the Go server knows no such members, and gives it one`),
   ];
