@@ -32,6 +32,8 @@ export async function recallMessages(
   // A publish must not follow checkpoints that are not durable. On a full disk the next flush writes them.
   try {
     await parts.recorder.flushSubscriptions();
+    // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
+    await parts.recorder.settle();
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error;
   }

@@ -19,7 +19,11 @@ Deno.test("a stream that cannot be read does not keep others from being known", 
   };
   const parts = {
     machine,
-    recorder: { channels: new Map(stored.map(({ name }) => [name, { messages }])), flushSubscriptions() {} },
+    recorder: {
+      channels: new Map(stored.map(({ name }) => [name, { messages }])),
+      flushSubscriptions() {},
+      settle() {},
+    },
     reader: { read },
     clock: { wall: () => 0n, now: () => 0, soon: (run: () => void) => run() },
     outbound: { leading: true, perform: () => {} },

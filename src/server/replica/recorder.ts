@@ -15,6 +15,7 @@ export class Recorder {
   readonly #channels = new Map<string, ChannelStore>();
   readonly #dirtyMessages = new Set<ChannelStore>();
   readonly #dirtySubscriptions = new Set<ChannelStore>();
+  #subscriptionFlush: Promise<void> | undefined;
 
   readonly #limits = new WeakMap<ChannelStore, ChannelLimits>();
   readonly removals: Removals = noRemovals();
@@ -266,7 +267,16 @@ export class Recorder {
   /** Makes subscription records durable that were written since the last flush. */
   flushSubscriptions(): Awaitable<void> {
     if (this.#dirtySubscriptions.size > 0) this.#fence();
-    return flushAll(this.#dirtySubscriptions, flushRecords);
+    const flushed = flushAll(this.#dirtySubscriptions, flushRecords);
+    // A flush in flight has already taken the records that the caller may be waiting for.
+    const earlier = this.#subscriptionFlush;
+    if (!isLater(flushed)) return earlier;
+    const all = earlier === undefined ? flushed : Promise.all([earlier, flushed]).then(nothing);
+    const clear = () => {
+      if (this.#subscriptionFlush === all) this.#subscriptionFlush = undefined;
+    };
+    all.then(clear, clear);
+    return this.#subscriptionFlush = all;
   }
 }
 

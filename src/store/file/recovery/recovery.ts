@@ -126,9 +126,8 @@ export function recoverChannel(
   const notes = new FileNoteLog(directory, context);
   const slices: Slice[] = [];
   const losses: Loss[] = [];
-  // What was made without syncing before the last run ended may not be on the disk.
-  const { sync, flushLag } = context.options;
-  if (context.unclean && (!sync || flushLag > 0)) context.directories.changed(directory);
+  // The last run may have ended between renaming a file and syncing its folder.
+  if (context.unclean) context.directories.changed(directory);
   try {
     // What they say decides which messages stay.
     const texts = recoverNotes(notes, name, context, losses);
