@@ -23,7 +23,7 @@ export type { StreamContents } from "./stream_contents.ts";
 export type { Replay } from "./stream_replay.ts";
 export { reservedBytes, type StorageBytes } from "./stream_usage.ts";
 export { keepsNeeded, unneeded } from "./needs.ts";
-export { selectionOf } from "./selection.ts";
+export { filtersOf, selectionOf } from "./selection.ts";
 export { needsIndex, refusalToGather } from "./streams.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./effects.ts";

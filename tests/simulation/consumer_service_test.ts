@@ -152,3 +152,13 @@ Deno.test("replay policy original delivers stored messages at their original int
   await clock.advance(1_000);
   assert.deepEqual(summary(messages), [1, 2]);
 });
+
+Deno.test("an update to interest retention is refused while it would delete messages that no consumer wants", async () => {
+  const { client, pass, consumer, publish } = await start();
+  await publish(2);
+  const update = () => pass(client.tryApi("STREAM.UPDATE.S", { name: "S", subjects: ["s.>"], retention: "interest" }));
+  await consumer({ filter_subject: "s.y" });
+  assert.match((await update()).error!.description, /would delete the messages on "s.x"/);
+  await consumer({ filter_subject: "s.*" });
+  assert.equal((await update()).state.messages, 2);
+});

@@ -10,8 +10,9 @@ import {
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
 import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { matches } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { Machine } from "../../streaming/mod.ts";
+import { type Channel, filtersOf, type Machine } from "../../streaming/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "./errors.ts";
 
@@ -56,6 +57,7 @@ export async function admitStream(
   }
   const setting = settingOfNewerRelease(config, configOf(name));
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
+    (action === "update" ? retentionProblem(config, machine.state.streams.get(name)) : undefined) ??
     (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting));
   if (problem !== undefined) return problem;
   const { mirror } = config;
@@ -68,6 +70,21 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
   return isDirect && mirror === undefined
     ? invalidStream("stream has no mirror but does have mirror direct")
     : undefined;
+}
+
+/** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
+function retentionProblem({ retention }: StreamConfig, channel: Channel | undefined): ApiError | undefined {
+  if (retention !== "interest" || channel === undefined || channel.stream!.config.retention === "interest") return;
+  const filters = [...channel.consumers.values()].filter(({ config }) => config.direct !== true)
+    .flatMap(({ config }) => filtersOf(config).length === 0 ? [">"] : filtersOf(config));
+  if (filters.includes(">")) return;
+  for (const { name } of channel.stream!.contents.subjects()) {
+    if (filters.some((filter) => matches(filter, name))) continue;
+    return invalidStream(
+      `interest retention would delete the messages on ${JSON.stringify(name)}, which no consumer wants: ` +
+        "create a consumer for them, or purge them first",
+    );
+  }
 }
 
 /** A stream must accept the largest message that an origin on this server accepts. */
