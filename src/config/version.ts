@@ -23,7 +23,7 @@ function stamped(text: string): string {
 }
 
 /** This project's own version: grows with each release, while {@link VERSION} is what clients and pages get. */
-export const RELEASE = "1.3.0";
+export const RELEASE = "1.4.0";
 
 /** Where the sources come from an archive that git made, as those of GitHub and its like do, it put the commit in here. */
 const ARCHIVED = "$Format:%H$";
