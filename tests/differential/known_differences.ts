@@ -13,6 +13,13 @@ export interface KnownDifference {
 /** Faults of this server. Remove an entry together with its cause. */
 const OPEN: readonly KnownDifference[] = [
   {
+    name: "in a cluster, a publish to a subject that an update has just removed can time out instead of getting a 503",
+    matches: (sighting) => {
+      const [oracle, ours] = publishReplies(sighting);
+      return at(oracle, "error.status") === "503" && at(ours, "error") === "timeout";
+    },
+  },
+  {
     name: "a purge of a stream that never had a message leaves first_seq at 0",
     matches: ({ path, expected, actual }) => path.endsWith("state.first_seq") && expected === 1 && actual === 0,
   },

@@ -1,8 +1,12 @@
 /** One client connection that runs a history against one server and records what the server sends. */
 import { connect, headers, type Msg, type NatsConnection, type Subscription } from "@nats-io/transport-node";
-import { deadline } from "../support/deadline.ts";
+import { matches } from "../../src/protocol/subjects.ts";
 import type { Fields, Json, Message, Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
+
+const REPLY_TIMEOUT_MS = 60_000;
+/** The wait for the no-responders status of a publish that the stream does not capture. */
+const NO_RESPONDERS_TIMEOUT_MS = 2_000;
 
 interface Delivery {
   readonly ackSubject: string;
@@ -153,9 +157,13 @@ export class Session {
       const fields = resolved[i]!;
       const shown = Object.keys(fields).length > 0 ? ` ${JSON.stringify(fields)}` : "";
       this.#note(`publish ${subject}, ${size} bytes${shown}${i > 0 ? " (pipelined)" : ""}`);
-      return this.#request(subject, String(this.transcript.length % 10).repeat(size), fields);
+      const isCaptured = ((this.#streamConfig?.subjects ?? []) as string[]).some((each) => matches(each, subject));
+      const data = String(this.transcript.length % 10).repeat(size);
+      return this.#request(subject, data, fields, isCaptured ? REPLY_TIMEOUT_MS : NO_RESPONDERS_TIMEOUT_MS);
     }));
-    const acks = this.#received.reply = replies.map(bodyOf);
+    const acks = this.#received.reply = replies.map((reply): Fields =>
+      reply === undefined ? { error: "timeout" } : bodyOf(reply)
+    );
     for (const [i, { seq, duplicate }] of acks.entries()) {
       if (typeof seq === "number" && seq > 0 && !duplicate) this.published.set(seq, messages[i]!.subject);
     }
@@ -173,20 +181,25 @@ export class Session {
 
   async #query(operation: string, request: Fields): Promise<Fields> {
     const body = Object.keys(request).length === 0 ? "" : JSON.stringify(request);
-    return bodyOf(await this.#request(`$JS.API.${operation}`, body));
+    const reply = await this.#request(`$JS.API.${operation}`, body, {}, REPLY_TIMEOUT_MS);
+    if (reply !== undefined) return bodyOf(reply);
+    throw new Error(
+      `${this.#connection.getServer()} did not reply to ${operation} after\n${this.transcript.join("\n")}`,
+    );
   }
 
-  async #request(subject: string, body: string, fields: Fields = {}): Promise<Msg> {
+  /** Returns `undefined` on a timeout. */
+  async #request(subject: string, body: string, fields: Fields, timeoutMs: number): Promise<Msg | undefined> {
     const reply = `reply.${this.#stream}.${this.#requests++}`;
     const replied = new Promise<Msg>((resolve) => this.#replies.set(reply, resolve));
     const block = headers();
     for (const [name, value] of Object.entries(fields)) block.set(name, String(value));
     this.#connection.publish(subject, body, { reply, ...(block.keys().length > 0 ? { headers: block } : {}) });
-    const closed = this.#connection.closed().then(() => undefined);
-    const problem = () => new Error(`no reply to ${subject} after\n${this.transcript.join("\n")}`);
-    const message = await deadline(Promise.race([replied, closed]), problem);
+    const timeout = Promise.withResolvers<undefined>();
+    const timer = setTimeout(timeout.resolve, timeoutMs);
+    const message = await Promise.race([replied, timeout.promise]);
+    clearTimeout(timer);
     this.#replies.delete(reply);
-    if (message === undefined) throw problem();
     return message;
   }
 
