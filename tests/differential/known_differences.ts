@@ -201,6 +201,13 @@ const CHOICES: readonly KnownDifference[] = [
       ["max_msgs", "max_bytes"].some((limit) => Number(at(sighting.oracle, `stream.config.${limit}`)) > 0),
   },
   {
+    name: "an update to interest retention is refused if it would delete messages that no consumer wants",
+    diverges: true,
+    matches: ({ step, ours }) =>
+      switchesToInterest(step) &&
+      String(at(ours, "received.reply.0.error.description")).startsWith("interest retention would delete"),
+  },
+  {
     name: "an update of an interest stream also removes the messages that no consumer will ever receive",
     diverges: true,
     matches: (sighting) =>

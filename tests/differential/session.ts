@@ -196,7 +196,7 @@ export class Session {
     for (const [name, value] of Object.entries(fields)) block.set(name, String(value));
     this.#connection.publish(subject, body, { reply, ...(block.keys().length > 0 ? { headers: block } : {}) });
     const timeout = Promise.withResolvers<undefined>();
-    const timer = setTimeout(timeout.resolve, timeoutMs);
+    const timer = setTimeout(() => timeout.resolve(undefined), timeoutMs);
     const message = await Promise.race([replied, timeout.promise]);
     clearTimeout(timer);
     this.#replies.delete(reply);
