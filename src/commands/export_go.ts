@@ -7,7 +7,7 @@ import { StoreFailed } from "../ports/store.ts";
 import { choiceOf, loadParts, type System } from "../compose/mod.ts";
 import { inspectServer } from "../store/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { APART } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import { type Command, CommandFailed } from "./command.ts";
 import { OverlayFiles } from "./overlay_files.ts";
 import { readServer } from "./read_server.ts";
@@ -102,7 +102,8 @@ async function exportNode(options: Options, system: System): Promise<string> {
   files.rename(fresh(target), target);
   files.syncDirectory(parentFolder(target));
   removeEmpty(files, dir, parentFolder(directory));
-  const hasStreams = options.nats.jetstream || state.channels.some(({ name }) => name.startsWith(APART));
+  const hasStreams = options.nats.jetstream ||
+    state.channels.some(({ name }) => name.startsWith(STREAM_CHANNEL_PREFIX));
   const notes = [
     ...warnings,
     ...(hasStreams ? [STREAMS_NOT_EXPORTED] : []),

@@ -6,7 +6,7 @@ import type { Options } from "../config/mod.ts";
 import { silentLog } from "../ports/log.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { APART } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Registry, StorePlugin, System } from "./registry.ts";
 import { readStoppedServer, type Serve, type StoppedServer } from "./stopped_server.ts";
@@ -44,7 +44,7 @@ export async function leaveCluster(
   }
   await keepRecords(found, options, system, plugin);
   const { channels, clients } = found.state;
-  if (options.nats.jetstream || channels.some(({ name }) => name.startsWith(APART))) {
+  if (options.nats.jetstream || channels.some(({ name }) => name.startsWith(STREAM_CHANNEL_PREFIX))) {
     log.warn(
       "The definitions of JetStream streams and consumers stay in the Raft log. Without the cluster their messages are " +
         "plain channels under the channel limits; -cluster_force_members keeps them on a single node",

@@ -1,7 +1,7 @@
 /** What runs around JetStream in one server: loading it, the declared streams, and the watch for a second JetStream. */
 import type { NatsOptions } from "../config/mod.ts";
 import type { Nuid } from "../protocol/nuid.ts";
-import type { ServerParts, StartupProblem } from "../server/mod.ts";
+import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
 import type { Lifecycle } from "./lifecycle.ts";
@@ -27,7 +27,7 @@ export class JetStreamHost {
   }
 
   /** Loads JetStream if it is enabled. Whether the account has it is known only once the store's owner is. */
-  async load(nats: Nats): Promise<Pick<ServerParts, "jetstream">> {
+  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream">> {
     const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");

@@ -15,7 +15,7 @@ import {
   statusPage,
   streamingPage,
 } from "../server/mod.ts";
-import type { StandingPart } from "../standstill/mod.ts";
+import type { PausablePart } from "../standstill/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
 import { limitsPage } from "./channel_limits.ts";
 import { assetHealthPage, natsPage } from "./jetstream_pages.ts";
@@ -38,13 +38,13 @@ export class Monitoring {
   readonly #options: Options;
   readonly #host: Host;
   readonly #lifecycle: Lifecycle;
-  readonly #part: StandingPart | undefined;
+  readonly #part: PausablePart | undefined;
   readonly #messageTimes: MessageTimes;
   /** For the status page. */
   readonly #memory: { readonly rates: Rates; readonly times: MessageTimes };
 
   /** `part` is the part of a cluster node that pauses during a disk stall. */
-  constructor(options: Options, host: Host, lifecycle: Lifecycle, part: StandingPart | undefined) {
+  constructor(options: Options, host: Host, lifecycle: Lifecycle, part: PausablePart | undefined) {
     this.#options = options;
     this.#host = host;
     this.#lifecycle = lifecycle;

@@ -8,7 +8,7 @@ import type { Seal } from "../ports/seal.ts";
 import type { RecoveredState, Store } from "../ports/store.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { APART } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
@@ -24,7 +24,7 @@ import {
   subjectLines,
   watchForDuplicateServer,
 } from "../server/mod.ts";
-import { StandingPart } from "../standstill/mod.ts";
+import { PausablePart } from "../standstill/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
@@ -62,7 +62,7 @@ class Serving implements RunningServer {
   readonly #choice: Choice;
   readonly #registry: Registry;
   /** Set in a cluster, where another node takes over while this one's disk is stalled. */
-  readonly #part: StandingPart | undefined;
+  readonly #part: PausablePart | undefined;
   /** The system services of the streaming server. */
   readonly #system: System;
   readonly #journal: JournalPlugin;
@@ -86,7 +86,7 @@ class Serving implements RunningServer {
     this.#choice = choice;
     this.#registry = registry;
     this.#part = options.streaming.cluster.clustered
-      ? new StandingPart(host.system, (reason) => this.#fail(reason, 1))
+      ? new PausablePart(host.system, (reason) => this.#fail(reason, 1))
       : undefined;
     this.#system = systemOf(host.system, this.#part);
     this.#nuid = new Nuid(random);
@@ -228,7 +228,7 @@ class Serving implements RunningServer {
   }
 
   async #checkPartitions(nats: Nats): Promise<void> {
-    const { partitioning, clusterId, limits, administration: takesOrders } = this.#options.streaming;
+    const { partitioning, clusterId, limits, administration: takesAdminCommands } = this.#options.streaming;
     if (!partitioning) return;
     this.#partitions = new Partitions({
       clusterId,
@@ -237,7 +237,7 @@ class Serving implements RunningServer {
       bus: await nats.connect("pc"),
       clock: this.#host.system.clock,
       nuid: this.#nuid,
-      takesOrders,
+      takesAdminCommands,
       onConflict: (reason) => this.#fail(reason, 1),
     });
     this.#partitions.listen();
@@ -386,11 +386,11 @@ function ownerOf(recovered: RecoveredState | undefined): StoreOwner {
   const channels = [...recovered?.channels.keys() ?? []];
   return {
     account: channels.length > 0 || clusterIdentity !== "" ? account : "",
-    hasStreams: channels.some((name) => name.startsWith(APART)),
+    hasStreams: channels.some((name) => name.startsWith(STREAM_CHANNEL_PREFIX)),
   };
 }
 
-function systemOf(system: System, part: StandingPart | undefined): System {
+function systemOf(system: System, part: PausablePart | undefined): System {
   if (part === undefined) return system;
   const { clock, files, network } = part;
   return { ...system, clock, files, network };

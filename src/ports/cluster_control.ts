@@ -21,7 +21,7 @@ export interface ClusterControl {
   /** The members that announced a release without JetStream. */
   readonly outdatedMembers: readonly string[];
 
-  /** Resolves once no later leader can replay the requests with these keys; rejects with NotAgreed otherwise. */
+  /** Resolves once no later leader can replay the requests with these keys; rejects with NotCommitted otherwise. */
   commitReplies(keys: readonly RequestKey[]): Promise<void>;
 
   /** Sets the observer, before the journal starts. */
@@ -34,7 +34,13 @@ export interface ClusterControl {
   standsStill(since: Millis): void;
 
   /** Fetches from other nodes the messages `from` to at most `to`, which this node cannot read. */
-  recall(channel: string, incarnation: number, from: Sequence, to: Sequence, visit: MessageVisitor): Promise<Recalled>;
+  recall(
+    channel: string,
+    incarnation: number,
+    from: Sequence,
+    to: Sequence,
+    visit: MessageVisitor,
+  ): Promise<FetchResult>;
 
   describe(): ClusterPage;
 
@@ -66,7 +72,7 @@ export interface DecisionObserver {
  * The result of fetching messages from other nodes. `found`: the messages before `next` were delivered. `lost`: no node
  * has the messages before `next`. `unknown`: a node that may have them did not reply.
  */
-export type Recalled =
+export type FetchResult =
   | { readonly kind: "found" | "lost"; readonly next: Sequence }
   | { readonly kind: "unknown" };
 

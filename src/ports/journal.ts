@@ -9,8 +9,8 @@ import type { ClusterControl, Role } from "./cluster_control.ts";
 import type { Replica } from "./replica.ts";
 import { StoreFailed } from "./store.ts";
 
-export type { ClusterPage, DecisionObserver, MemberChange, Recalled, Role } from "./cluster_control.ts";
-export type { Lack, MessageSink, MessageSource, Replica, StandaloneReplica, Troubles } from "./replica.ts";
+export type { ClusterPage, DecisionObserver, FetchResult, MemberChange, Role } from "./cluster_control.ts";
+export type { HealthProblems, Lack, MessageSink, MessageSource, Replica, StandaloneReplica } from "./replica.ts";
 
 /** What every journal does. */
 export interface BaseJournal {
@@ -27,7 +27,7 @@ export interface BaseJournal {
 
   /**
    * Commits the operations in this order, after all earlier ones, and returns their outcomes on this node. Rejects or
-   * throws with NotAgreed. A standalone server may return the outcomes synchronously.
+   * throws with NotCommitted. A standalone server may return the outcomes synchronously.
    */
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]>;
 
@@ -77,8 +77,8 @@ export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliv
  * - `busy`: not stored, because too much is uncommitted; a retry may succeed soon.
  * - `stopped`: not stored, because this standalone server is shutting down.
  */
-export class NotAgreed extends Error {
-  override readonly name = "NotAgreed";
+export class NotCommitted extends Error {
+  override readonly name = "NotCommitted";
   constructor(
     readonly code: "not-leader" | "unknown" | "store" | "busy" | "stopped",
     message: string,
@@ -89,7 +89,7 @@ export class NotAgreed extends Error {
 }
 
 /** Whether the operation may still take effect, through its log entry or through the next leader's request buffer. */
-export function mayYetBeDone({ code }: NotAgreed): boolean {
+export function mayYetCommit({ code }: NotCommitted): boolean {
   return code === "not-leader" || code === "unknown";
 }
 

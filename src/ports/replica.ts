@@ -34,7 +34,7 @@ export interface Replica extends StandaloneReplica {
   /** The number of messages in this node's store. */
   readonly messageCount: number;
   /** This server's health problems, which the other nodes report too. */
-  readonly troubles: Troubles;
+  readonly troubles: HealthProblems;
 
   /** Applies the leader's delivery reports. Never called with this node's own. */
   learn(facts: readonly DeliveryFact[]): void;
@@ -106,7 +106,7 @@ export interface Lack {
 }
 
 /** A server's health problems, as text for operators. */
-export interface Troubles {
+export interface HealthProblems {
   /** Why clients are not served or nothing is stored; empty if the server works. */
   readonly failure: string;
   readonly warnings: readonly string[];

@@ -6,7 +6,7 @@ import type { Options } from "../config/mod.ts";
 import { parseClientJson } from "../protocol/client_json.ts";
 import { connectAsUser, type System, type UserLogin } from "../compose/mod.ts";
 import { sleep } from "../ports/clock.ts";
-import { type Order, ORDERS } from "../protocol/administration.ts";
+import { ADMIN_COMMANDS, type AdminCommand } from "../protocol/administration.ts";
 import { MsgWithHeaders } from "../protocol/client_messages.ts";
 import { messagesIn } from "../protocol/copied_messages.ts";
 import { StartFailed } from "../protocol/errors.ts";
@@ -24,10 +24,10 @@ const CHECKS_MAX = 4;
 const AFTER_WRONG: Millis = 1_000;
 const GUARD_MEMORY: Millis = 600_000;
 /** The admin commands that the page uses. Other tools may use more. */
-const OFFERED: ReadonlySet<Order> = new Set<Order>([
+const OFFERED: ReadonlySet<AdminCommand> = new Set<AdminCommand>([
   ...["channel.info", "channel.messages", "channel.purge", "channel.requeue", "sub.reset", "client.evict"] as const,
 ]);
-const LOOKS: ReadonlySet<Order> = new Set<Order>(["channel.info", "channel.messages"]);
+const LOOKS: ReadonlySet<AdminCommand> = new Set<AdminCommand>(["channel.info", "channel.messages"]);
 
 interface LoginDependencies {
   readonly options: Options;
@@ -125,7 +125,7 @@ export class PageLogin {
   async #command(id: string, { order: command, request }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
     const session = this.#sessions.find(id);
     if (session === undefined) return failure(401, "sign in first");
-    const name = ORDERS.find((each) => each === command);
+    const name = ADMIN_COMMANDS.find((each) => each === command);
     const isOffered = name !== undefined && OFFERED.has(name) && typeof request === "object" && request !== null;
     if (!isOffered) return failure(400, "unknown admin command");
     const answer = await session.commands.ask(name, request);

@@ -4,7 +4,7 @@
 import type { Clock } from "../ports/clock.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
-import { adminSubject, type AnswerHead, type Order } from "../protocol/administration.ts";
+import { type AdminCommand, adminSubject, type AnswerHead } from "../protocol/administration.ts";
 import { joined } from "../protocol/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
@@ -54,7 +54,7 @@ export class UserCommands {
   }
 
   /** Returns "denied" for a permission violation, and `undefined` if no server replies. */
-  async ask(command: Order, request: object): Promise<CommandReply | "denied" | undefined> {
+  async ask(command: AdminCommand, request: object): Promise<CommandReply | "denied" | undefined> {
     const subject = encoder.encode(adminSubject(this.#clusterId, command));
     const payload = encoder.encode(JSON.stringify(request));
     const end = this.#clock.now() + TIMEOUT;

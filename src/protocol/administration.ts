@@ -4,7 +4,7 @@
  */
 
 /** Every request there is; one that changes something can be asked again until it is answered. */
-export const ORDERS = [
+export const ADMIN_COMMANDS = [
   "channel.ls",
   "channel.info",
   "channel.purge",
@@ -30,14 +30,14 @@ export const ORDERS = [
   "restore.messages",
   "restore.durable",
 ] as const;
-export type Order = (typeof ORDERS)[number];
+export type AdminCommand = (typeof ADMIN_COMMANDS)[number];
 
 /** Where the orders for all clusters arrive. */
 export const ADMIN_SUBJECTS = "_STAN.admin.>";
 
 /** Where requests of one kind arrive, or all of them. */
-export function adminSubject(clusterId: string, order: Order | ">"): string {
-  return `_STAN.admin.${clusterId}.${order}`;
+export function adminSubject(clusterId: string, command: AdminCommand | ">"): string {
+  return `_STAN.admin.${clusterId}.${command}`;
 }
 
 /** What every answer has besides what was asked for. */

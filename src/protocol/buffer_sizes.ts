@@ -25,7 +25,7 @@ export interface BufferSizes {
 /** What publishers may have under way. */
 export interface PublishRoom {
   /** So much is agreed upon and stored at the same time; full batches beyond it wait for their turn. */
-  readonly underWay: number;
+  readonly inFlight: number;
   /** With more than this waiting, publishers are held back until half of it is done. */
   readonly waiting: number;
   /** More is refused, so that a stalled disk or quorum, or many publishers elsewhere in the cluster, cannot eat the memory. */
@@ -38,7 +38,7 @@ export function bufferSizes(memory = 0): BufferSizes {
   /** A part of `usual`, and not less than `least`. */
   const sized = (usual: number, least: number) => Math.max(least, Math.floor(usual * share));
   return {
-    publishes: { underWay: sized(16 * MB, 2 * MB), waiting: sized(64 * MB, 4 * MB), most: sized(256 * MB, 24 * MB) },
+    publishes: { inFlight: sized(16 * MB, 2 * MB), waiting: sized(64 * MB, 4 * MB), most: sized(256 * MB, 24 * MB) },
     keptPublishes: sized(64 * MB, 4 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),

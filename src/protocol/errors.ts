@@ -40,7 +40,7 @@ export function tooLargeToDeliver(size: number, maxPayload: number): string {
 }
 
 /** A channel cannot be where JetStream clients have made a stream of many subjects. */
-export function gatheredBy(channel: string, stream: string): string {
+export function capturedBy(channel: string, stream: string): string {
   return `stan: no channel "${channel}": the JetStream stream "${stream}" takes what is published there`;
 }
 

@@ -1,5 +1,5 @@
 /** Wires the components of one node. A component knows the others only through the dependencies passed here. */
-import type { DecisionObserver, Recalled, Replica } from "../ports/journal.ts";
+import type { DecisionObserver, FetchResult, Replica } from "../ports/journal.ts";
 import type { MessageVisitor } from "../ports/store.ts";
 import {
   type Entry,
@@ -77,7 +77,7 @@ export interface Assembly {
   readonly membershipWatch: MembershipWatch;
   readonly digests: StateDigests;
   readonly divergence: Divergence;
-  recall(wanted: WantedMessages, visit: MessageVisitor): Promise<Recalled>;
+  recall(wanted: WantedMessages, visit: MessageVisitor): Promise<FetchResult>;
   readonly alarms: Alarms;
   /** Another process has announced its presence. */
   heard(other: Presence): void;

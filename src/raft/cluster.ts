@@ -3,7 +3,7 @@
  */
 import { sleep } from "../ports/clock.ts";
 import { FileFailed } from "../ports/files.ts";
-import type { ClusterJournal, DecisionObserver, MemberChange, Recalled, Replica, Role } from "../ports/journal.ts";
+import type { ClusterJournal, DecisionObserver, FetchResult, MemberChange, Replica, Role } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
 import { JETSTREAM_VERSION, OPERATIONS_VERSION } from "../protocol/operations.ts";
@@ -187,7 +187,7 @@ export class Cluster {
 
   async recall(
     ...[channel, incarnation, from, to, visit]: Parameters<ClusterJournal["recall"]>
-  ): Promise<Recalled> {
+  ): Promise<FetchResult> {
     return await this.#running?.recall({ channel, incarnation, from, to }, visit) ?? { kind: "unknown" };
   }
 

@@ -8,9 +8,9 @@ import {
   type ClusterPage,
   type DecisionObserver,
   type DeliveryNews,
+  type FetchResult,
   type MemberChange,
-  NotAgreed,
-  type Recalled,
+  NotCommitted,
   type Replica,
   type ReportedSubscription,
   type Role,
@@ -83,7 +83,7 @@ export class RaftJournal implements ClusterJournal {
 
   commit(operations: readonly Operation[]): Promise<readonly Outcome[]> {
     // The other nodes receive the same requests and may execute them.
-    if (this.#stopped) return Promise.reject(new NotAgreed("not-leader", Text.notLeader));
+    if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);
     this.#reports.join();
@@ -164,7 +164,7 @@ export class RaftJournal implements ClusterJournal {
     return this.#cluster.leadership.handOver(target);
   }
 
-  recall(...wanted: Parameters<ClusterJournal["recall"]>): Promise<Recalled> {
+  recall(...wanted: Parameters<ClusterJournal["recall"]>): Promise<FetchResult> {
     return this.#cluster.recall(...wanted);
   }
 
@@ -193,12 +193,12 @@ export class RaftJournal implements ClusterJournal {
   }
 }
 
-function refusal(reason: ProposalRefusal): NotAgreed {
-  if (reason === "not leader" || reason === "transferring") return new NotAgreed("not-leader", Text.notLeader);
+function refusal(reason: ProposalRefusal): NotCommitted {
+  if (reason === "not leader" || reason === "transferring") return new NotCommitted("not-leader", Text.notLeader);
   if (reason === "disk full") {
-    return new NotAgreed("store", "no space left for the cluster log or the store, or the store's database is away");
+    return new NotCommitted("store", "no space left for the cluster log or the store, or the store's database is away");
   }
-  return new NotAgreed("busy", "too many requests are waiting to be replicated");
+  return new NotCommitted("busy", "too many requests are waiting to be replicated");
 }
 
 /** Splits the operations so that each entry fits into one append. A single operation is never split. */

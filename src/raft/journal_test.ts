@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../tests/support/raft_cluster.ts";
-import { mayYetBeDone } from "../ports/journal.ts";
+import { mayYetCommit } from "../ports/journal.ts";
 
 Deno.test("three nodes with the same list of peers elect one leader within a second and agree", async () => {
   const cluster = new TestCluster();
@@ -151,8 +151,8 @@ Deno.test("a stopping node leaves its requests to the other nodes instead of fai
   await cluster.clock.advance(700);
   await cluster.done(stopped);
   leader.alive = false;
-  assert.ok(mayYetBeDone(await inFlight));
-  assert.ok(mayYetBeDone(await error(leader.propose("late"))));
+  assert.ok(mayYetCommit(await inFlight));
+  assert.ok(mayYetCommit(await error(leader.propose("late"))));
 });
 
 Deno.test("a leader without a quorum steps down and sends no replies; service resumes with the quorum", async () => {
@@ -223,7 +223,7 @@ Deno.test("under light load a commit is sent at once, and later commits of the t
   const leader = await cluster.untilLeader(1000);
   // Between two looks of the leader's loop.
   await cluster.clock.advance(105.7);
-  const underWay = () => leader.journal.status().peers.map((peer) => peer.messagesUnderWay);
+  const underWay = () => leader.journal.status().peers.map((peer) => peer.messagesInFlight);
   assert.deepEqual(underWay(), [0, 0]);
   const first = leader.propose("calm");
   assert.deepEqual(underWay(), [1, 1]);

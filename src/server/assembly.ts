@@ -29,11 +29,11 @@ import {
   Sessions,
   Subscriptions,
 } from "./requests/mod.ts";
-import { AdminDoor } from "./admin_door.ts";
+import { AdminEndpoint } from "./admin_endpoint.ts";
 import { LeaderRole } from "./leader_role.ts";
 import type { JetStream } from "./jetstream/mod.ts";
-import type { ServerParts } from "./server_parts.ts";
-import { type Place, TroubleWatch } from "./troubles.ts";
+import type { ServerDependencies } from "./server_dependencies.ts";
+import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
 
 /** What exists before the rest is put together. */
@@ -64,10 +64,10 @@ export interface Assembled {
   /** These two are to be closed at the end. */
   readonly reader: MessageReader;
   readonly refusals: LimitedLog;
-  readonly troubles: TroubleWatch;
+  readonly troubles: HealthMonitor;
 }
 
-export function assemble(parts: ServerParts, core: Core): Assembled {
+export function assemble(parts: ServerDependencies, core: Core): Assembled {
   const { store, clock, log, settings, partitions } = parts;
   const refusals = new LimitedLog(log, clock, "refused requests");
   // Only the admin endpoint gets the bus itself: every other part acts for users.
@@ -96,7 +96,7 @@ export function assemble(parts: ServerParts, core: Core): Assembled {
   const buffers = recent && new FailoverBuffers({ bus, clock, handlers, machine, recent, keptBytes });
   const arrivals = new Arrivals();
   const expiry = new Expiry({ ...common, arrivals });
-  const orders = {
+  const commands = {
     ...common,
     nuid,
     partitions,
@@ -106,7 +106,7 @@ export function assemble(parts: ServerParts, core: Core): Assembled {
     deliverer,
   };
   const administration = parts.administration &&
-    new AdminDoor(parts.bus, settings.clusterId, parts.administration, orders);
+    new AdminEndpoint(parts.bus, settings.clusterId, parts.administration, commands);
   const { limits } = settings;
   const clusterLimits = clustered ? new ClusterLimits({ machine, journal, log, configured: limits }) : undefined;
   const jetstream = parts.jetstream?.({
@@ -137,7 +137,7 @@ export function assemble(parts: ServerParts, core: Core): Assembled {
   const { belongTo, damages } = core;
   const places = () => placesOf(parts.disk, journal);
   const { nodeId } = journal;
-  const troubles = new TroubleWatch({
+  const troubles = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
   });
@@ -148,7 +148,7 @@ export function assemble(parts: ServerParts, core: Core): Assembled {
 }
 
 /** The store's folder and that of the cluster's log, one of those on the same disk. */
-function placesOf(disk: ServerParts["disk"], { logPath = "" }: Journal): Place[] {
+function placesOf(disk: ServerDependencies["disk"], { logPath = "" }: Journal): Place[] {
   if (disk === undefined) return [];
   const places = [disk.directory, logPath].filter((path) => path !== "").flatMap((path): Place[] => {
     const space = disk.space(path);

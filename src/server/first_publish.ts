@@ -1,5 +1,5 @@
 /** Something that has to be on the disk before a server stores its first message. */
-import { type Journal, NotAgreed } from "../ports/journal.ts";
+import { type Journal, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 
@@ -31,5 +31,5 @@ export function beforeFirstPublish(journal: Journal, prepare: () => Awaitable<vo
 }
 
 function refusal(error: unknown): unknown {
-  return error instanceof StoreFailed ? new NotAgreed("store", error.message, { cause: error }) : error;
+  return error instanceof StoreFailed ? new NotCommitted("store", error.message, { cause: error }) : error;
 }

@@ -35,8 +35,8 @@ Deno.test("while it cannot be noted messages are refused, and each tries again",
   const { order, commit } = scene(async () => {
     if (isFull) throw new StoreFailed("full", "no room");
   });
-  await assert.rejects(commit("publish"), /^NotAgreed: no room/);
-  await assert.rejects(commit("publish"), /^NotAgreed: no room/);
+  await assert.rejects(commit("publish"), /^NotCommitted: no room/);
+  await assert.rejects(commit("publish"), /^NotCommitted: no room/);
   isFull = false;
   await commit("publish");
   assert.deepEqual(order, ["publish"]);

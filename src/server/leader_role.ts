@@ -64,7 +64,7 @@ export class LeaderRole implements ReplicaListener {
     const { machine, journal, outbound, clock, log, router, expiry, publisher, buffers, clustered } = this.#parts;
     if (clustered) log.notice("server became leader, performing leader promotion actions");
     publisher.clientsChanged();
-    outbound.speak();
+    outbound.activate();
     const { leaderEpoch } = outbound;
     const isOver = () => outbound.leaderEpoch !== leaderEpoch;
     this.#parts.clusterLimits?.propose();
@@ -102,7 +102,7 @@ export class LeaderRole implements ReplicaListener {
     this.#parts.buffers?.follow();
     expiry.stop();
     this.#unsure = [];
-    outbound.mute();
+    outbound.deactivate();
     this.#parts.deliverer.forget();
     machine.follow();
     machine.takeEffects();

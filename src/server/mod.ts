@@ -24,4 +24,4 @@ export {
 } from "./monitoring/mod.ts";
 export { FaultTolerance, Partitions, refuseDuplicateServer, watchForDuplicateServer } from "./modes/mod.ts";
 export { StreamingServer } from "./server.ts";
-export type { ServerParts, ServerSettings } from "./server_parts.ts";
+export type { ServerDependencies, ServerSettings } from "./server_dependencies.ts";

@@ -26,13 +26,13 @@ import { beforeFirstPublish } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { LeaderRole } from "./leader_role.ts";
 import type { Deliverer, Publisher, RefusalCounts } from "./requests/mod.ts";
-import type { ServerParts } from "./server_parts.ts";
-import type { TroubleWatch } from "./troubles.ts";
+import type { ServerDependencies } from "./server_dependencies.ts";
+import type { HealthMonitor } from "./health_monitor.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
 /** How often a server looks whether something is wrong that no request would show. */
-const TROUBLES_INTERVAL: Millis = 5_000;
+const HEALTH_INTERVAL: Millis = 5_000;
 /** What was published in this time before a fail-over is acknowledged again after it. */
 const PUBLISH_MEMORY: Millis = 10_000;
 /** How long notes of deliveries and acks may wait for the disk: what a kill makes be delivered once more. */
@@ -47,7 +47,7 @@ export class StreamingServer {
   readonly publisher: Publisher;
   readonly deliverer: Deliverer;
   readonly reader: MessageReader;
-  readonly #parts: ServerParts;
+  readonly #parts: ServerDependencies;
   readonly #timers: Timers;
   readonly #housekeeping: Timers;
   readonly #leaderRole: LeaderRole;
@@ -57,7 +57,7 @@ export class StreamingServer {
   readonly #clusterLimits: ClusterLimits | undefined;
   readonly #refusals: LimitedLog;
   readonly #losses: Losses;
-  readonly #troubles: TroubleWatch;
+  readonly #troubles: HealthMonitor;
   #info: ServerInfo;
   #stopped: Promise<void> | undefined;
 
@@ -65,7 +65,7 @@ export class StreamingServer {
    * Reads the store and puts a server together; {@link start} brings it to life. Rejects with StartFailed or
    * StoreFailed.
    */
-  static async open(parts: ServerParts, serverId: string, startTime: Nanos): Promise<StreamingServer> {
+  static async open(parts: ServerDependencies, serverId: string, startTime: Nanos): Promise<StreamingServer> {
     const nuid = new Nuid(parts.random);
     parts.log.notice("Recovering the state...");
     const { recovered: found, info } = await readStore(parts.store, parts.settings, parts.log);
@@ -84,7 +84,7 @@ export class StreamingServer {
   }
 
   private constructor(
-    parts: ServerParts,
+    parts: ServerDependencies,
     found: {
       serverId: string;
       startTime: Nanos;
@@ -144,7 +144,7 @@ export class StreamingServer {
   /** Joins the others, where there are any, and serves. Resolves when this server follows or leads. */
   async start(): Promise<void> {
     this.#maintainLater();
-    this.#lookForTroubles();
+    this.#checkHealth();
     this.#buffers?.listen(this.#info);
     if (this.#parts.settings.clustered) this.#jetstream?.listen();
     const { clustered } = this.#parts.settings;
@@ -196,7 +196,7 @@ export class StreamingServer {
   }
 
   /** What is wrong with this server itself, and where it has how much room. */
-  get troubles(): Pick<TroubleWatch, "present" | "places"> {
+  get troubles(): Pick<HealthMonitor, "present" | "places"> {
     return this.#troubles;
   }
 
@@ -255,10 +255,10 @@ export class StreamingServer {
     });
   }
 
-  #lookForTroubles(): void {
-    this.#housekeeping.set("troubles", this.#parts.clock.now() + TROUBLES_INTERVAL, async () => {
+  #checkHealth(): void {
+    this.#housekeeping.set("troubles", this.#parts.clock.now() + HEALTH_INTERVAL, async () => {
       await this.#troubles.look();
-      if (this.#stopped === undefined) this.#lookForTroubles();
+      if (this.#stopped === undefined) this.#checkHealth();
     });
   }
 
@@ -283,7 +283,7 @@ export class StreamingServer {
 }
 
 /** A full disk must not stop a server that could otherwise start and be purged. The next start tries again. */
-async function recordAccount({ store, log }: ServerParts, info: ServerInfo): Promise<void> {
+async function recordAccount({ store, log }: ServerDependencies, info: ServerInfo): Promise<void> {
   try {
     await store.init(info);
   } catch (error) {

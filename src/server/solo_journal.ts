@@ -4,7 +4,7 @@
  */
 import {
   type BaseJournal,
-  NotAgreed,
+  NotCommitted,
   PartlyStored,
   type Replica,
   type Role,
@@ -100,7 +100,7 @@ export class SoloJournal implements BaseJournal {
   }
 
   #apply(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
-    if (this.#stopped) throw new NotAgreed("stopped", "server is shutting down");
+    if (this.#stopped) throw new NotCommitted("stopped", "server is shutting down");
     let outcomes: Awaitable<readonly Outcome[]>;
     try {
       outcomes = this.#replica!.apply(operations, this.#index++);
@@ -125,7 +125,7 @@ export class SoloJournal implements BaseJournal {
     if (error instanceof PartlyStored) return error.outcomes;
     if (!(error instanceof StoreFailed)) throw error;
     if (error.code === "io" || error.code === "corrupt") this.#onFatal(error);
-    throw new NotAgreed("store", error.message, { cause: error });
+    throw new NotCommitted("store", error.message, { cause: error });
   }
 }
 

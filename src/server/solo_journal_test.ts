@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { NotAgreed, type Replica } from "../ports/journal.ts";
+import { NotCommitted, type Replica } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations.ts";
 import type { Outcome } from "../protocol/outcomes.ts";
@@ -101,7 +101,7 @@ Deno.test("a full store refuses its batch and the next one goes on", async () =>
   replica.answers.push(() => {
     throw full;
   }, () => Promise.reject(full));
-  const refusal = { name: "NotAgreed", code: "store", message: "no room", cause: full };
+  const refusal = { name: "NotCommitted", code: "store", message: "no room", cause: full };
   assert.throws(() => journal.commit([create]), refusal);
   const later = journal.commit([create]);
   const next = journal.commit([leave]);
@@ -117,7 +117,7 @@ Deno.test("a failing disk refuses the batch and is told", async () => {
     const journal = await started(replica, fatal);
     const failure = new StoreFailed(code, "broken");
     replica.answers.push(() => Promise.reject(failure));
-    await assert.rejects(journal.commit([create]) as Promise<unknown>, { name: "NotAgreed", code: "store" });
+    await assert.rejects(journal.commit([create]) as Promise<unknown>, { name: "NotCommitted", code: "store" });
     assert.deepEqual(fatal, [failure]);
   }
 });
@@ -139,15 +139,15 @@ Deno.test("stopping lets what is under way finish, refuses the rest and then fol
   const journal = await started(replica);
   const slow = Promise.withResolvers<readonly Outcome[]>();
   replica.answers.push(() => slow.promise);
-  const underWay = journal.commit([create]);
+  const inFlight = journal.commit([create]);
   const queued = journal.commit([leave]) as Promise<unknown>;
-  const queuedFails = assert.rejects(queued, { name: "NotAgreed", code: "stopped" });
+  const queuedFails = assert.rejects(queued, { name: "NotCommitted", code: "stopped" });
   const stopped = journal.stop();
   assert.deepEqual([journal.role, journal.mayServe], ["Shutdown", false]);
   slow.resolve([{ kind: "done" }]);
-  assert.deepEqual(await underWay, [{ kind: "done" }]);
+  assert.deepEqual(await inFlight, [{ kind: "done" }]);
   await queuedFails;
   await stopped;
   assert.equal(replica.told.at(-1), "follow");
-  assert.throws(() => journal.commit([leave]), NotAgreed);
+  assert.throws(() => journal.commit([leave]), NotCommitted);
 });

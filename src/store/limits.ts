@@ -29,7 +29,7 @@ export const defaultLimits: StoreLimits = {
 };
 
 /** Those of a store that is told later what the limits of each channel are, because a cluster agrees upon them. */
-export const agreedLimits: StoreLimits = { maxChannels: 0, global: UNLIMITED };
+export const committedLimits: StoreLimits = { maxChannels: 0, global: UNLIMITED };
 
 /** Checked limits with inheritance resolved. */
 export interface ResolvedLimits {

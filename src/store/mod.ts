@@ -4,8 +4,8 @@
  * Must not know NATS, Raft, or what a message means to a client.
  */
 export {
-  agreedLimits,
   checkLimits,
+  committedLimits,
   type ConfiguredLimits,
   defaultLimits,
   type ResolvedLimits,

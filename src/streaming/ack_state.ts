@@ -25,13 +25,13 @@ export function ackStateKey({ name }: Pick<QueueGroup, "name">): string {
 
 /** Stores the record if it is out of date, and if the consumer was idle since the previous call or `isFinal` is set. */
 export function checkpointAckState(context: Context, consumer: Consumer, time: ClockReading, isFinal: boolean): void {
-  const { dispatch, outlet, group, numbers, ackFloor } = consumer;
+  const { dispatch, sub, group, numbers, ackFloor } = consumer;
   const mustStore = dispatch.ackState === "idle" || (isFinal && dispatch.ackState === "changed");
   if (dispatch.ackState === "changed") dispatch.ackState = "idle";
   if (!mustStore || consumer.storedAckState !== undefined) return;
   dispatch.ackState = "stored";
   const offset = millisFromNanos(time.wall) - time.now;
-  const pending = outlet.pending.entries().take(PENDING_MAX).map(([sequence, deadline]) =>
+  const pending = sub.pending.entries().take(PENDING_MAX).map(([sequence, deadline]) =>
     [
       sequence,
       numbers.get(sequence) ?? 0,
@@ -42,8 +42,8 @@ export function checkpointAckState(context: Context, consumer: Consumer, time: C
   storeAckState(context, consumer, { ...(ackFloor && { floor: ackFloor }), pending: [...pending] });
 }
 
-export function storeAckState(context: Context, { outlet, group }: Consumer, state: AckState): void {
-  context.emit({ kind: "note", channel: outlet.channel.name, key: ackStateKey(group), text: JSON.stringify(state) });
+export function storeAckState(context: Context, { sub, group }: Consumer, state: AckState): void {
+  context.emit({ kind: "note", channel: sub.channel.name, key: ackStateKey(group), text: JSON.stringify(state) });
 }
 
 /** The monotonic and the wall clock at one instant. */
@@ -67,10 +67,10 @@ export function storedDeadlines(
 
 /** Replaces the estimated consumer sequences of the pending messages with the stored ones. */
 export function applyStoredNumbers(consumer: Consumer): void {
-  const { storedAckState, outlet, numbers } = consumer;
+  const { storedAckState, sub, numbers } = consumer;
   if (storedAckState === undefined) return;
   consumer.ackFloor = storedAckState.floor;
   for (const [sequence, number] of storedAckState.pending) {
-    if (number > 0 && outlet.pending.has(sequence)) numbers.set(sequence, number);
+    if (number > 0 && sub.pending.has(sequence)) numbers.set(sequence, number);
   }
 }

@@ -116,7 +116,7 @@ Deno.test("a durable is made as it was elsewhere: what was acknowledged there do
         const operations = durableRestoration(state, "me", shapeOf(original), from(3), newInbox);
         const outcomes = operations.map((operation) => driver.applyOnly(operation));
         assert.deepEqual(outcomes.filter(isRefusal), []);
-        driver.machine.recollect([...driver.channel().subscriptions.values()][0]!, 8, [3, 6]);
+        driver.machine.restorePending([...driver.channel().subscriptions.values()][0]!, 8, [3, 6]);
         driver.settle();
       }
       assert.equal(state.clients.has("me"), isConnected);
@@ -216,7 +216,7 @@ Deno.test("a group in which JetStream clients take part goes on from another mes
   driver.stream();
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 4), [1, 2, 3, 4]);
-  driver.ack(consumer.outlet, 1, 3, 4);
+  driver.ack(consumer.sub, 1, 3, 4);
   driver.advance(1_100);
   assert.deepEqual(driver.pull(consumer, 1), ["2#1"]);
   const member = driver.sub({ durable: "c", group: "c", inFlight: 1 });
@@ -228,20 +228,20 @@ Deno.test("a group in which JetStream clients take part goes on from another mes
   // As a store brings it back, too.
   driver.restart();
   const kept = driver.channel().consumers.get("c")!;
-  assert.deepEqual([kept.group.lastSent, kept.outlet.pending.size, kept.delivered >= 8], [5, 3, true]);
+  assert.deepEqual([kept.group.lastSent, kept.sub.pending.size, kept.delivered >= 8], [5, 3, true]);
 });
 
 Deno.test("what JetStream clients have of a group is removed when no streaming client is left in it", () => {
   const driver = world();
   driver.stream();
-  const { outlet, group } = driver.consumer("c");
+  const { sub, group } = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
   const remove = (subscription: Subscription) =>
     order(driver, subscriptionRemoval(driver.machine.state, subscription, newInbox));
-  assert.throws(() => remove(outlet));
+  assert.throws(() => remove(sub));
   remove(member);
   assert.equal(group.members.length, 1);
-  remove(outlet);
+  remove(sub);
   const { subscriptions, consumers, groups } = driver.channel();
   assert.deepEqual([subscriptions.size, consumers.size, groups.size], [0, 0, 0]);
 });

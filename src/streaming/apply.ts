@@ -9,8 +9,8 @@ import { restartConsumer } from "./consumer_restart.ts";
 import { deleteConsumer, setConsumer } from "./consumers.ts";
 import type { Context } from "./context.ts";
 import { settleOriginal } from "./dead_letters.ts";
-import { deleteMessage } from "./holes.ts";
-import { settleMessages } from "./needs.ts";
+import { deleteMessage } from "./message_deletion.ts";
+import { removeAcked } from "./interest_retention.ts";
 import { purge } from "./purge.ts";
 import { afterStreamChange } from "./stream_changes.ts";
 import { setStream } from "./streams.ts";
@@ -54,7 +54,7 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "delete message":
       return deleteMessage(context, operation);
     case "settle messages":
-      return settleMessages(context, operation);
+      return removeAcked(context, operation);
     case "purge":
       return purge(context, operation);
     case "correct time":

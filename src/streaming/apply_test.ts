@@ -101,7 +101,7 @@ function randomOperation(random: SeededRandom, machine: Machine): Operation {
 
 function apply(machine: Machine, entry: Uint8Array, index: number) {
   const [operation] = decodeOperations(entry) as [Operation];
-  if (operation.kind === "publish") machine.judge(operation, machine.state.channels.get(operation.channel)?.last ?? 0);
+  if (operation.kind === "publish") machine.stage(operation, machine.state.channels.get(operation.channel)?.last ?? 0);
   return machine.apply(operation, index, 0);
 }
 

@@ -1,7 +1,7 @@
 /** A channel's life: creation, sequences, expiry, idleness, deletion. */
-import { caseConflict, gatheredBy, Text } from "../protocol/errors.ts";
+import { capturedBy, caseConflict, Text } from "../protocol/errors.ts";
 import { type ChannelLimits, limitsOf } from "../protocol/limits.ts";
-import { APART, streamLimits } from "../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX, streamLimits } from "../protocol/jetstream/mod.ts";
 import { goDuration } from "../protocol/measures.ts";
 import { MessageParts } from "../protocol/message_headers.ts";
 import {
@@ -18,10 +18,10 @@ import { foldCase } from "../protocol/subjects.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../protocol/units.ts";
 import { timestampsOf } from "./channel_time.ts";
 import type { Context } from "./context.ts";
-import { limit, sizeOf, trim, trimTo } from "./gathering.ts";
-import { noteOrigins } from "./copies.ts";
-import { forgetHoles } from "./holes.ts";
-import { takeJudgement } from "./publish_conditions.ts";
+import { limit, sizeOf, trim, trimTo } from "./retention.ts";
+import { noteOrigins } from "./mirror_positions.ts";
+import { forgetDeleted } from "./message_deletion.ts";
+import { takeStaged } from "./publish_conditions.ts";
 import type { Channel, State } from "./state.ts";
 import { countUsage } from "./stream_usage.ts";
 
@@ -39,8 +39,8 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
   const similar = state.channelsByFold.get(fold)?.name ?? planned.get(fold);
   if (similar === name) return undefined;
   if (similar !== undefined) return refused(caseConflict(name, similar));
-  const stream = name.startsWith(APART) ? undefined : streamCapturing(state, name);
-  if (stream !== undefined) return refused(gatheredBy(name, stream));
+  const stream = name.startsWith(STREAM_CHANNEL_PREFIX) ? undefined : streamCapturing(state, name);
+  if (stream !== undefined) return refused(capturedBy(name, stream));
   const { maxChannels } = state.limits;
   // Streams are made on request alone, and have no such limit.
   const isFull = maxChannels > 0 && state.channels.size - state.streams.size + planned.size >= maxChannels;
@@ -119,14 +119,14 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
   const first = channel.last + 1;
-  const judgement = channel.stream === undefined ? undefined : takeJudgement(context, operation);
-  const stored = judgement?.stored ?? operation.messages;
+  const stagedPublish = channel.stream === undefined ? undefined : takeStaged(context, operation);
+  const stored = stagedPublish?.stored ?? operation.messages;
   const { count } = stored;
   channel.last += count;
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;
-  const { unstored, previous, firstLeft, origins } = judgement ?? {};
+  const { unstored, previous, firstLeft, origins } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
   if (origins !== undefined) noteOrigins(context, channel, origins);
   const outcome: Outcome = {
@@ -158,7 +158,7 @@ export function expire(context: Context, operation: Expire): Outcome {
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined || channel.incarnation !== operation.incarnation) return refused(Text.unknownChannel);
   channel.expiredBefore = Math.max(channel.expiredBefore, Math.min(operation.first, channel.last + 1));
-  forgetHoles(context, channel, channel.expiredBefore);
+  forgetDeleted(context, channel, channel.expiredBefore);
   const { index } = channel.stream ?? {};
   if (index !== undefined) {
     index.removeBefore(operation.first);

@@ -3,7 +3,7 @@ import type { Millis, Sequence } from "../protocol/units.ts";
 import { type Context, DELIVERY_BATCH } from "./context.ts";
 import { acknowledge } from "./delivery.ts";
 import { awaitAck } from "./dispatch.ts";
-import { isLeft } from "./holes.ts";
+import { isLeft } from "./message_deletion.ts";
 import { holderOf } from "./queue_group.ts";
 import { overdue } from "./redelivery.ts";
 import { selectionOf } from "./selection.ts";
@@ -28,7 +28,7 @@ const UNREPORTED_MAX = 64 * DELIVERY_BATCH;
  * which may be in flight, count.
  */
 export function learnDelivered(context: Context, consumer: Consumer, acked: AckedDelivery, now: Millis): boolean {
-  const { outlet, group, dispatch: { takeover } } = consumer;
+  const { sub, group, dispatch: { takeover } } = consumer;
   const { sequence, number } = acked;
   if (sequence <= group.lastSent) return true;
   if (takeover === undefined || sequence > takeover.last || number <= takeover.delivered) return false;
@@ -36,18 +36,18 @@ export function learnDelivered(context: Context, consumer: Consumer, acked: Acke
   const sequences = messagesUpTo(consumer, sequence);
   if (sequences.length > UNREPORTED_MAX) return false;
   consumer.delivered = Math.max(consumer.delivered, number);
-  group.lastSent = outlet.lastSent = sequence;
+  group.lastSent = sub.lastSent = sequence;
   sequences.forEach((each, i) => {
     consumer.numbers.set(each, Math.max(1, number - (sequences.length - 1 - i)));
     awaitAck(context, consumer, each, now);
   });
-  if (sequences.length > 0) context.emit({ kind: "sent", subscription: outlet, sequences });
+  if (sequences.length > 0) context.emit({ kind: "sent", subscription: sub, sequences });
   return true;
 }
 
 /** The consumer's messages after its cursor and up to `last`; at most one more than {@link UNREPORTED_MAX}. */
 function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
-  const { stream, first } = consumer.outlet.channel;
+  const { stream, first } = consumer.sub.channel;
   const after = Math.max(consumer.group.lastSent, first - 1);
   const count = Math.max(0, Math.min(last - after, UNREPORTED_MAX + 1));
   const sequences = selectionOf(consumer)?.after(after, count) ??
@@ -57,7 +57,7 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
 
 /** Ack policy `all`: acknowledges every pending message up to `last`. `number`: the consumer sequence in the ack, if any. */
 export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequence, number?: number): void {
-  const { outlet, group, dispatch } = consumer;
+  const { sub, group, dispatch } = consumer;
   const from = dispatch.pendingFloor;
   const to = Math.min(last, group.lastSent);
   if (to < from) return;
@@ -67,10 +67,10 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
       ? Array.from({ length: to - from + 1 }, (_, i) => from + i)
       : pending.keys();
     for (const sequence of candidates) {
-      if (sequence <= to && pending.has(sequence)) acknowledge(context, outlet, sequence);
+      if (sequence <= to && pending.has(sequence)) acknowledge(context, sub, sequence);
     }
   }
-  const [lowestPending] = outlet.pending.keys();
+  const [lowestPending] = sub.pending.keys();
   if (lowestPending === undefined || number === undefined) return;
   consumer.ackFloor = { number, sequence: to, lowestPending };
   dispatch.ackState = "changed";
@@ -86,7 +86,7 @@ export function postpone(
 ): void {
   const holder = holderOf(consumer.group, sequence);
   if (holder === undefined) return;
-  if (wait === undefined && holder === consumer.outlet) return awaitAck(context, consumer, sequence, now);
+  if (wait === undefined && holder === consumer.sub) return awaitAck(context, consumer, sequence, now);
   if (wait === 0 && consumer.dispatch.redeliveryQueue.has(sequence)) return;
   const at = now + (wait ?? ackWait(holder));
   setDeadline(holder, sequence, at);

@@ -82,7 +82,7 @@ export class ConsumerIndex implements IndexWatcher {
     for (const { consumer, selection } of this.#candidates(name)) {
       if (!selection.wants(name)) continue;
       selection.removing(sequence, subject);
-      if (consumer.outlet.pending.has(sequence)) this.#removals.push([consumer, sequence]);
+      if (consumer.sub.pending.has(sequence)) this.#removals.push([consumer, sequence]);
     }
   }
 
@@ -90,7 +90,7 @@ export class ConsumerIndex implements IndexWatcher {
     for (const { consumer, selection } of this.#entries.values()) {
       selection.recount();
       this.#arrivals.set(consumer, this.#arrivals.get(consumer) ?? 0);
-      for (const sequence of consumer.outlet.pending.keys()) this.#removals.push([consumer, sequence]);
+      for (const sequence of consumer.sub.pending.keys()) this.#removals.push([consumer, sequence]);
     }
   }
 

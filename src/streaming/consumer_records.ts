@@ -19,19 +19,19 @@ export function redeliveriesKey({ group, id }: Pick<Subscription, "group" | "id"
 }
 
 export function storeConsumer(context: Context, consumer: Consumer): void {
-  const { name, config, created, outlet, group, lastOnlyUpTo } = consumer;
+  const { name, config, created, sub, group, lastOnlyUpTo } = consumer;
   const more = lastOnlyUpTo === 0 ? {} : { lastOnlyUpTo };
   const text = JSON.stringify({ name, config, created: String(created), ...more });
-  context.emit({ kind: "note", channel: outlet.channel.name, key: consumerKey(group), text });
+  context.emit({ kind: "note", channel: sub.channel.name, key: consumerKey(group), text });
   context.emit({ kind: "consumer changed", consumer });
   storeDelivered(context, consumer);
 }
 
 export function storeDelivered(context: Context, consumer: Consumer): void {
-  const { delivered, outlet, group } = consumer;
+  const { delivered, sub, group } = consumer;
   consumer.noted = { number: delivered, at: group.lastSent };
   const text = `${delivered} ${group.lastSent}`;
-  context.emit({ kind: "note", channel: outlet.channel.name, key: deliveredKey(group), text });
+  context.emit({ kind: "note", channel: sub.channel.name, key: deliveredKey(group), text });
 }
 
 /**
@@ -46,5 +46,5 @@ export function keepDelivered(context: Context, consumer: Consumer): void {
 /** Deletes the redelivery counts, which a later consumer of the same name must not inherit. */
 export function forgetCounts(context: Context, consumer: Consumer): void {
   const counts = [...consumer.group.redeliveries.keys()].flatMap((sequence) => [sequence, 0]);
-  if (counts.length > 0) context.emit({ kind: "repeated", subscription: consumer.outlet, counts });
+  if (counts.length > 0) context.emit({ kind: "repeated", subscription: consumer.sub, counts });
 }

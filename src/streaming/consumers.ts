@@ -52,42 +52,42 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   }
   // The place that an empty durable group keeps is what JetStream clients take.
   const { placeholder } = group;
-  const outlet = placeholder ?? newOutlet(channel, group);
+  const sub = placeholder ?? newConsumerSub(channel, group);
   const { consumer: name, created } = operation;
   const lastOnlyUpTo = isByLastOfSubjects(channel, config) ? channel.last : 0;
-  const consumer = connectOutlet(channel, group, outlet, { name, config, created, delivered: 0, lastOnlyUpTo });
+  const consumer = attachConsumer(channel, group, sub, { name, config, created, delivered: 0, lastOnlyUpTo });
   consumer.since = now;
-  outlet.initialised = context.leading;
+  sub.initialised = context.leading;
   // As of a member that comes back: what was left pending comes first.
-  if (context.leading) { for (const sequence of pendingInOrder(outlet)) queueRedelivery(consumer, sequence, now); }
-  storeRecord(context, outlet, placeholder === undefined ? "create" : "update");
+  if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
+  storeRecord(context, sub, placeholder === undefined ? "create" : "update");
   storeConsumer(context, consumer);
   storeAckState(context, consumer, { pending: [] });
   return DONE;
 }
 
 function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {
-  const { outlet, dispatch } = consumer;
-  const waitBefore = ackWait(outlet);
+  const { sub, dispatch } = consumer;
+  const waitBefore = ackWait(sub);
   if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) {
     releaseInterest(context, consumer);
     dropSelection(consumer);
   }
   consumer.config = config;
-  configureOutlet(outlet, config);
+  configureSub(sub, config);
   storeConsumer(context, consumer);
-  const shift = ackWait(outlet) - waitBefore;
+  const shift = ackWait(sub) - waitBefore;
   if (!context.leading || shift === 0) return;
   // The new ack wait also applies to the messages that are pending already.
-  for (const [sequence, deadline] of [...outlet.pending]) {
-    if (!dispatch.redeliveryQueue.has(sequence)) setDeadline(outlet, sequence, deadline + shift);
+  for (const [sequence, deadline] of [...sub.pending]) {
+    if (!dispatch.redeliveryQueue.has(sequence)) setDeadline(sub, sequence, deadline + shift);
   }
-  armAtMost(context, outlet, dispatch.deadlines.next);
+  armAtMost(context, sub, dispatch.deadlines.next);
 }
 
 /** The consumer's filters are about to change, so an interest stream must check whether its messages are still needed. */
 function releaseInterest(context: Context, consumer: Consumer): void {
-  const { channel, pending } = consumer.outlet;
+  const { channel, pending } = consumer.sub;
   if (!context.leading || channel.stream!.config.retention !== "interest") return;
   const undelivered = selectionOf(consumer)?.after(consumer.group.lastSent, Infinity) ?? [];
   for (const sequence of [...pending.keys(), ...undelivered]) context.emit({ kind: "done with", channel, sequence });
@@ -129,8 +129,8 @@ function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start 
 }
 
 /** A new outlet for a group. */
-export function newOutlet(channel: Channel, group: QueueGroup): Subscription {
-  const outlet = subscriptionOf(channel, group, {
+export function newConsumerSub(channel: Channel, group: QueueGroup): Subscription {
+  const sub = subscriptionOf(channel, group, {
     id: ++channel.lastSubscriptionId,
     clientId: "",
     queueGroup: group.name,
@@ -143,15 +143,15 @@ export function newOutlet(channel: Channel, group: QueueGroup): Subscription {
     isDurable: !group.name.startsWith(":"),
     isClosed: false,
   });
-  channel.subscriptions.set(outlet.id, outlet);
-  return outlet;
+  channel.subscriptions.set(sub.id, sub);
+  return sub;
 }
 
 /** Makes a group's member the one that stands for the clients of its consumer. */
-export function connectOutlet(
+export function attachConsumer(
   channel: Channel,
   group: QueueGroup,
-  outlet: Subscription,
+  sub: Subscription,
   { name, config, created, delivered, lastOnlyUpTo }: Pick<
     Consumer,
     "name" | "config" | "created" | "delivered" | "lastOnlyUpTo"
@@ -160,12 +160,12 @@ export function connectOutlet(
   const consumer: Consumer = {
     name,
     group,
-    outlet,
+    sub,
     config,
     created,
     delivered,
     noted: undefined,
-    dispatch: new DispatchState(outlet.pending),
+    dispatch: new DispatchState(sub.pending),
     ackFloor: undefined,
     storedAckState: undefined,
     wasReset: false,
@@ -175,33 +175,33 @@ export function connectOutlet(
     lastOnlyUpTo,
     selection: undefined,
   };
-  outlet.consumer = group.consumer = consumer;
-  outlet.offline = false;
-  if (group.placeholder === outlet) group.placeholder = undefined;
-  configureOutlet(outlet, config);
-  if (!group.members.includes(outlet)) group.members.push(outlet);
+  sub.consumer = group.consumer = consumer;
+  sub.offline = false;
+  if (group.placeholder === sub) group.placeholder = undefined;
+  configureSub(sub, config);
+  if (!group.members.includes(sub)) group.members.push(sub);
   channel.consumers.set(name, consumer);
   return consumer;
 }
 
-export function configureOutlet(
-  outlet: Subscription,
+export function configureSub(
+  sub: Subscription,
   { ack_wait: ackWait = 30 * SECOND, max_ack_pending: most = -1 }: ConsumerConfig,
 ): void {
   // A backoff value may be 0, and a message would then be redelivered without any pause.
-  outlet.ackWaitInSecs = Math.max(0.001, ackWait / SECOND);
-  outlet.maxInFlight = most > 0 ? most : UNLIMITED;
+  sub.ackWaitInSecs = Math.max(0.001, ackWait / SECOND);
+  sub.maxInFlight = most > 0 ? most : UNLIMITED;
 }
 
 /** Estimates the consumer sequences of the pending messages, assuming that each later message was delivered once. */
 export function numberPending(consumer: Consumer): void {
-  const { outlet, group, delivered, numbers } = consumer;
+  const { sub, group, delivered, numbers } = consumer;
   numbers.clear();
-  if (outlet.pending.size === 0) return;
+  if (sub.pending.size === 0) return;
   const selection = selectionOf(consumer);
-  const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countBehind(sequence);
+  const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countAfter(sequence);
   const last = countTo(group.lastSent);
-  for (const sequence of [...outlet.pending.keys()].sort((a, b) => a - b)) {
+  for (const sequence of [...sub.pending.keys()].sort((a, b) => a - b)) {
     numbers.set(sequence, Math.max(1, delivered - last + countTo(sequence)));
   }
   applyStoredNumbers(consumer);
@@ -218,11 +218,11 @@ export function resumeConsumers(context: Context, channel: Channel): void {
   }
 }
 
-/** Gives a group that was read back the consumer that notes tell of; `outlet`: the record that was kept for it. */
+/** Gives a group that was read back the consumer that notes tell of; `sub`: the record that was kept for it. */
 export function restoreConsumer(
   channel: Channel,
   group: QueueGroup,
-  outlet: Subscription,
+  sub: Subscription,
   notes: ReadonlyMap<string, string>,
 ): void {
   const { name, config, created, lastOnlyUpTo = 0 } = JSON.parse(notes.get(consumerKey(group))!) as {
@@ -234,7 +234,7 @@ export function restoreConsumer(
   const [number = 0, at = 0] = (notes.get(deliveredKey(group)) ?? "").split(" ").map(Number);
   const delivered = number + Math.max(0, group.lastSent - at);
   const known = { name, config, created: BigInt(created), delivered, lastOnlyUpTo };
-  const consumer = connectOutlet(channel, group, outlet, known);
+  const consumer = attachConsumer(channel, group, sub, known);
   const ackState = notes.get(ackStateKey(group));
   consumer.noted = { number, at };
   if (ackState !== undefined) consumer.storedAckState = JSON.parse(ackState) as AckState;
@@ -250,17 +250,17 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
   if (channel === undefined) return refused(Text.unknownChannel);
   const consumer = channel.consumers.get(operation.consumer);
   if (consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
-  const { group, outlet } = consumer;
+  const { group, sub } = consumer;
   if (group.members.length > 1) return refused(consumerInUse(consumer));
   dropSelection(consumer);
   forgetCounts(context, consumer);
   channel.consumers.delete(consumer.name);
   channel.groups.delete(group.name);
-  channel.subscriptions.delete(outlet.id);
+  channel.subscriptions.delete(sub.id);
   for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
     context.emit({ kind: "note", channel: channel.name, key, text: undefined });
   }
-  storeRecord(context, outlet, "forget");
+  storeRecord(context, sub, "forget");
   context.emit({ kind: "consumer deleted", consumer });
   return DONE;
 }

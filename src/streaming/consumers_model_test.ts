@@ -58,7 +58,7 @@ class Play {
   }
 
   get members(): Subscription[] {
-    return this.consumer.group.members.filter((member) => member !== this.consumer.outlet);
+    return this.consumer.group.members.filter((member) => member !== this.consumer.sub);
   }
 
   /** Tells the follower, by way of the log, all that was done so far. */
@@ -195,7 +195,7 @@ const steps = [
   }),
   step("ack of another's", fc.record({ member: small, message: small }), (play, value) => {
     const [, sequence] = pick(play, value.member, value.message);
-    if (sequence !== undefined) play.ack(play.consumer.outlet, sequence, false);
+    if (sequence !== undefined) play.ack(play.consumer.sub, sequence, false);
   }),
   step("nak", fc.record({ member: small, message: small, wait: fc.constantFrom(0, 300) }), (play, value) => {
     const [, sequence] = pick(play, value.member, value.message);

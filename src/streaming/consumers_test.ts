@@ -26,7 +26,7 @@ Deno.test("what is due again comes first when somebody asks, with its count", ()
   const driver = streaming(3);
   const consumer = driver.consumer("c", { ack_wait: SECOND / 2 });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
-  driver.ack(consumer.outlet, 2);
+  driver.ack(consumer.sub, 2);
   driver.advance(600);
   assert.deepEqual(driver.received(), []);
   assert.deepEqual(driver.pull(consumer, 2), ["1#1", 3]);
@@ -37,7 +37,7 @@ Deno.test("max_ack_pending holds new messages back until acks come", () => {
   const driver = streaming(5);
   const consumer = driver.consumer("c", { max_ack_pending: 2 });
   assert.deepEqual(driver.pull(consumer, 5), [1, 2]);
-  driver.ack(consumer.outlet, 1);
+  driver.ack(consumer.sub, 1);
   assert.deepEqual(driver.received(), [3]);
 });
 
@@ -62,7 +62,7 @@ Deno.test("what one side has acknowledged the other never sees; what it left beh
   driver.close(member);
   driver.advance(200);
   assert.deepEqual(driver.pull(consumer, 10), ["2#1", "4#1"]);
-  driver.ack(consumer.outlet, 2);
+  driver.ack(consumer.sub, 2);
   const back = driver.sub({ durable: "c", group: "c" });
   driver.advance(60_000);
   assert.deepEqual(driver.received(back.inbox).slice(0, 1), ["4#2"]);
@@ -73,7 +73,7 @@ Deno.test("an ack of a JetStream client counts for a message that a streaming cl
   const consumer = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
   driver.publish(1);
-  driver.ack(consumer.outlet, 1);
+  driver.ack(consumer.sub, 1);
   assert.equal(member.pending.size, 0);
 });
 
@@ -97,7 +97,7 @@ Deno.test("after max_deliver deliveries a message does not come again", () => {
   driver.advance(5_000);
   assert.deepEqual(driver.received(), []);
   assert.deepEqual(driver.exhausted, [1]);
-  assert.equal(consumer.outlet.pending.size, 0);
+  assert.equal(consumer.sub.pending.size, 0);
 });
 
 Deno.test("backoff says how long each delivery waits for its ack", () => {
@@ -142,7 +142,7 @@ Deno.test("without acks nothing is pending, and nothing comes again", () => {
   const driver = streaming(3);
   const consumer = driver.consumer("c", { ack_policy: "none" });
   assert.deepEqual(driver.pull(consumer, 9), [1, 2, 3]);
-  assert.equal(consumer.outlet.pending.size, 0);
+  assert.equal(consumer.sub.pending.size, 0);
 });
 
 Deno.test("a consumer of subjects that a channel does not have gets none of its messages", () => {
@@ -156,13 +156,13 @@ Deno.test("an ack of all frees everything up to its message", () => {
   const consumer = driver.consumer("c", { ack_policy: "all" });
   driver.pull(consumer, 9);
   driver.machine.acknowledgeUpTo(consumer, 3);
-  assert.deepEqual([...consumer.outlet.pending.keys()], [4]);
+  assert.deepEqual([...consumer.sub.pending.keys()], [4]);
 });
 
 Deno.test("position, pending messages and delivery counts of a consumer outlive a restart", () => {
   const driver = streaming(4);
   driver.pull(driver.consumer("c", { ack_wait: SECOND, max_deliver: 3 }), 3);
-  driver.ack(driver.channel().consumers.get("c")!.outlet, 2);
+  driver.ack(driver.channel().consumers.get("c")!.sub, 2);
   driver.advance(1_100);
   driver.pull(driver.channel().consumers.get("c")!, 1);
   driver.received();

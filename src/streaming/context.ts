@@ -2,7 +2,7 @@
 import type { Publish } from "../protocol/operations.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Effect } from "./effects.ts";
-import type { Judgement } from "./publish_conditions.ts";
+import type { StagedPublish } from "./publish_conditions.ts";
 import { RecentPublishes } from "./recent_publishes.ts";
 import type { Channel, Consumer, State, Subscription } from "./state.ts";
 
@@ -42,7 +42,7 @@ export class Context {
   readonly planned = new Map<string, string>();
   readonly recentPublishes: RecentPublishes;
   /** Of publishes with conditions that are about to be applied. */
-  readonly judgements = new Map<Publish, Judgement>();
+  readonly stagedPublishes = new Map<Publish, StagedPublish>();
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
   #effects: Effect[] = [];

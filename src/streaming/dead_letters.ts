@@ -7,7 +7,7 @@ import type { Millis, Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { forgetRedeliveries, release } from "./pending.ts";
 import { isExhausted, repeatsOf } from "./delivery_limits.ts";
-import { forgetHoles } from "./holes.ts";
+import { forgetDeleted } from "./message_deletion.ts";
 import { holderOf, learnSent } from "./queue_group.ts";
 import type { Channel, Subscription } from "./state.ts";
 import { setDeadline } from "./subscription.ts";
@@ -60,7 +60,7 @@ export function settleOriginal(context: Context, original: Original): void {
   const { subscriptionId, sequence } = original;
   if (subscriptionId === 0) {
     channel.expiredBefore = Math.max(channel.expiredBefore, Math.min(sequence, channel.last) + 1);
-    forgetHoles(context, channel, channel.expiredBefore);
+    forgetDeleted(context, channel, channel.expiredBefore);
   } else {
     channel.deadLetters++;
     settleDelivery(context, channel, subscriptionId, sequence);

@@ -173,5 +173,5 @@ Deno.test("a consumer's own max_deliver leads to the dead-letter channel, too", 
   driver.pull(consumer, 5);
   driver.advance(2_500);
   assert.deepEqual([[...driver.exhausted], driver.bury(), driver.exhausted], [[], [1], [1]]);
-  assert.equal(consumer.outlet.pending.size, 0);
+  assert.equal(consumer.sub.pending.size, 0);
 });

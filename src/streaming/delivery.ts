@@ -150,7 +150,7 @@ function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, n
 
 /** An overflow group is always asked: a new message can be the one that admits a waiting request. */
 function askDispatchIfWanted(context: Context, consumer: Consumer): void {
-  if (!isFull(consumer.outlet) || consumer.config.priority_policy === "overflow") context.askDispatch(consumer);
+  if (!isFull(consumer.sub) || consumer.config.priority_policy === "overflow") context.askDispatch(consumer);
 }
 
 /** An ack arrived for `subscription`: it frees the message from whichever member of its group holds it. */

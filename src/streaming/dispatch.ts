@@ -14,7 +14,7 @@ import { cursorOf } from "./consumer_position.ts";
 import { keepDelivered } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
 import { repeatWait } from "./delivery_limits.ts";
-import { isLeft } from "./holes.ts";
+import { isLeft } from "./message_deletion.ts";
 import { reportDone } from "./pending.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 import { countUp, offerQueued } from "./redelivery.ts";
@@ -24,9 +24,9 @@ import { ackWait, armAtMost, isShared, setDeadline } from "./subscription.ts";
 
 /** At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first sequence. */
 export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
-  const { outlet, dispatch } = consumer;
-  const { channel } = outlet;
-  if (!outlet.initialised || channel.stream!.index?.isComplete === false) return [];
+  const { sub, dispatch } = consumer;
+  const { channel } = sub;
+  if (!sub.initialised || channel.stream!.index?.isComplete === false) return [];
   channel.first = Math.max(first, channel.expiredBefore);
   releaseBefore(context, consumer, channel.first);
   const sequences: Sequence[] = [];
@@ -44,12 +44,12 @@ export function hasDeliveries(consumer: Consumer): boolean {
 }
 
 /** How many more messages may become ack-pending. */
-export function ackRoom({ config, outlet }: Consumer): number {
-  return config.ack_policy === "none" ? Infinity : outlet.maxInFlight - outlet.pending.size;
+export function ackRoom({ config, sub }: Consumer): number {
+  return config.ack_policy === "none" ? Infinity : sub.maxInFlight - sub.pending.size;
 }
 
 function newMessages(consumer: Consumer, limit: number): Sequence[] {
-  const { stream, first, last } = consumer.outlet.channel;
+  const { stream, first, last } = consumer.sub.channel;
   const after = Math.max(cursorOf(consumer), first - 1);
   const selected = selectionOf(consumer)?.after(after, limit);
   // The index also holds messages that are not durable yet.
@@ -65,20 +65,20 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  * How often a message from {@link nextDeliveries} was delivered before. Returns `undefined` if it must not be sent any
  * more: while it was read it was acknowledged, removed, or given to a STAN member.
  */
-export function priorDeliveries({ group, outlet, dispatch }: Consumer, sequence: Sequence): number | undefined {
-  if (!isLeft(outlet.channel.stream!, sequence) || sequence < outlet.channel.expiredBefore) return undefined;
+export function priorDeliveries({ group, sub, dispatch }: Consumer, sequence: Sequence): number | undefined {
+  if (!isLeft(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
   return dispatch.redeliveryQueue.has(sequence) ? (group.redeliveries.get(sequence) ?? 0) + 1 : undefined;
 }
 
 /** Records that a message went to a receiver under the consumer sequence `delivered + 1`. */
 export function markSent(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
-  const { group, outlet, dispatch } = consumer;
+  const { group, sub, dispatch } = consumer;
   const cursor = cursorOf(consumer);
   consumer.delivered++;
   if (sequence <= group.lastSent) {
-    outlet.redelivered++;
-    context.emit({ kind: "repeated", subscription: outlet, counts: [sequence, countUp(group.redeliveries, sequence)] });
+    sub.redelivered++;
+    context.emit({ kind: "repeated", subscription: sub, counts: [sequence, countUp(group.redeliveries, sequence)] });
     // Only a message that a STAN member left behind is redelivered to receivers that do not acknowledge.
     if (consumer.config.ack_policy === "none") releaseMessage(context, consumer, sequence);
     else awaitAck(context, consumer, sequence, now);
@@ -88,22 +88,22 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
   if (dispatch.quota > 0) dispatch.quota--;
   if (consumer.config.ack_policy === "none") {
     dispatch.hasUnrecordedCursor = true;
-    reportDone(context, outlet, sequence);
+    reportDone(context, sub, sequence);
     return;
   }
-  if (outlet.pending.size === 0) {
+  if (sub.pending.size === 0) {
     consumer.ackFloor = { number: consumer.delivered - 1, sequence: cursor, lowestPending: sequence };
   }
   consumer.numbers.set(sequence, consumer.delivered);
   awaitAck(context, consumer, sequence, now);
-  context.sent(outlet, sequence);
+  context.sent(sub, sequence);
 }
 
 /** Starts the ack wait of a message that was sent. */
-export function awaitAck(context: Context, { group, outlet }: Consumer, sequence: Sequence, now: Millis): void {
-  const deadline = now + repeatWait(outlet, group.redeliveries.get(sequence) ?? 0, ackWait(outlet));
-  setDeadline(outlet, sequence, deadline);
-  armAtMost(context, outlet, deadline);
+export function awaitAck(context: Context, { group, sub }: Consumer, sequence: Sequence, now: Millis): void {
+  const deadline = now + repeatWait(sub, group.redeliveries.get(sequence) ?? 0, ackWait(sub));
+  setDeadline(sub, sequence, deadline);
+  armAtMost(context, sub, deadline);
 }
 
 /** The store does not have a message from {@link nextDeliveries}. The message must not block the ones after it. */
@@ -112,29 +112,29 @@ export function skipMissing(context: Context, consumer: Consumer, sequence: Sequ
   else releaseMessage(context, consumer, sequence);
 }
 
-function advanceCursor({ config, group, outlet }: Consumer, sequence: Sequence): void {
+function advanceCursor({ config, group, sub }: Consumer, sequence: Sequence): void {
   // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
-  const { stream, first } = outlet.channel;
+  const { stream, first } = sub.channel;
   if (first > group.lastSent + 1 && stream!.config.retention === "limits" && filtersOf(config).length === 0) {
     group.missed += first - 1 - group.lastSent;
   }
-  group.lastSent = outlet.lastSent = sequence;
+  group.lastSent = sub.lastSent = sequence;
 }
 
 /** Ends a dispatch pass. `demand`: how many more messages the receivers could take now. */
 export function endDispatch(context: Context, consumer: Consumer, demand: number, now: Millis): void {
-  const { group, outlet, dispatch } = consumer;
+  const { group, sub, dispatch } = consumer;
   if (dispatch.hasUnrecordedCursor) {
     dispatch.hasUnrecordedCursor = false;
-    context.sent(outlet, outlet.lastSent);
-    context.acked(outlet, outlet.lastSent);
+    context.sent(sub, sub.lastSent);
+    context.acked(sub, sub.lastSent);
   }
   // Only deleted messages are left: without this the group would offer them again and again.
-  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) group.lastSent = outlet.channel.last;
+  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) group.lastSent = sub.channel.last;
   keepDelivered(context, consumer);
   dispatch.demand = isForNone(consumer) ? 0 : demand;
   dispatch.quota = 0;
   if (!isShared(consumer)) return;
   if (dispatch.demand === 0) offerQueued(context, consumer, now);
-  if (group.lastSent < outlet.channel.last) context.askMore(outlet.channel);
+  if (group.lastSent < sub.channel.last) context.askMore(sub.channel);
 }

@@ -12,8 +12,8 @@ function streamOf(messages: number): MachineDriver {
   return driver;
 }
 
-function pendingOf({ outlet }: Consumer): number[] {
-  return [...outlet.pending.keys()].sort((a, b) => a - b);
+function pendingOf({ sub }: Consumer): number[] {
+  return [...sub.pending.keys()].sort((a, b) => a - b);
 }
 
 Deno.test("a message that a receiver refuses stays at the cursor, and is not pending", () => {
@@ -80,10 +80,10 @@ Deno.test("an ack beyond the cursor counts only if the previous leader can have 
   driver.lead();
   driver.publish(1);
   assert.deepEqual([learn(5), learn(3)], [false, true]);
-  driver.ack(consumer.outlet, 3, 1);
+  driver.ack(consumer.sub, 3, 1);
   assert.deepEqual(driver.pull(consumer, 10), [4, 5]);
   assert.equal(consumer.delivered, 5);
-  driver.ack(consumer.outlet, 4, 5);
+  driver.ack(consumer.sub, 4, 5);
   driver.advance(1_100);
   assert.deepEqual(driver.received(), ["2#1"]);
 });
@@ -95,7 +95,7 @@ Deno.test("a restart keeps ack deadlines, NAK delays and the ack floor", () => {
   driver.pull(consumer, 2);
   driver.machine.postpone(consumer, 1, 0, driver.now);
   assert.deepEqual(driver.pull(consumer, 2), ["1#1", 3]);
-  driver.ack(consumer.outlet, 1);
+  driver.ack(consumer.sub, 1);
   driver.machine.postpone(consumer, 3, 3_600_000, driver.now);
   assert.deepEqual(ackFloorOf(consumer), { number: 1, sequence: 1 });
   driver.restart(4_000);
@@ -112,7 +112,7 @@ Deno.test("a follower that takes over does not redeliver an old message before i
   const consumer = driver.consumer("c", { ack_wait: 10 * SECOND });
   driver.follow();
   const { name: channel, incarnation } = driver.channel();
-  const fact = { channel, incarnation, subscriptionId: consumer.outlet.id, sent: [1], acknowledged: [], delivered: 1 };
+  const fact = { channel, incarnation, subscriptionId: consumer.sub.id, sent: [1], acknowledged: [], delivered: 1 };
   driver.machine.learn([fact], driver.now);
   driver.advance(4_000);
   driver.lead();

@@ -91,10 +91,10 @@ function forgetGroup({ limits }: Channel, group: QueueGroup): void {
 }
 
 function prepareConsumer(context: Context, consumer: Consumer): void {
-  const { outlet, delivered } = consumer;
-  outlet.initialised = true;
-  consumer.dispatch = new DispatchState(outlet.pending);
-  consumer.dispatch.takeover = { last: outlet.channel.last, delivered };
+  const { sub, delivered } = consumer;
+  sub.initialised = true;
+  consumer.dispatch = new DispatchState(sub.pending);
+  consumer.dispatch.takeover = { last: sub.channel.last, delivered };
   releaseAllRemoved(context, consumer);
   numberPending(consumer);
   keepDelivered(context, consumer);
@@ -110,25 +110,25 @@ function resumeAckWaits(
   time: ClockReading,
   storedAt: (sequence: Sequence) => Millis | undefined,
 ): void {
-  const { outlet, outlet: { pending }, storedAckState } = consumer;
+  const { sub, sub: { pending }, storedAckState } = consumer;
   const { now } = time;
   const deadlines = storedDeadlines(consumer, time);
   const tracked = new Map(pending);
-  const sequences = pendingInOrder(outlet);
+  const sequences = pendingInOrder(sub);
   pending.clear();
   for (const sequence of sequences) {
     const stored = storedAt(sequence);
     if (stored === undefined) {
-      context.acked(outlet, sequence);
+      context.acked(sub, sequence);
       continue;
     }
     const known = tracked.get(sequence)!;
     const sentAt = storedAckState === undefined ? Math.min(stored, now) : now;
-    const estimate = known === REASSIGNED ? now : known > 0 ? known : sentAt + waitOf(outlet, sequence);
-    setDeadline(outlet, sequence, deadlines.get(sequence) ?? estimate);
+    const estimate = known === REASSIGNED ? now : known > 0 ? known : sentAt + waitOf(sub, sequence);
+    setDeadline(sub, sequence, deadlines.get(sequence) ?? estimate);
   }
-  if (outlet.channel.stream!.index?.isComplete !== false) consumer.storedAckState = undefined;
-  expire(context, outlet, now);
+  if (sub.channel.stream!.index?.isComplete !== false) consumer.storedAckState = undefined;
+  expire(context, sub, now);
 }
 
 /** The ack wait of a message's latest delivery. */
@@ -196,7 +196,7 @@ export function follow(context: Context): void {
     for (const group of channel.groups.values()) forgetGroup(channel, group);
     for (const consumer of channel.consumers.values()) {
       consumer.numbers.clear();
-      consumer.dispatch = new DispatchState(consumer.outlet.pending);
+      consumer.dispatch = new DispatchState(consumer.sub.pending);
     }
   }
 }
@@ -225,14 +225,14 @@ export function learn(context: Context, facts: readonly DeliveryFact[], now: Mil
 }
 
 /** A follower starts an ack wait when it learns of a delivery, so that it redelivers nothing early once it leads. */
-function learnOfConsumer(outlet: Subscription, fact: DeliveryFact, now: Millis): void {
-  const { pending } = outlet;
+function learnOfConsumer(sub: Subscription, fact: DeliveryFact, now: Millis): void {
+  const { pending } = sub;
   const isRestated = fact.complete !== undefined;
   const before = isRestated ? fact.sent.map((sequence) => pending.get(sequence) ?? 0) : [];
   const start = (sequence: Sequence, known = 0) => {
-    if (pending.has(sequence)) pending.set(sequence, known > 0 ? known : now + waitOf(outlet, sequence));
+    if (pending.has(sequence)) pending.set(sequence, known > 0 ? known : now + waitOf(sub, sequence));
   };
-  learnOf(outlet, fact);
+  learnOf(sub, fact);
   fact.sent.forEach((sequence, i) => start(sequence, before[i]));
   if (!isRestated) fact.redeliveries?.forEach((sequence, i) => i % 2 === 0 && start(sequence));
 }
@@ -256,7 +256,7 @@ function learnRepeated(subscription: Subscription, fact: DeliveryFact): void {
   const { redeliveries = [], delivered = 0, acknowledged } = fact;
   const repeats = repeatsOf(subscription);
   if (group?.consumer !== undefined && delivered > 0) group.consumer.delivered = delivered;
-  const isAll = group === undefined || fact.subscriptionId === group.consumer?.outlet.id;
+  const isAll = group === undefined || fact.subscriptionId === group.consumer?.sub.id;
   if (fact.complete !== undefined && isAll) repeats.clear();
   for (let i = 0; i < redeliveries.length; i += 2) {
     noteRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
@@ -281,7 +281,7 @@ function learnAll(subscription: Subscription, sent: readonly Sequence[], lastSen
  * Leader: tells a durable that waits for its client what it was sent in a former life, and what of that is not
  * acknowledged.
  */
-export function recollect(
+export function restorePending(
   context: Context,
   subscription: Subscription,
   lastSent: Sequence,

@@ -9,7 +9,7 @@ import { hasWildcard } from "../protocol/subjects.ts";
 import { decodeText } from "../protocol/text.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { RemovedRuns } from "./checkpoints.ts";
-import type { StreamLimits } from "./gathering.ts";
+import type { StreamLimits } from "./retention.ts";
 
 const FLOOR_PREFIX = "floor/";
 const GONE_KEY = "gone";

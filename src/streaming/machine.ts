@@ -7,18 +7,18 @@ import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
 import { idled, keepChannel, planChannel } from "./channel.ts";
 import { heartbeat, heartbeatDue, pinged } from "./clients.ts";
-import { recallOrigin } from "./copies.ts";
+import { restoreSourcePosition } from "./mirror_positions.ts";
 import { Context, type MachineSettings } from "./context.ts";
 import { acknowledge, deliver } from "./delivery.ts";
 import { digestAfter } from "./digest.ts";
 import type { Effect, WakeKey } from "./effects.ts";
-import { follow, lead, learn, recollect, statement, type TimestampOf } from "./leader_state.ts";
+import { follow, lead, learn, restorePending, statement, type TimestampOf } from "./leader_state.ts";
 import { checkpointAckState, type ClockReading } from "./ack_state.ts";
 import { type AckedDelivery, acknowledgeUpTo, learnDelivered, postpone } from "./consumer_acks.ts";
 import { endDispatch, markSent, nextDeliveries, skipMissing } from "./dispatch.ts";
 import { releaseRemoved } from "./removed_messages.ts";
 import type { StoredId } from "./message_ids.ts";
-import { judge, unjudge } from "./publish_conditions.ts";
+import { stage, unstage } from "./publish_conditions.ts";
 import type { KnownPublishes } from "./recent_publishes.ts";
 import { missing, offerQueued, overdue, redeliverAll, sentLate, undelivered } from "./redelivery.ts";
 import { encodeSnapshot, type FirstOf, recentPublishes, restoreSnapshot, SnapshotWriter } from "./snapshot.ts";
@@ -103,14 +103,14 @@ export class Machine {
    * publish of the same flush depends on them. `Channel.last` does not, so consumers cannot reach a staged message. Every
    * publish is judged once, in log order, and no other operation is applied while one is staged.
    */
-  judge(publish: Publish, last: Sequence): PackedMessages {
+  stage(publish: Publish, last: Sequence): PackedMessages {
     if (this.refusalOf(publish) !== undefined) return { ...publish.messages, count: 0 };
-    return judge(this.#changing.operation(publish), publish, last);
+    return stage(this.#changing.operation(publish), publish, last);
   }
 
   /** Rolls back a staged publish that the store did not take; the newest first. It may be judged again. */
-  unjudge(publish: Publish): void {
-    unjudge(this.#changing.operation(publish), publish);
+  unstage(publish: Publish): void {
+    unstage(this.#changing.operation(publish), publish);
   }
 
   /** Follower: what the leader reported at one time. */
@@ -206,8 +206,8 @@ export class Machine {
   }
 
   /** A durable that waits for its client was sent messages up to `lastSent` before, and has not acknowledged `pending`. */
-  recollect(subscription: Subscription, lastSent: Sequence, pending: readonly Sequence[]): void {
-    if (this.leading) recollect(this.#changing.subscription(subscription), subscription, lastSent, pending);
+  restorePending(subscription: Subscription, lastSent: Sequence, pending: readonly Sequence[]): void {
+    if (this.leading) restorePending(this.#changing.subscription(subscription), subscription, lastSent, pending);
   }
 
   acknowledge(subscription: Subscription, sequence: Sequence): void {
@@ -215,14 +215,14 @@ export class Machine {
   }
 
   /** Recovery has read a message id from the store. */
-  recallId(channel: string, stored: StoredId): void {
+  restoreMessageId(channel: string, stored: StoredId): void {
     this.state.channels.get(channel)?.stream?.ids.add(stored);
   }
 
   /** Recovery has read a sourced message. `source` is the value of its source header. */
-  recallOrigin(channel: string, source: string): void {
+  restoreSourcePosition(channel: string, source: string): void {
     const stream = this.state.channels.get(channel)?.stream;
-    if (stream !== undefined) recallOrigin(stream, source);
+    if (stream !== undefined) restoreSourcePosition(stream, source);
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { isCounted, repeatsOf } from "./delivery_limits.ts";
-import { keepsNeeded } from "./needs.ts";
+import { removesAcked } from "./interest_retention.ts";
 import type { Subscription } from "./state.ts";
 import { isFull, isShared } from "./subscription.ts";
 
@@ -10,7 +10,7 @@ import { isFull, isShared } from "./subscription.ts";
 export function forgetRedeliveries(context: Context, subscription: Subscription, sequence: Sequence): void {
   if (!repeatsOf(subscription).delete(sequence) || !isCounted(subscription)) return;
   const { group } = subscription;
-  context.emit({ kind: "repeated", subscription: group?.consumer?.outlet ?? subscription, counts: [sequence, 0] });
+  context.emit({ kind: "repeated", subscription: group?.consumer?.sub ?? subscription, counts: [sequence, 0] });
 }
 
 /** The message was acknowledged, has left the stream, or has moved to another member. */
@@ -34,7 +34,7 @@ export function release(context: Context, subscription: Subscription, sequence: 
 
 /** Tells work-queue and interest retention that a message was acknowledged. A direct consumer only reads. */
 export function reportDone(context: Context, { channel, consumer }: Subscription, sequence: Sequence): void {
-  if (keepsNeeded(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
+  if (removesAcked(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
 }
 
 /** Asks for a delivery round if the subscription has room and its channel has messages after its position. */

@@ -16,13 +16,13 @@ import { MARKS, type PackedMessages, type Publish } from "../protocol/operations
 import type { Unstored } from "../protocol/outcomes.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
-import { type Copied, copiedAt } from "./copies.ts";
-import { type Arrival, goneAt, isStrict, lackOfRoom, type Removed, sizeOf } from "./gathering.ts";
-import { isOfInterest, retainArrival } from "./needs.ts";
+import { type Copied, copiedAt } from "./mirror_positions.ts";
+import { type Arrival, goneAt, isStrict, lackOfRoom, type Removed, sizeOf } from "./retention.ts";
+import { isOfInterest, retainArrival } from "./interest_retention.ts";
 import type { MessageIds } from "./message_ids.ts";
 import type { Channel, Stream } from "./state.ts";
 
-export interface Judgement {
+export interface StagedPublish {
   readonly stream: Stream;
   /** What is to be stored. */
   readonly stored: PackedMessages;
@@ -39,12 +39,12 @@ export interface Judgement {
 const parts = new MessageParts();
 
 /** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
-export function judge(context: Context, publish: Publish, last: Sequence): PackedMessages {
+export function stage(context: Context, publish: Publish, last: Sequence): PackedMessages {
   const channel = context.state.channels.get(publish.channel);
   const stream = channel?.stream;
   if (stream === undefined) return publish.messages;
   const { messages, time } = publish;
-  const judging = new Judging(channel!, stream, last, Number(time / BigInt(MILLISECOND)));
+  const staging = new Staging(channel!, stream, last, Number(time / BigInt(MILLISECOND)));
   for (let i = 0; i < messages.count; i++) {
     parts.find(messages.bytes, messages.bounds[i * MARKS]!, messages.bounds[i * MARKS + 1]!);
     const copied = stream.index === undefined ? undefined : copiedAt(messages, i);
@@ -52,14 +52,14 @@ export function judge(context: Context, publish: Publish, last: Sequence): Packe
     const isCopy = copied !== undefined;
     const arrival = stream.index === undefined
       ? undefined
-      : arrivalOf(stream, messages.bytes, isCopy ? conditionsOfCopy(stream, conditions) : conditions, judging.time);
-    if (isCopy) judging.copy(i, copied, arrival!);
-    else judging.take(i, conditions, arrival);
+      : arrivalOf(stream, messages.bytes, isCopy ? conditionsOfCopy(stream, conditions) : conditions, staging.time);
+    if (isCopy) staging.copy(i, copied, arrival!);
+    else staging.take(i, conditions, arrival);
   }
   stream.staged++;
-  const judgement = judging.end(messages);
-  context.judgements.set(publish, judgement);
-  return judgement.stored;
+  const stagedPublish = staging.end(messages);
+  context.stagedPublishes.set(publish, stagedPublish);
+  return stagedPublish.stored;
 }
 
 /** Returns the headers that take effect on a mirrored or sourced message. It is stored whatever they say. */
@@ -82,18 +82,18 @@ function arrivalOf({ sizing }: Stream, bytes: Uint8Array, { rollup, ttl }: Publi
 }
 
 /** Removes and returns the judgement of a staged publish. */
-export function takeJudgement(context: Context, publish: Publish): Judgement | undefined {
-  const judgement = context.judgements.get(publish);
-  if (context.judgements.delete(publish)) judgement!.stream.staged--;
-  return judgement;
+export function takeStaged(context: Context, publish: Publish): StagedPublish | undefined {
+  const stagedPublish = context.stagedPublishes.get(publish);
+  if (context.stagedPublishes.delete(publish)) stagedPublish!.stream.staged--;
+  return stagedPublish;
 }
 
 /** Rolls back a publish that was not stored. */
-export function unjudge(context: Context, publish: Publish): void {
-  takeJudgement(context, publish)?.undo();
+export function unstage(context: Context, publish: Publish): void {
+  takeStaged(context, publish)?.undo();
 }
 
-class Judging {
+class Staging {
   readonly #channel: Channel;
   readonly #stream: Stream;
   readonly time: Millis;
@@ -203,11 +203,11 @@ class Judging {
   /** Uses only what is replicated of a channel-backed stream. */
   #lastOfChannel(): Sequence {
     let last = this.#last;
-    if (isStrict(this.#stream)) { while (this.#stream.holes.has(last)) last--; }
+    if (isStrict(this.#stream)) { while (this.#stream.deletions.has(last)) last--; }
     return this.#channel.expiredBefore > last ? 0 : last;
   }
 
-  end(messages: PackedMessages): Judgement {
+  end(messages: PackedMessages): StagedPublish {
     const { ids, index, origins } = this.#stream;
     return {
       stream: this.#stream,

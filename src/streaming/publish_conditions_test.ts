@@ -25,7 +25,7 @@ function messagesOf(headers: readonly (readonly string[])[]): PackedMessages {
 function publish(driver: MachineDriver, ...headers: (readonly string[])[]): Outcome {
   const messages = messagesOf(headers);
   const operation: Publish = { kind: "publish", channel: "foo", time: driver.wall, messages, conditional: true };
-  driver.machine.judge(operation, driver.channel().last);
+  driver.machine.stage(operation, driver.channel().last);
   return driver.machine.apply(operation, 1, driver.now);
 }
 
@@ -66,9 +66,9 @@ Deno.test("what the store did not take is judged again as if for the first time"
   const driver = streaming();
   const messages = messagesOf([["Nats-Msg-Id: a"]]);
   const operation: Publish = { kind: "publish", channel: "foo", time: driver.wall, messages, conditional: true };
-  assert.equal(driver.machine.judge(operation, 0).count, 1);
-  driver.machine.unjudge(operation);
-  assert.equal(driver.machine.judge(operation, 0).count, 1);
+  assert.equal(driver.machine.stage(operation, 0).count, 1);
+  driver.machine.unstage(operation);
+  assert.equal(driver.machine.stage(operation, 0).count, 1);
 });
 
 Deno.test("ids are known to whoever takes over the state", () => {

@@ -4,7 +4,7 @@ import type { Purge } from "../protocol/operations.ts";
 import { type Outcome, refused } from "../protocol/outcomes.ts";
 import type { Sequence } from "../protocol/units.ts";
 import type { Context } from "./context.ts";
-import { trim } from "./gathering.ts";
+import { trim } from "./retention.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 
 export function purge(context: Context, { channel: name, incarnation, filter, before, keep }: Purge): Outcome {

@@ -10,12 +10,12 @@ import { addChannel, channelLimits, newChannel } from "./channel.ts";
 import { readCheckpoints } from "./checkpoints.ts";
 import { addClient, newClient } from "./clients.ts";
 import { consumerKey, redeliveriesKey } from "./consumer_records.ts";
-import { newOutlet, restoreConsumer } from "./consumers.ts";
-import { restoreOrigins } from "./copies.ts";
+import { newConsumerSub, restoreConsumer } from "./consumers.ts";
+import { restoreOrigins } from "./mirror_positions.ts";
 import { isCounted, noteRedeliveries } from "./delivery_limits.ts";
-import { restoreHoles } from "./holes.ts";
+import { restoreDeleted } from "./message_deletion.ts";
 import { LegacyRemovals } from "./legacy_removals.ts";
-import { restoreNeeds } from "./needs.ts";
+import { restoreExhausted } from "./interest_retention.ts";
 import { newGroup } from "./queue_group.ts";
 import { attachRestored } from "./snapshot.ts";
 import { type Channel, emptyState, type State, type Stream, type Subscription } from "./state.ts";
@@ -96,8 +96,8 @@ function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string
   const { first_seq: firstSequence = 1 } = (JSON.parse(note) as Pick<Stream, "config">).config;
   if (channel.last === 0 && firstSequence > 1) channel.expiredBefore = (channel.last = firstSequence - 1) + 1;
   const stream = restoreStream(state, channel, note);
-  restoreHoles(stream, notes, channel.last);
-  restoreNeeds(stream, notes);
+  restoreDeleted(stream, notes, channel.last);
+  restoreExhausted(stream, notes);
   restoreOrigins(stream, notes);
   const checkpoints = readCheckpoints(stream.checkpoints, notes);
   if (stream.index === undefined) return stream.contents.removeBefore(stream.checkpoints.latest?.first ?? 0);
@@ -202,17 +202,17 @@ function recoverConsumer(
   notes: ReadonlyMap<string, string>,
 ): void {
   const members = records.filter(({ state }) => work.state.clients.has(state.clientId));
-  const outlets = furthest(records.filter(({ state }) => state.clientId === "")) ?? [];
-  const kept = [...members, ...outlets];
+  const consumerRecords = furthest(records.filter(({ state }) => state.clientId === "")) ?? [];
+  const kept = [...members, ...consumerRecords];
   if (kept.length > 0) rebuildGroup(work, channel, name, kept, members.length === 0, records);
   let group = channel.groups.get(name);
   if (group === undefined) {
     const lastSent = records.reduce((most, { state }) => Math.max(most, state.lastSent), 0);
     channel.groups.set(name, group = newGroup(name, Math.min(lastSent, channel.last)));
   }
-  const outlet = group.placeholder ?? newOutlet(channel, group);
-  if (outlets.length === 0) work.repairs.push({ kind: "update", channel: channel.name, state: recordOf(outlet) });
-  restoreConsumer(channel, group, outlet, notes);
+  const sub = group.placeholder ?? newConsumerSub(channel, group);
+  if (consumerRecords.length === 0) work.repairs.push({ kind: "update", channel: channel.name, state: recordOf(sub) });
+  restoreConsumer(channel, group, sub, notes);
   const left = records.filter((each) => !kept.includes(each));
   reassign(work, channel, name, left);
   for (const { state } of left) forget(work, channel, state.id);

@@ -60,19 +60,19 @@ export function overdue(context: Context, subscription: Subscription, now: Milli
   if (pending.size > 0) armAtMost(context, subscription, Math.max(at, now));
 }
 
-function expireAckWaits(context: Context, { group, outlet, dispatch }: Consumer, now: Millis): void {
+function expireAckWaits(context: Context, { group, sub, dispatch }: Consumer, now: Millis): void {
   const expired = dispatch.deadlines.takeExpired(now, DELIVERY_BATCH);
-  redeliverInGroup(context, group, outlet, expired.filter((sequence) => !dispatch.redeliveryQueue.has(sequence)), now);
-  armAtMost(context, outlet, Math.max(dispatch.deadlines.next, now));
+  redeliverInGroup(context, group, sub, expired.filter((sequence) => !dispatch.redeliveryQueue.has(sequence)), now);
+  armAtMost(context, sub, Math.max(dispatch.deadlines.next, now));
 }
 
 /** Offers the redelivery queue, which no JetStream receiver takes, to the STAN members of the group. */
-export function offerQueued(context: Context, { group, outlet, dispatch }: Consumer, now: Millis): void {
+export function offerQueued(context: Context, { group, sub, dispatch }: Consumer, now: Millis): void {
   const { redeliveryQueue } = dispatch;
-  if (redeliveryQueue.size === 0 || !group.members.some((member) => member !== outlet && member.initialised)) return;
+  if (redeliveryQueue.size === 0 || !group.members.some((member) => member !== sub && member.initialised)) return;
   const sequences = [...redeliveryQueue];
   redeliveryQueue.clear();
-  redeliverInGroup(context, group, outlet, sequences, now);
+  redeliverInGroup(context, group, sub, sequences, now);
 }
 
 /** What did not go out is given out with what is new, in a round of its channel. */
@@ -207,7 +207,7 @@ function redeliverInGroup(
     if (moved.length > 0) context.emit({ kind: "sent", subscription: receiver, sequences: moved });
   }
   for (const sequence of left) release(context, owner, sequence);
-  if (isCounted(owner)) noteRepeated(context, group.consumer?.outlet ?? owner, shares.values());
+  if (isCounted(owner)) noteRepeated(context, group.consumer?.sub ?? owner, shares.values());
   for (const [receiver, share] of shares) {
     if (receiver.consumer !== undefined) context.askDispatch(receiver.consumer);
     else {

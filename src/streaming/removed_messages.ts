@@ -7,7 +7,7 @@ import { covers, overlap } from "../protocol/subjects.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { keepDelivered } from "./consumer_records.ts";
 import type { Context } from "./context.ts";
-import { isLeft } from "./holes.ts";
+import { isLeft } from "./message_deletion.ts";
 import { forgetRedeliveries, release } from "./pending.ts";
 import { storeRecord } from "./queue_group.ts";
 import { consumerIndexOf, filtersOf } from "./selection.ts";
@@ -41,14 +41,14 @@ function skipPurged(context: Context, channel: Channel, filter: string): void {
   const first = index === undefined ? channel.expiredBefore : index.first || channel.last + 1;
   let firstOfFilter: Sequence | undefined;
   for (const consumer of channel.consumers.values()) {
-    const { group, outlet } = consumer;
+    const { group, sub } = consumer;
     const own = filtersOf(consumer.config);
     if (isShared(consumer) || (own.length > 0 && !own.some((each) => overlap(each, filter)))) continue;
     const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
     const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
     if (next - 1 <= group.lastSent) continue;
-    group.lastSent = outlet.lastSent = next - 1;
-    storeRecord(context, outlet, "update");
+    group.lastSent = sub.lastSent = next - 1;
+    storeRecord(context, sub, "update");
     keepDelivered(context, consumer);
   }
 }
@@ -68,7 +68,7 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
 
 /** Checks every pending message of a consumer whose removals were not tracked: after a takeover, or with new filters. */
 export function releaseAllRemoved(context: Context, consumer: Consumer): void {
-  const { stream } = consumer.outlet.channel;
+  const { stream } = consumer.sub.channel;
   if (stream!.index?.isComplete === false) return;
   for (const { pending } of consumer.group.members) {
     for (const sequence of pending.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);

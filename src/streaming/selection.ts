@@ -16,7 +16,7 @@ export function filtersOf({ filter_subject: one, filter_subjects: several = [] }
 /** Returns `undefined` if the stream has no index and all its messages belong to the consumer. */
 export function selectionOf(consumer: Consumer): Selection | undefined {
   if (consumer.selection !== undefined) return consumer.selection;
-  const index = consumer.outlet.channel.stream?.index;
+  const index = consumer.sub.channel.stream?.index;
   if (index === undefined) return isForNone(consumer) ? NOTHING : undefined;
   const filters = filtersOf(consumer.config);
   const selection = consumer.selection = new Selection(index, filters, consumer.lastOnlyUpTo);
@@ -27,7 +27,7 @@ export function selectionOf(consumer: Consumer): Selection | undefined {
 /** Discards the selection of a consumer that was deleted or got other filters. */
 export function dropSelection(consumer: Consumer): void {
   consumer.selection = undefined;
-  consumerIndexOf(consumer.outlet.channel)?.delete(consumer);
+  consumerIndexOf(consumer.sub.channel)?.delete(consumer);
 }
 
 /** Returns `undefined` if the channel is not an indexed stream, or if none of its consumers has had a selection yet. */
@@ -47,7 +47,7 @@ export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[
 }
 
 /** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
-export function isForNone({ config, outlet: { channel } }: Consumer): boolean {
+export function isForNone({ config, sub: { channel } }: Consumer): boolean {
   if (config.filter_subject === undefined && config.filter_subjects === undefined) return false;
   return channel.stream?.index === undefined && !filtersOf(config).some((filter) => matches(filter, channel.name));
 }
@@ -60,7 +60,7 @@ export function countUndelivered(
   consumer: Consumer | undefined,
 ): number {
   const selection = consumer && selectionOf(consumer);
-  if (selection !== undefined) return selection.countBehind(lastSent);
+  if (selection !== undefined) return selection.countAfter(lastSent);
   return Math.max(0, channel.last - Math.max(lastSent + 1, first) + 1);
 }
 
@@ -115,7 +115,7 @@ export class Selection {
   }
 
   /** The number of selected messages after `sequence`. The cost is the distance from the previous call's sequence. */
-  countBehind(sequence: Sequence): number {
+  countAfter(sequence: Sequence): number {
     if (sequence > this.#at && this.#countAfter > 0) {
       this.#countAfter = sequence >= this.#index.last ? 0 : this.#countAfter - this.#count(this.#at, sequence);
     } else if (sequence < this.#at) this.#countAfter += this.#count(sequence, this.#at);
@@ -126,7 +126,7 @@ export class Selection {
   /** At most `limit` selected messages after `sequence`, ascending. */
   after(sequence: Sequence, limit: number): Sequence[] {
     const found: Sequence[] = [];
-    const count = Math.min(limit, this.countBehind(sequence));
+    const count = Math.min(limit, this.countAfter(sequence));
     if (count <= 0) return found;
     this.#visit(sequence, (each) => {
       if (this.#isCurrent(each)) found.push(each);

@@ -48,7 +48,7 @@ Deno.test("a selection finds and counts the messages that a consumer wants, what
             list.some((other) => other.subject === subject && other.sequence > sequence && other.sequence <= upTo))
         ).map(({ sequence }) => sequence);
         assert.deepEqual(selection.after(from, 3), wanted.slice(0, 3));
-        if (kind === "look") assert.equal(selection.countBehind(from), wanted.length);
+        if (kind === "look") assert.equal(selection.countAfter(from), wanted.length);
       }
     }),
     { seed: 30, numRuns: rounds(500, 50_000) },

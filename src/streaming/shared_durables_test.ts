@@ -29,7 +29,7 @@ Deno.test("JetStream clients go on where the durable of a client that is away st
   driver.close(durable);
   const consumer = driver.consumer("me_d", {}, NAME);
   assert.deepEqual(driver.pull(consumer, 10), ["1#1", "3#1", "4#1"]);
-  driver.ack(consumer.outlet, 1, 3);
+  driver.ack(consumer.sub, 1, 3);
   const back = driver.sub(WISH);
   driver.advance(31_000);
   assert.deepEqual(driver.received(back.inbox).slice(0, 1), ["4#2"]);

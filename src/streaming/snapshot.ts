@@ -21,7 +21,7 @@ import { ClientInfo } from "../protocol/stored_records.ts";
 import type { Sequence } from "../protocol/units.ts";
 import { addChannel, channelLimits, newChannel } from "./channel.ts";
 import { addClient, newClient } from "./clients.ts";
-import { connectOutlet } from "./consumers.ts";
+import { attachConsumer } from "./consumers.ts";
 import { noteRedeliveries, repeatsOfPending } from "./delivery_limits.ts";
 import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "./digest.ts";
 import { newGroup, REASSIGNED } from "./queue_group.ts";
@@ -87,7 +87,7 @@ const ConsumerSnapshot = message({
   config: string(2),
   created: int64(3),
   /** The id of its outlet. */
-  outlet: uint64(4),
+  sub: uint64(4),
   delivered: uint64(5),
   /** Pairs of sequence and count. */
   redeliveries: packed(6),
@@ -263,9 +263,9 @@ function channelSnapshot(channel: Channel, first: Sequence): ChannelSnapshot {
   };
 }
 
-function consumerSnapshot({ name, config, created, outlet, group, lastOnlyUpTo, delivered }: Consumer) {
+function consumerSnapshot({ name, config, created, sub, group, lastOnlyUpTo, delivered }: Consumer) {
   const redeliveries = [...group.redeliveries].sort(([a], [b]) => a - b).flat();
-  return { name, config: JSON.stringify(config), created, outlet: outlet.id, delivered, redeliveries, lastOnlyUpTo };
+  return { name, config: JSON.stringify(config), created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo };
 }
 
 /** A member's own position is left out: it depends on who held what when, and its group's is what counts. */
@@ -386,9 +386,9 @@ function restoreChannel(state: State, from: ChannelSnapshot): void {
 }
 
 function restoredConsumer(channel: Channel, group: QueueGroup, from: Message<typeof ConsumerSnapshot>): void {
-  const outlet = channel.subscriptions.get(from.outlet);
-  if (outlet === undefined) return;
-  connectOutlet(channel, group, outlet, { ...from, config: JSON.parse(from.config) });
+  const sub = channel.subscriptions.get(from.sub);
+  if (sub === undefined) return;
+  attachConsumer(channel, group, sub, { ...from, config: JSON.parse(from.config) });
   for (let i = 0; i < from.redeliveries.length; i += 2) {
     group.redeliveries.set(from.redeliveries[i]!, from.redeliveries[i + 1]!);
   }

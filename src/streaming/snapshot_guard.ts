@@ -30,8 +30,8 @@ export class SnapshotGuard {
     return this.channel(channel);
   }
 
-  consumer({ outlet }: Consumer): Context {
-    return this.channel(outlet.channel);
+  consumer({ sub }: Consumer): Context {
+    return this.channel(sub.channel);
   }
 
   /** Channels that do not exist are skipped. */

@@ -122,7 +122,7 @@ export interface Consumer {
   readonly name: string;
   group: QueueGroup;
   /** The group's member that stands for them. */
-  outlet: Subscription;
+  sub: Subscription;
   config: ConsumerConfig;
   readonly created: Nanos;
   /** The number of the last delivery to them, redeliveries included. */
@@ -161,7 +161,7 @@ export interface Stream {
   /** The same object as `contents` in an indexed stream; `undefined` in a channel-backed one. */
   readonly index: SubjectIndex | undefined;
   /** In a channel-backed stream: the messages that were deleted one by one. */
-  readonly holes: DeletedSequences;
+  readonly deletions: DeletedSequences;
   /** The message ids within the duplicate window. */
   readonly ids: MessageIds;
   /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */

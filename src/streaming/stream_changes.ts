@@ -5,7 +5,7 @@ import { type Refusal, refused } from "../protocol/outcomes.ts";
 import { ChannelContents } from "./channel_contents.ts";
 import { checkpoint, checkpointIfDue, checkpointRemovals } from "./checkpoints.ts";
 import type { Context } from "./context.ts";
-import { isStrict, limit, trim } from "./gathering.ts";
+import { isStrict, limit, trim } from "./retention.ts";
 import type { Channel, State } from "./state.ts";
 import { countUsage } from "./stream_usage.ts";
 import { upgradeStream } from "./streams.ts";

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { rounds } from "../../tests/support/series.ts";
 import { ChannelContents } from "./channel_contents.ts";
 import { DeletedSequences } from "./deleted_sequences.ts";
-import { limit, type StreamLimits, take } from "./gathering.ts";
+import { limit, type StreamLimits, take } from "./retention.ts";
 import type { StreamContents } from "./stream_contents.ts";
 import { SubjectIndex } from "./subject_index.ts";
 

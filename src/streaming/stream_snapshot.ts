@@ -23,7 +23,7 @@ export const StreamSnapshot = message({
   note: string(1),
   ids: repeated(2, IdsSnapshot),
   /** Runs of sequences under which nothing is any more. */
-  holes: packed(3),
+  deletions: packed(3),
   /** One at most. */
   indexes: repeated(4, IndexSnapshot),
   spared: packed(5),
@@ -36,7 +36,7 @@ export function streamSnapshot(stream: Stream): Message<typeof StreamSnapshot> {
   return {
     note: streamNote(stream),
     ids: [idsSnapshot(stream.ids)],
-    holes: runsOf(stream.holes.sorted),
+    deletions: runsOf(stream.deletions.sorted),
     indexes: [],
     spared: [...stream.spared],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
@@ -70,7 +70,7 @@ export function restoreStreamFrom(
 ): void {
   const stream = restoreStream(state, channel, snapshot.note);
   for (const ids of snapshot.ids) restoreIds(stream.ids, ids);
-  for (const sequence of sequencesIn(snapshot.holes)) stream.holes.add(sequence);
+  for (const sequence of sequencesIn(snapshot.deletions)) stream.deletions.add(sequence);
   for (const sequence of snapshot.spared) stream.spared.add(sequence);
   const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);

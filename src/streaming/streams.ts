@@ -1,5 +1,12 @@
 /** Creating and updating streams, and their metadata record. */
-import { APART, ApiErrors, channelOf, isChannel, STREAM_KEY, type StreamConfig } from "../protocol/jetstream/mod.ts";
+import {
+  ApiErrors,
+  channelOf,
+  isChannel,
+  STREAM_CHANNEL_PREFIX,
+  STREAM_KEY,
+  type StreamConfig,
+} from "../protocol/jetstream/mod.ts";
 import { JETSTREAM_VERSION, type SetStream, STRICT_STREAMS_VERSION } from "../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../protocol/outcomes.ts";
 import { Text } from "../protocol/errors.ts";
@@ -10,7 +17,7 @@ import { ChannelContents } from "./channel_contents.ts";
 import { CheckpointLog } from "./checkpoints.ts";
 import type { Context } from "./context.ts";
 import { DeletedSequences } from "./deleted_sequences.ts";
-import { isStrict, limit, trim } from "./gathering.ts";
+import { isStrict, limit, trim } from "./retention.ts";
 import { MessageIds } from "./message_ids.ts";
 import type { Channel, State, Stream } from "./state.ts";
 import { SubjectIndex } from "./subject_index.ts";
@@ -61,7 +68,7 @@ export function needsIndex({ name, stream }: Channel, config: StreamConfig, vers
 function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: SetStream): void {
   const { name, last } = channel;
   const stream = channel.stream!;
-  const { contents, holes } = stream;
+  const { contents, deletions } = stream;
   const index = new SubjectIndex(seedOf(stream.created));
   const subject = { bytes: new TextEncoder().encode(name), start: 0, end: 0 };
   subject.end = subject.bytes.length;
@@ -71,7 +78,7 @@ function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: S
     each <= last;
     each++
   ) {
-    if (!holes.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
+    if (!deletions.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
   }
   channel.stream = { ...stream, index, contents: index };
   for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
@@ -93,11 +100,11 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
   ) {
     return refused(`streaming clients are subscribed to the channel "${channel.name}": it can have no more subjects`);
   }
-  return refusalToGather(state, config, channel.name);
+  return refusalToCapture(state, config, channel.name);
 }
 
 /** Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel. */
-export function refusalToGather(state: State, config: StreamConfig, own: string): Refusal | undefined {
+export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
   const { name, subjects } = config;
   if (
     subjects.some((subject) => state.subjects.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
@@ -107,7 +114,7 @@ export function refusalToGather(state: State, config: StreamConfig, own: string)
   if (state.channels.size === state.streams.size) return undefined;
   const captured = SubjectMap.of(subjects, true);
   for (const { name: channel, stream } of state.channels.values()) {
-    if (stream !== undefined || channel === own || channel.startsWith(APART)) continue;
+    if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
     const subject = captured.findCovering(channel)?.pattern;
     if (subject !== undefined) {
       return refused(`"${subject}" takes in the channel "${channel}" of streaming clients: name other subjects`);
@@ -131,13 +138,13 @@ function newStream(
   recorded: Pick<Stream, "config" | "created" | "version" | "sizing">,
   hasIndex: boolean,
 ): Stream {
-  const holes = new DeletedSequences();
+  const deletions = new DeletedSequences();
   const index = hasIndex ? new SubjectIndex(seedOf(recorded.created)) : undefined;
   return {
     ...recorded,
-    contents: index ?? new ChannelContents(name, holes, expiredBefore, last),
+    contents: index ?? new ChannelContents(name, deletions, expiredBefore, last),
     index,
-    holes,
+    deletions,
     ids: new MessageIds(),
     spared: new Set(),
     origins: new Map(),

@@ -7,7 +7,7 @@ import { pieceOf, type PieceReader } from "../protocol/pieces.ts";
 import { hasWildcard } from "../protocol/subjects.ts";
 import { anyByteFilter, byteFilter } from "../protocol/subject_filter.ts";
 import type { Sequence } from "../protocol/units.ts";
-import { EndingMessages } from "./ending_messages.ts";
+import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
@@ -33,7 +33,7 @@ export class SubjectIndex implements StreamContents {
   /** For {@link Subject}. */
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
-  ending = new EndingMessages();
+  ending = new MessageExpiries();
   isComplete = true;
   size = 0;
   bytes = 0;

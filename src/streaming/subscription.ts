@@ -170,8 +170,8 @@ export function setDeadline(subscription: Subscription, sequence: Sequence, dead
 }
 
 /** Makes a message that was sent before wait for the consumer's next receiver. */
-export function queueRedelivery({ outlet, dispatch }: Consumer, sequence: Sequence, now: Millis): void {
-  outlet.pending.set(sequence, now);
+export function queueRedelivery({ sub, dispatch }: Consumer, sequence: Sequence, now: Millis): void {
+  sub.pending.set(sequence, now);
   dispatch.redeliveryQueue.add(sequence);
 }
 

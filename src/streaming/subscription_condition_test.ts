@@ -103,11 +103,11 @@ Deno.test("a consumer whose clients do not ask for messages is told apart from o
   driver.stream();
   const consumer = driver.consumer("c");
   assert.equal(
-    textOf(consumer.outlet, driver),
+    textOf(consumer.sub, driver),
     "unasked: no client is requesting messages; 10 messages undelivered",
   );
   driver.pull(consumer, 10);
-  assert.equal(conditionOf(consumer.outlet, 1, "here").name, "waiting_for_acks");
+  assert.equal(conditionOf(consumer.sub, 1, "here").name, "waiting_for_acks");
 });
 
 Deno.test("a consumer whose worker died is not delivering, and is stalled after the ack wait", () => {
@@ -117,8 +117,8 @@ Deno.test("a consumer whose worker died is not delivering, and is stalled after 
     const consumer = driver.consumer("c");
     driver.pull(consumer, pulled);
     const state = () => {
-      const { name } = conditionOf(consumer.outlet, 1, "here");
-      return [name, isStalled(consumer.outlet, name)];
+      const { name } = conditionOf(consumer.sub, 1, "here");
+      return [name, isStalled(consumer.sub, name)];
     };
     assert.deepEqual(state(), [pulled === 1 ? "unasked" : "waiting_for_acks", false]);
     driver.advance(31_000);

@@ -35,7 +35,7 @@ export class DiskCall {
   /** The timeout, in seconds and nanoseconds. */
   readonly #timeout = new BigInt64Array(2);
   readonly #patienceBytes = new Uint8Array(this.#timeout.buffer);
-  #isUnderWay = false;
+  #isInFlight = false;
   /** The errno of the finished call; 0 on success. */
   error = 0;
 
@@ -49,17 +49,17 @@ export class DiskCall {
     const { aio_write, aio_fsync } = this.#library;
     const result = question === "write" ? aio_write(this.#block) : aio_fsync(O_DSYNC, this.#block);
     if (result !== 0) throw new Error("the system takes no asynchronous calls to the disk");
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
   }
 
   /** Waits up to `limit`, and returns whether the call has finished. */
   isDone(limit: Millis): boolean {
     const end = performance.now() + limit;
-    while (this.#isUnderWay) {
+    while (this.#isInFlight) {
       this.error = this.#library.aio_error(this.#block);
       if (this.error !== EINPROGRESS) {
         this.#library.aio_return(this.#block);
-        this.#isUnderWay = false;
+        this.#isInFlight = false;
         break;
       }
       const left = Math.min(end - performance.now(), LONGEST_WAIT);

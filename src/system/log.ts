@@ -1,7 +1,7 @@
 /** The server's log: lines in the Go server's format, written to the configured sink. */
 import type { Log } from "../ports/log.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
-import { PatientSink, tryDiskOf } from "./stall_tolerant_sink.ts";
+import { StallTolerantSink, tryDiskOf } from "./stall_tolerant_sink.ts";
 import { wallTime } from "./wall_time.ts";
 
 export type Level = "INF" | "DBG" | "WRN" | "ERR" | "FTL" | "TRC";
@@ -161,7 +161,7 @@ export function terminalSink(): LogSink {
     reopen: () => false,
     close() {},
   };
-  return isFile(STDERR) ? new PatientSink(sink, () => tryDiskOf(() => STDERR)) : sink;
+  return isFile(STDERR) ? new StallTolerantSink(sink, () => tryDiskOf(() => STDERR)) : sink;
 }
 
 /** Whether a descriptor, such as standard error, is redirected to a file. */

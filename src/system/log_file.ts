@@ -1,7 +1,7 @@
 /** A log file with an optional size limit. Above it, the file is renamed with a timestamp and a new one begins. */
 import { type LogSink, timeOfDay } from "./log.ts";
 import { nodeFs } from "./node_modules.ts";
-import { PatientSink, tryDiskOf } from "./stall_tolerant_sink.ts";
+import { StallTolerantSink, tryDiskOf } from "./stall_tolerant_sink.ts";
 import { SystemDescriptor } from "./system_descriptor.ts";
 import { wallTime } from "./wall_time.ts";
 
@@ -19,7 +19,7 @@ export interface LogFileOptions {
  */
 export function fileSink(options: LogFileOptions): LogSink {
   const file = new LogFile(options);
-  return new PatientSink(file, () => tryDiskOf(() => file.systemDescriptor));
+  return new StallTolerantSink(file, () => tryDiskOf(() => file.systemDescriptor));
 }
 
 class LogFile implements LogSink {

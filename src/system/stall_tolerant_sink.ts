@@ -22,7 +22,7 @@ export function tryDiskOf(descriptor: () => number): Unanswered | undefined {
   return call?.isDone(0) === false ? call : undefined;
 }
 
-export class PatientSink implements LogSink {
+export class StallTolerantSink implements LogSink {
   readonly #inner: LogSink;
   readonly #tryDisk: () => Unanswered | undefined;
   readonly #lines: Line[] = [];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../tests/support/deadline.ts";
 import type { LogSink } from "./log.ts";
-import { PatientSink } from "./stall_tolerant_sink.ts";
+import { StallTolerantSink } from "./stall_tolerant_sink.ts";
 
 class World {
   hangs = false;
@@ -15,7 +15,7 @@ class World {
       reopen: () => this.said.push("(a new file)") > 0,
       close: () => void this.said.push("(closed)"),
     };
-    this.sink = new PatientSink(inner, () => {
+    this.sink = new StallTolerantSink(inner, () => {
       this.tries++;
       return this.hangs ? { isDone: () => !this.hangs } : undefined;
     });

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 

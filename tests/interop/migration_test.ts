@@ -5,7 +5,7 @@ import { Cluster } from "../support/cluster.ts";
 import { spoil } from "../support/damage.ts";
 import { eventually } from "../support/deadline.ts";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 

@@ -1,6 +1,6 @@
 /** Partitions of one cluster id served by this server and the reference. Skipped where the reference is not installed. */
 import assert from "node:assert/strict";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { ServerProcess } from "../support/server_process.ts";

@@ -4,7 +4,7 @@ import { createDatabase, type DatabaseKind, type DatabaseServer } from "../suppo
 import { killWhileBurying } from "../support/dead_letters.ts";
 import { eventually } from "../support/deadline.ts";
 import { killAndLook } from "../support/jetstream_restart.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
 import type { Scenario } from "../support/scenario.ts";
 import { serverCommand, type ServerProcess } from "../support/server_process.ts";

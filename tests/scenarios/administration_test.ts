@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { certificatePath } from "../support/certificates.ts";
 import { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
-import { order, ordersTo } from "../support/orders.ts";
+import { adminClientOf, order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 
@@ -14,7 +14,7 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
 scenario("messages and channels are removed from a server alone, for good, while clients go on", async (world) => {
   const args = ["-store", "file", "-dir", "data"];
   const { server, url } = await world.server(args);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const client = await world.client(url, "me");
   await publish(client, "orders", 1, 10);
   await publish(client, "old", 1, 3);
@@ -37,13 +37,13 @@ scenario("messages and channels are removed from a server alone, for good, while
 
   await server.kill();
   const again = await world.server(args);
-  const { json } = await ordersTo(again.url)("channel", "ls", "--json");
+  const { json } = await adminClientOf(again.url)("channel", "ls", "--json");
   assert.deepEqual([json.length, json[0].name, json[0].first_seq, json[0].last_seq], [1, "orders", 8, 11]);
 });
 
 scenario("orders are carried out once, whoever leads when a leader is killed meanwhile", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
-  const run = ordersTo(cluster.url);
+  const run = adminClientOf(cluster.url);
   const client = await world.client(cluster.url, "me");
   await publish(client, "orders", 1, 20);
   await publish(client, "old", 1, 3);
@@ -93,7 +93,7 @@ scenario("orders are carried out once, whoever leads when a leader is killed mea
 
 scenario("every command is answered though the leader is killed when it is given", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
-  const run = ordersTo(cluster.url);
+  const run = adminClientOf(cluster.url);
   const me = await world.client(cluster.url, "me");
   await world.client(cluster.url, "guest");
   await publish(me, "orders", 1, 10);
@@ -159,7 +159,7 @@ scenario("every command is answered though the leader is killed when it is given
 
 scenario("subscriptions go on from another message, or end, and clients are closed", async (world) => {
   const { url } = await world.server();
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const client = await world.client(url, "me");
   await publish(client, "orders", 1, 10);
   const plain = await client.subscribe("orders", { start: "first" });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePort } from "../support/ports.ts";
-import { order, ordersTo } from "../support/orders.ts";
+import { adminClientOf, order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 
@@ -13,7 +13,7 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
 
 scenario("a channel comes back with its numbering, times, durables and groups where they were", async (world) => {
   const { url } = await world.server(["-store", "file", "-dir", "data", "-encrypt", "-encryption_key", "the source's"]);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const client = await world.client(url, "me");
   await publish(client, "orders", 1, 10);
   await publish(client, "orders.old", 1, 3);
@@ -33,13 +33,13 @@ scenario("a channel comes back with its numbering, times, durables and groups wh
   assert.deepEqual([made.channels, made.messages], [2, 8]);
 
   const other = await world.server(["-store", "file", "-dir", "other"]);
-  const there = ordersTo(other.url);
+  const there = adminClientOf(other.url);
   assert.match((await there("restore", file)).output, /^restored: 2 channels, 8 messages, 2 durables\n$/);
   assert.match((await run("restore", file, "--as", "copy.*", "--channels", "orders")).output, /1 channels, 8 messages/);
   await other.server.kill();
   const again = await world.server(["-store", "file", "-dir", "other"]);
 
-  const views = (await ordersTo(again.url)("channel", "ls", "--json")).json;
+  const views = (await adminClientOf(again.url)("channel", "ls", "--json")).json;
   assert.deepEqual(
     views.map((each: Record<string, unknown>) => [each["name"], each["first_seq"], each["last_seq"], each["msgs"]]),
     [["orders", 3, 10, 8], ["orders.old", 4, 3, 0]],
@@ -64,7 +64,7 @@ scenario("a channel comes back with its numbering, times, durables and groups wh
 
 scenario("a backup and its return survive leaders that are killed meanwhile", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
-  const run = ordersTo(cluster.url);
+  const run = adminClientOf(cluster.url);
   const client = await world.client(cluster.url, "me");
   const large = "x".repeat(100_000);
   await Promise.all(Array.from({ length: 60 }, (_, i) => client.publish("orders", `${i + 1} ${large}`)));
@@ -100,7 +100,7 @@ scenario("a server alone that is killed meanwhile goes on with both when it is b
   const url = `nats://127.0.0.1:${port}`;
   const start = () => world.launch(["-a", "127.0.0.1", "-p", `${port}`, "-store", "file", "-dir", "data"]).ready();
   let server = await start();
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const client = await world.client(url, "me");
   const large = "x".repeat(100_000);
   await Promise.all(Array.from({ length: 60 }, (_, i) => client.publish("orders", `${i + 1} ${large}`)));
@@ -117,7 +117,7 @@ scenario("a server alone that is killed meanwhile goes on with both when it is b
 
 scenario("what cannot be restored is refused with the reason, and changes nothing", async (world) => {
   const { url } = await world.server(["-max_channels", "3"]);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const client = await world.client(url, "me");
   await publish(client, "a", 1, 5);
   await publish(client, "b", 1, 5);

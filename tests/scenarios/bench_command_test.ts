@@ -1,7 +1,7 @@
 /** The `bench` command against a running server. */
 import assert from "node:assert/strict";
 import { percentiles, type Phase } from "../../src/commands/operator/bench.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 import { serverInProcess } from "../support/server_in_process.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spoil } from "../support/damage.ts";
 import { eventually } from "../support/deadline.ts";
 import { freePorts } from "../support/ports.ts";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { buryAll, killWhileBurying, LIMITS, readLetters as read } from "../support/dead_letters.ts";
 import { eventually } from "../support/deadline.ts";
-import { order, ordersTo } from "../support/orders.ts";
+import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
 scenario("a message that a durable never acknowledges ends in the dead-letter channel, as it was", async (world) => {
@@ -71,7 +71,7 @@ async function leaveLetters(world: Scenario, url: string, count: number): Promis
 
 scenario("operators look at letters, and put them back", async (world) => {
   const { url } = await world.server(["-store", "memory", ...LIMITS]);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   await leaveLetters(world, url, 5);
   const lines = (await run("channel", "messages", "dead", "--from", "2", "--count", "2")).output.split("\n");
   assert.match(lines[0]!, /^SEQUENCE +TIME +BYTES +DEAD LETTER OF +DATA$/);
@@ -106,7 +106,7 @@ scenario("letters that are put back while the server is killed are there once", 
     url = await server.natsUrl();
   }
   assert.equal((await requeuing).errors, "");
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   for (const channel of ["orders", "bills"]) {
     const { json } = await run("channel", "messages", channel, "--from", "1", "--count", "1000", "--json");
     assert.equal(json.length, count);
@@ -116,5 +116,5 @@ scenario("letters that are put back while the server is killed are there once", 
 
 /** How many letters are left. */
 async function told(url: string): Promise<number> {
-  return (await ordersTo(url)("channel", "info", "dead", "--json")).json.msgs;
+  return (await adminClientOf(url)("channel", "info", "dead", "--json")).json.msgs;
 }

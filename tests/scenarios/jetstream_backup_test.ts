@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { takeAll } from "../support/jetstream_restart.ts";
-import { order, ordersTo } from "../support/orders.ts";
+import { adminClientOf, order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
 scenario(
@@ -28,7 +28,7 @@ scenario(
       await first!.ackAck();
     }
     const file = `${world.folder}/copy`;
-    await ordersTo(url)("backup", file);
+    await adminClientOf(url)("backup", file);
 
     const args = ["-js", "-sd", "other"];
     const look = async (url: string) => {
@@ -50,7 +50,7 @@ scenario(
     const other = await world.server(args);
     const renamed = await order(["restore", file, "--as", "copy.*", "-nats_server", other.url]);
     assert.match(renamed.errors, /stream "?many"? cannot be restored under another name/);
-    await ordersTo(other.url)("restore", file);
+    await adminClientOf(other.url)("restore", file);
     assert.deepEqual(await look(other.url), before);
     await other.server.kill();
     const again = await world.server(args);

@@ -2,9 +2,9 @@
 import { connect } from "@nats-io/transport-node";
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { ORDERS } from "../../src/protocol/administration.ts";
+import { ADMIN_COMMANDS } from "../../src/protocol/administration.ts";
 import { freePort } from "../support/ports.ts";
-import { ordersTo } from "../support/orders.ts";
+import { adminClientOf } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
 const MEMBERS = ["__proto__", "constructor", "valueOf", "toString", "hasOwnProperty"];
@@ -19,11 +19,11 @@ scenario("what is named like a member of every object is a channel, client or du
     await (await client.subscribe(name, { start: "first", durable: name })).take(1);
     await client.close();
   }
-  await ordersTo(first.url)("backup", `${world.folder}/backup`);
+  await adminClientOf(first.url)("backup", `${world.folder}/backup`);
   await first.server.terminate();
 
   const { url } = await world.server(args);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const restored = (await run("restore", `${world.folder}/backup`, "--as", "copy.*", "--json")).json;
   assert.deepEqual([restored.channels, restored.durables], [MEMBERS.length, MEMBERS.length]);
   const page = async (path: string) => await (await fetch(`http://127.0.0.1:${port}${path}`)).json();
@@ -78,7 +78,7 @@ scenario("no order ends the server, whatever it says", async (world) => {
     assert.doesNotMatch(error, /failed in server/, `${order} ${request}`);
   };
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...ORDERS), wishes, fc.string(), async (order, asked, behind) => {
+    fc.asyncProperty(fc.constantFrom(...ADMIN_COMMANDS), wishes, fc.string(), async (order, asked, behind) => {
       await client.publish("c", "x");
       await ask(
         order,

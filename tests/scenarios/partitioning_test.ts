@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
-import { order, ordersTo } from "../support/orders.ts";
+import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 import { freePorts } from "../support/ports.ts";
@@ -189,7 +189,7 @@ scenario("a backup has the channels of all servers, and each comes back to the o
   }
   const client = await world.client(url, "me");
   for (const channel of ["foo", "bar", "foo"]) await client.publish(channel, channel);
-  const run = ordersTo(url);
+  const run = adminClientOf(url);
   const file = `${world.folder}/backup`;
   assert.match((await run("backup", file)).output, /^copied: 2 channels, 3 messages/);
   assert.match((await run("restore", file, "--as", "old.*")).output, /^restored: 2 channels, 3 messages/);

@@ -1,6 +1,6 @@
 /** The commands `pub` and `read`, beside unmodified clients. */
 import assert from "node:assert/strict";
-import { order } from "../support/orders.ts";
+import { order } from "../support/admin_client.ts";
 import { scenario, sharedServer } from "../support/scenario.ts";
 import { serverCommand } from "../support/server_process.ts";
 

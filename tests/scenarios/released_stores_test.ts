@@ -1,7 +1,7 @@
 /** What released builds have stored is there, whole, and goes on where it was. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
-import { ordersTo } from "../support/orders.ts";
+import { adminClientOf } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
 /** By the version of the cluster's log: where it lies beside a node's store, and whether there is a backup. */
@@ -75,7 +75,7 @@ for (const { version, hasLogFolder, hasBackup } of releases) {
   scenario("a released build's backup is restored", async (world) => {
     await unpack(world, version);
     const { url } = await world.server(["-cid", "shop-one", "-store", "file", "-dir", "new"]);
-    await ordersTo(url)("restore", `${world.folder}/one.backup`, "-cid", "shop-one", "--yes");
+    await adminClientOf(url)("restore", `${world.folder}/one.backup`, "-cid", "shop-one", "--yes");
     await checkContents(world, url, "shop-one", 120);
   });
 }

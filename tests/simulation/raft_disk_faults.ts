@@ -104,7 +104,7 @@ function isRestorable(world: RaftWorld, node: RaftNode): boolean {
   const leader = world.leader();
   if (!world.troubled || world.restored !== undefined || leader === undefined || leader === node) return false;
   if (!leader.serves || someoneIsWeak(world) || !hasRoom(world) || world.queue.now < world.hintedUntil) return false;
-  if (world.network.underWay("vote") + world.network.underWay("timeout now") > 0) return false;
+  if (world.network.inFlight("vote") + world.network.inFlight("timeout now") > 0) return false;
   const { peers, membership, commit } = leader.raft!.status();
   if (membership.index > commit || peers.some((peer) => !peer.voter || peer.silentTicks > 5)) return false;
   if (!peers.some((peer) => peer.id === node.id)) return false;

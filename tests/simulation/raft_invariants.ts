@@ -171,9 +171,9 @@ class BoundsAreKept implements Invariant {
   happened(_world: RaftWorld, node: RaftNode): void {
     const status = node.raft?.status();
     if (status === undefined) return;
-    for (const { id, bytesUnderWay, messagesUnderWay } of status.peers) {
-      if (bytesUnderWay <= LIMITS.windowBytes + LARGEST_ENTRY && messagesUnderWay <= LIMITS.windowMessages) continue;
-      throw new Violation(this.name, `${node.id} sent too much to ${id}: ${messagesUnderWay}, ${bytesUnderWay} bytes`);
+    for (const { id, bytesInFlight, messagesInFlight } of status.peers) {
+      if (bytesInFlight <= LIMITS.windowBytes + LARGEST_ENTRY && messagesInFlight <= LIMITS.windowMessages) continue;
+      throw new Violation(this.name, `${node.id} sent too much to ${id}: ${messagesInFlight}, ${bytesInFlight} bytes`);
     }
     const applying = bytesIn(node, status.applied, node.machine.index);
     if (applying > 2 * LIMITS.applyBytes + LARGEST_ENTRY) {

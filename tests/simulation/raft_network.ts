@@ -28,7 +28,7 @@ export class RaftNetwork {
   readonly #queue: EventQueue;
   readonly #random: SeededRandom;
   readonly #deliver: (message: Message) => void;
-  readonly #underWay = new Map<Message["kind"], number>();
+  readonly #inFlight = new Map<Message["kind"], number>();
   /** Reads what arrived damaged; as the product does, unless a test of the simulator puts something else in its place. */
   decode: (bytes: Uint8Array, clusterId: string) => { readonly message: Message } = decodeMessage;
 
@@ -51,18 +51,18 @@ export class RaftNetwork {
     let delay = 0.1 + this.#random.below(faults.delay * 10 + 1) / 10;
     if (faults.late > 0 && this.#random.chance(faults.late)) delay += this.#random.below(faults.lateness);
     const { kind } = message;
-    this.#underWay.set(kind, this.underWay(kind) + 1);
+    this.#inFlight.set(kind, this.inFlight(kind) + 1);
     const damages = faults.corrupt > 0 && this.#random.chance(faults.corrupt);
     this.#queue.after(delay, () => {
-      this.#underWay.set(kind, this.underWay(kind) - 1);
+      this.#inFlight.set(kind, this.inFlight(kind) - 1);
       const arrived = damages ? this.#damaged(message) : message;
       if (arrived !== undefined) this.#deliver(arrived);
     });
   }
 
   /** How many messages of a kind have not arrived yet. */
-  underWay(kind: Message["kind"]): number {
-    return this.#underWay.get(kind) ?? 0;
+  inFlight(kind: Message["kind"]): number {
+    return this.#inFlight.get(kind) ?? 0;
   }
 
   /** What the receiver makes of a message that was damaged on its way: nothing, as it should be. */

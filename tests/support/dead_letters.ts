@@ -1,7 +1,7 @@
 /** Messages that nobody acknowledges, until each is a dead letter. */
 import assert from "node:assert/strict";
 import { eventually } from "./deadline.ts";
-import { order } from "./orders.ts";
+import { order } from "./admin_client.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** What a server is started with that has dead letters soon. */

@@ -1,5 +1,5 @@
 /** The members of a replica that tests of the Raft journal rarely need. They do nothing. */
-import type { Lack, Troubles } from "../../src/ports/journal.ts";
+import type { HealthProblems, Lack } from "../../src/ports/journal.ts";
 import type { InheritedState } from "../../src/ports/predecessor.ts";
 import type { Damage } from "../../src/ports/store.ts";
 
@@ -7,7 +7,7 @@ export class InertReplica {
   readonly digest = 0;
   readonly digestScheme = 0;
   readonly damages: readonly Damage[] = [];
-  readonly troubles: Troubles = { failure: "", warnings: [] };
+  readonly troubles: HealthProblems = { failure: "", warnings: [] };
 
   attend(): void {}
   spare(): void {}

@@ -333,8 +333,8 @@ export class MachineDriver {
   /** One dispatch pass, as the server runs it. */
   #dispatch(consumer: Consumer): void {
     const { machine } = this;
-    const { name, consumers } = consumer.outlet.channel;
-    if (consumers.get(consumer.name) !== consumer || machine.state.channels.get(name) !== consumer.outlet.channel) {
+    const { name, consumers } = consumer.sub.channel;
+    if (consumers.get(consumer.name) !== consumer || machine.state.channels.get(name) !== consumer.sub.channel) {
       return;
     }
     const receivers = this.#receivers.get(consumer) ?? { count: 0, refuses: () => true };
@@ -347,7 +347,7 @@ export class MachineDriver {
       else {
         receivers.count--;
         machine.markSent(consumer, sequence, this.now);
-        const { pending, maxInFlight } = consumer.outlet;
+        const { pending, maxInFlight } = consumer.sub;
         const seen = { at: this.now, pending: pending.size, inFlight: maxInFlight, number: consumer.delivered };
         this.deliveries.push({ inbox: inboxOf(consumer), sequence, count, ...seen });
       }

@@ -3,7 +3,7 @@ import type { Options } from "../../config/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { connectBeside, placeBeside } from "../../compose/plugins/external_nats.ts";
-import { adminSubject, type AnswerHead, type ChannelServer, type Order } from "../../protocol/administration.ts";
+import { type AdminCommand, adminSubject, type AnswerHead, type ChannelServer } from "../../protocol/administration.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -118,12 +118,12 @@ export class AdminClient {
   }
 
   /** Returns the reply of the one responsible server. Rejects with CommandFailed, also if the server refuses. */
-  async ask<T extends object>(command: Order, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
+  async ask<T extends object>(command: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).answers);
   }
 
   /** Like {@link ask}, but retries quickly: the server may step down and leave the reply to its successor. */
-  async askSuccessor<T extends object>(command: Order, request: object): Promise<Answer<T>> {
+  async askSuccessor<T extends object>(command: AdminCommand, request: object): Promise<Answer<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
   }
 
@@ -137,7 +137,7 @@ export class AdminClient {
    * names and patterns. Rejects with CommandFailed if a server is missing.
    */
   async askAll<T extends object>(
-    command: Order,
+    command: AdminCommand,
     request: object,
     channels?: readonly string[],
   ): Promise<readonly Answer<T>[]> {
@@ -151,19 +151,23 @@ export class AdminClient {
   }
 
   /** Like {@link askAll}, but accepts a partial result. */
-  async askPresent<T extends object>(command: Order, request: object): Promise<Present<T>> {
+  async askPresent<T extends object>(command: AdminCommand, request: object): Promise<Present<T>> {
     const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "those there" });
     return { answers: answers.filter(({ error }) => error === undefined), missing };
   }
 
-  async #askSeveral<T extends object>(command: Order, request: object, scope: ResponderScope): Promise<Present<T>> {
+  async #askSeveral<T extends object>(
+    command: AdminCommand,
+    request: object,
+    scope: ResponderScope,
+  ): Promise<Present<T>> {
     const present = await this.#ask<T>(command, payloadOf(request), { ...scope, without: this.#without });
     accepted(present.answers);
     return present;
   }
 
   async #ask<T extends object>(
-    command: Order,
+    command: AdminCommand,
     request: Uint8Array,
     scope: ResponderScope,
     timeout?: Millis,

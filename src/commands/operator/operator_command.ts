@@ -1,7 +1,7 @@
 /** The frame of admin commands: a noun with verbs, e.g. `channel purge`, with common options and retries. */
 import { type Options, parseDuration } from "../../config/mod.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Order } from "../../protocol/administration.ts";
+import type { AdminCommand } from "../../protocol/administration.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
 import { ADMIN_OPTIONS, firstWord, type OptionKinds } from "../typed_options.ts";
@@ -71,7 +71,7 @@ export class Invocation {
   }
 
   /** Returns the replies of the reachable servers, and reports the others. */
-  async askPresent<T extends object>(name: Order, request: object): Promise<readonly Answer<T>[]> {
+  async askPresent<T extends object>(name: AdminCommand, request: object): Promise<readonly Answer<T>[]> {
     const { answers, missing } = await this.admin.askPresent<T>(name, request);
     for (const server of missing) this.report(`incomplete: ${absenceOf(server)}\n`);
     return answers;

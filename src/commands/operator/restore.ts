@@ -1,7 +1,7 @@
 /** `restore`: recreates channels from a backup, under their own names or new ones. */
 import type { ChannelView, CopiedSubscription } from "../../protocol/administration.ts";
 import { FileFailed } from "../../ports/files.ts";
-import { APART } from "../../protocol/jetstream/mod.ts";
+import { STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -57,7 +57,7 @@ function planOf(call: Invocation, channels: readonly BackedUpChannel[]): Readonl
   for (const channel of channels) {
     if (!isChosen(channel.name, choice)) continue;
     const target = as.replaceAll("*", () => channel.name);
-    if (target !== channel.name && channel.name.startsWith(APART)) {
+    if (target !== channel.name && channel.name.startsWith(STREAM_CHANNEL_PREFIX)) {
       const stream = shown(channel.stream?.name ?? channel.name);
       throw new CommandFailed(`stream ${stream} cannot be restored under another name: exclude it with --channels`);
     }

@@ -1,7 +1,7 @@
 /** Options → limits of stores. */
 import { type Options, parseDuration } from "../../config/mod.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { agreedLimits, checkLimits, type StoreLimits } from "../../store/limits.ts";
+import { checkLimits, committedLimits, type StoreLimits } from "../../store/limits.ts";
 import type { ChannelLimits, ConfiguredLimits } from "../../protocol/limits.ts";
 import { notedLimits } from "../../protocol/jetstream/mod.ts";
 import { type NoteOpener, SEALED_NOTE } from "../../protocol/sealed_notes.ts";
@@ -20,7 +20,7 @@ export function storeLimits(
   }
   // A cluster's limits are committed through Raft, so that no node refuses or evicts what the others keep.
   checkLimits({ maxChannels: 0, global, channels });
-  return agreedLimits;
+  return committedLimits;
 }
 
 /** The same for a store that reads each stream's limits from its metadata records during recovery, which may be encrypted. */

@@ -17,12 +17,24 @@ export { readStoredStreamConfig, readStreamConfig } from "./stream_request.ts";
 export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
 export { headersProblem, keywordRanges } from "./header_admission.ts";
 export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";
-export { type Priorities, type PriorityWish, readWish, refusalOfWish } from "./priority_groups.ts";
+export {
+  type Priorities,
+  type PriorityOptions,
+  readPriorityOptions,
+  refusalOfPriorityOptions,
+} from "./priority_groups.ts";
 export { JsonFields, WrongField } from "./json_fields.ts";
 export { isLiteralSubject, isName, isSubject, MILLISECOND, SECOND, SUBJECTS_MAX } from "./names.ts";
-export { type Origin, originKey, SOURCE_HEADER } from "./origins.ts";
+export { SOURCE_HEADER, sourceKey, type StreamSource } from "./sources.ts";
 export { type PublishConditions, readPublishConditions, refusalToStore, type StreamEnd } from "./publish_headers.ts";
-export { APART, channelOf, isChannel, messageLimit, type StreamConfig, takesIn } from "./stream_config.ts";
+export {
+  channelOf,
+  isChannel,
+  messageLimit,
+  STREAM_CHANNEL_PREFIX,
+  type StreamConfig,
+  takesIn,
+} from "./stream_config.ts";
 export { type RepublishRule, type SubjectRule, transformOf } from "./stream_additions.ts";
 export { readTtl } from "./message_ttl.ts";
 export { Names } from "./unique_names.ts";

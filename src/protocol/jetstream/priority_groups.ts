@@ -45,7 +45,7 @@ export function prioritiesProblem(
 }
 
 /** What a request for messages says; 0 and empty where it says nothing. */
-export interface PriorityWish {
+export interface PriorityOptions {
   readonly group: string;
   /** Of the client that gets all messages, as it was told. */
   readonly id: string;
@@ -55,7 +55,7 @@ export interface PriorityWish {
   readonly priority: number;
 }
 
-export function readWish(fields: JsonFields): PriorityWish {
+export function readPriorityOptions(fields: JsonFields): PriorityOptions {
   return {
     group: fields.text("group") ?? "",
     id: fields.text("id") ?? "",
@@ -66,8 +66,8 @@ export function readWish(fields: JsonFields): PriorityWish {
 }
 
 /** The status that refuses the request; `undefined`: none does. */
-export function refusalOfWish(
-  { group, id, minPending, minAckPending, priority }: PriorityWish,
+export function refusalOfPriorityOptions(
+  { group, id, minPending, minAckPending, priority }: PriorityOptions,
   { priority_groups: groups = [], priority_policy: policy }: Priorities,
 ): string | undefined {
   const refuse = (reason: string) => `400 Bad Request - ${reason}`;

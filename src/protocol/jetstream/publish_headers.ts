@@ -1,6 +1,6 @@
 /** What publishers ask of a stream by a message's headers. */
 import { type ApiError, ApiErrors, rollupFailed, wrongLastMessageId, wrongLastSequence } from "./api_error.ts";
-import { SOURCE_HEADER } from "./origins.ts";
+import { SOURCE_HEADER } from "./sources.ts";
 import { readTtl } from "./message_ttl.ts";
 import type { Offset, Sequence } from "../units.ts";
 

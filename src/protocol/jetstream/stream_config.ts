@@ -1,7 +1,7 @@
 /** A stream's configuration, in the terms of the JetStream API. Durations are nanoseconds, and -1 means "no limit". */
 import { isChannelName, overlap } from "../subjects.ts";
 import { SECOND } from "./names.ts";
-import type { Origins } from "./origins.ts";
+import type { Origins } from "./sources.ts";
 import type { StreamAdditions } from "./stream_additions.ts";
 
 export type Retention = "limits" | "interest" | "workqueue";
@@ -47,7 +47,8 @@ export function isChannel(config: StreamConfig): boolean {
     return false;
   }
   const [subject = ""] = subjects;
-  const isChannelSubject = subjects.length === 1 && isChannelName(subject) && !subject.startsWith(APART);
+  const isChannelSubject = subjects.length === 1 && isChannelName(subject) &&
+    !subject.startsWith(STREAM_CHANNEL_PREFIX);
   return isChannelSubject && retention === "limits" && discard === "old";
 }
 
@@ -58,11 +59,11 @@ export function defaultDuplicateWindow(maxAge: number): number {
 
 /** The name under which the stream's messages are stored. */
 export function channelOf(config: StreamConfig): string {
-  return isChannel(config) ? config.subjects[0]! : `${APART}${config.name}`;
+  return isChannel(config) ? config.subjects[0]! : `${STREAM_CHANNEL_PREFIX}${config.name}`;
 }
 
 /** The prefix of the names under which indexed streams are stored. */
-export const APART = "$JS.";
+export const STREAM_CHANNEL_PREFIX = "$JS.";
 
 /** Whether the stream captures some subject that matches `pattern`. */
 export function takesIn({ subjects }: Pick<StreamConfig, "subjects">, pattern: string): boolean {

@@ -5,7 +5,7 @@ import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
-import { type Origins, readOrigins } from "./origins.ts";
+import { type Origins, readOrigins } from "./sources.ts";
 import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
 

@@ -98,11 +98,11 @@ export class Progress {
   }
 
   /** The bytes that were sent and not yet acknowledged. */
-  get bytesUnderWay(): number {
+  get bytesInFlight(): number {
     return this.#bytes;
   }
 
-  get messagesUnderWay(): number {
+  get messagesInFlight(): number {
     return this.#lastOf.length;
   }
 

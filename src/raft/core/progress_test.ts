@@ -53,8 +53,8 @@ Deno.test("replicating pauses when the window is full of messages or of bytes", 
   peer.sent(entries(5, 1, 2_000), 0);
   assert(peer.paused);
   peer.accepted(5);
-  assert.equal(peer.bytesUnderWay, 0);
-  assert.equal(peer.messagesUnderWay, 0);
+  assert.equal(peer.bytesInFlight, 0);
+  assert.equal(peer.messagesInFlight, 0);
 });
 
 Deno.test("acknowledgements never lower match, and next stays above it", () => {

@@ -30,7 +30,7 @@ Deno.test("a window is bounded by messages and by bytes, and acknowledgements re
   a.raft.propose("operations", Array.from({ length: 10 }, () => bytes(60)));
   a.perform();
   assert.equal(a.appends().length, 3);
-  assert.deepEqual(a.raft.status().peers.map((peer) => peer.messagesUnderWay), [3]);
+  assert.deepEqual(a.raft.status().peers.map((peer) => peer.messagesInFlight), [3]);
 
   const [c, d] = form(["c", "d"], limits({ windowBytes: 250, appendBytes: 100 })) as [Node, Node];
   c.raft.propose("operations", Array.from({ length: 10 }, () => bytes(60)));

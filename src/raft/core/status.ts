@@ -27,8 +27,8 @@ export interface PeerStatus {
   readonly silentTicks: number;
   readonly disk: DiskState;
   /** Sent and not yet acknowledged. */
-  readonly bytesUnderWay: number;
-  readonly messagesUnderWay: number;
+  readonly bytesInFlight: number;
+  readonly messagesInFlight: number;
 }
 
 export interface RaftStatus {
@@ -79,8 +79,8 @@ export function statusOf(state: NodeState, leader: Leader | undefined, applyingB
       state: peer.state,
       silentTicks: now - peer.contact,
       disk: peer.disk,
-      bytesUnderWay: peer.bytesUnderWay,
-      messagesUnderWay: peer.messagesUnderWay,
+      bytesInFlight: peer.bytesInFlight,
+      messagesInFlight: peer.messagesInFlight,
     })),
   };
 }

@@ -1,12 +1,12 @@
 /** Tracks this node's pending proposals by log index. */
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { Text } from "../../protocol/errors.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 
 /** The outcome is unknown: this node has lost its leadership, and the next leader may still commit the entry. */
-export function leadershipLost(): NotAgreed {
-  return new NotAgreed("unknown", Text.leadershipLost);
+export function leadershipLost(): NotCommitted {
+  return new NotCommitted("unknown", Text.leadershipLost);
 }
 
 interface Waiting {
@@ -19,7 +19,7 @@ interface Waiting {
 export class PendingCommit {
   readonly promise: Promise<readonly Outcome[]>;
   #resolve: (outcomes: readonly Outcome[]) => void = () => {};
-  #reject: (error: NotAgreed) => void = () => {};
+  #reject: (error: NotCommitted) => void = () => {};
   #left: number;
   #outcomes: readonly Outcome[] = [];
 
@@ -36,7 +36,7 @@ export class PendingCommit {
     if (--this.#left === 0) this.#resolve(this.#outcomes);
   }
 
-  failed(error: NotAgreed): void {
+  failed(error: NotCommitted): void {
     this.#reject(error);
   }
 }
@@ -84,7 +84,7 @@ export class Proposals {
   }
 
   /** Rejects all pending proposals. Own reports stay known, because they may still be committed. */
-  abandon(error: NotAgreed): void {
+  abandon(error: NotCommitted): void {
     const waiting = [...this.#operations.values()];
     this.#operations.clear();
     for (const { answer } of waiting) answer.failed(error);

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Files } from "../../ports/files.ts";
-import { type BaseJournal, NotAgreed, type Replica, type Role } from "../../ports/journal.ts";
+import { type BaseJournal, NotCommitted, type Replica, type Role } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Predecessor } from "../../ports/predecessor.ts";
 import type { Random } from "../../ports/random.ts";
@@ -102,7 +102,7 @@ class ForcedMembership implements BaseJournal {
   }
 
   commit(): Promise<never> {
-    return Promise.reject(new NotAgreed("not-leader", "the membership of this node is being forced"));
+    return Promise.reject(new NotCommitted("not-leader", "the membership of this node is being forced"));
   }
 
   report(): void {}

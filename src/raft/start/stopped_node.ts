@@ -1,5 +1,5 @@
 /** The journal of a node that is inspected or exported offline. It applies its whole log and contacts no other node. */
-import { type Journal, NotAgreed, type Replica, type Role } from "../../ports/journal.ts";
+import { type Journal, NotCommitted, type Replica, type Role } from "../../ports/journal.ts";
 import type { InheritedState, LogPosition } from "../../ports/predecessor.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { foundersMembership } from "../core/mod.ts";
@@ -71,7 +71,7 @@ export function openStoppedNode(
         isGo: false,
       });
     },
-    commit: () => Promise.reject(new NotAgreed("not-leader", "this node is not running")),
+    commit: () => Promise.reject(new NotCommitted("not-leader", "this node is not running")),
     report() {},
     restate() {},
     flushReports() {},

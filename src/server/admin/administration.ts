@@ -2,26 +2,26 @@
  * Takes operators' requests in and answers them. One that cannot be agreed upon here gets no answer: who asks does so
  * again, and the server that leads then has it done.
  */
-import { mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
 import { replyTo } from "../requests/mod.ts";
-import { backupOrders } from "./backups.ts";
-import { channelOrders } from "./channels.ts";
-import { clientOrders } from "./clients.ts";
-import { clusterOrders } from "./cluster.ts";
+import { backupCommands } from "./backups.ts";
+import { channelCommands } from "./channels.ts";
+import { clientCommands } from "./clients.ts";
+import { clusterCommands } from "./cluster.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
-import type { OrderParts } from "./order_parts.ts";
-import type { OrderHandler, Orders, Result } from "./orders.ts";
-import { letterOrders } from "./letters.ts";
-import { moveOrders } from "./moves.ts";
-import { restorationOrders } from "./restorations.ts";
-import { subscriptionOrders } from "./subscriptions.ts";
-import { BadOrder, OrderRequest } from "./order_request.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
+import { deadLetterCommands } from "./letters.ts";
+import { moveCommands } from "./moves.ts";
+import { restoreCommands } from "./restorations.ts";
+import { subscriptionCommands } from "./subscriptions.ts";
+import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-export interface AdministrationParts extends OrderParts {
+export interface AdministrationDependencies extends AdminDependencies {
   readonly log: Log;
   readonly serverId: string;
   /** Whether other servers take over when this one cannot agree. */
@@ -36,59 +36,59 @@ const PART_BYTES = 256 * 1024;
 const encoder = new TextEncoder();
 
 export class Administration {
-  readonly #parts: AdministrationParts;
-  readonly #orders: ReadonlyMap<string, OrderHandler>;
+  readonly #parts: AdministrationDependencies;
+  readonly #commands: ReadonlyMap<string, AdminHandler>;
 
-  constructor(parts: AdministrationParts) {
+  constructor(parts: AdministrationDependencies) {
     this.#parts = parts;
-    const orders: Orders = {
-      ...channelOrders(parts),
-      ...letterOrders(parts),
-      ...subscriptionOrders(parts),
-      ...clientOrders(parts),
-      ...clusterOrders(parts),
-      ...backupOrders(parts),
-      ...restorationOrders(parts),
-      ...moveOrders(parts),
+    const commands: AdminHandlers = {
+      ...channelCommands(parts),
+      ...deadLetterCommands(parts),
+      ...subscriptionCommands(parts),
+      ...clientCommands(parts),
+      ...clusterCommands(parts),
+      ...backupCommands(parts),
+      ...restoreCommands(parts),
+      ...moveCommands(parts),
     };
-    this.#orders = new Map(Object.entries(orders));
+    this.#commands = new Map(Object.entries(commands));
   }
 
   /** `message`: the server's own copy. */
-  async handle(order: string, message: Inbound): Promise<void> {
+  async handle(command: string, message: Inbound): Promise<void> {
     const reply = replyTo(message);
-    const result = await this.#carryOut(order, message);
+    const result = await this.#carryOut(command, message);
     if (result === undefined || result.kind === "elsewhere") return;
     // Without a lease another server may lead, which knows better.
-    this.#parts.outbound.answerWhenSpeaking(() => {
+    this.#parts.outbound.replyWhenLeased(() => {
       try {
         this.#answer(reply, result);
       } catch (error) {
-        this.#answer(reply, this.#bug(order, error));
+        this.#answer(reply, this.#bug(command, error));
       }
     });
   }
 
-  async #carryOut(order: string, message: Inbound): Promise<Result | undefined> {
+  async #carryOut(command: string, message: Inbound): Promise<Result | undefined> {
     const { log, clustered } = this.#parts;
     try {
-      const carryOut = this.#orders.get(order);
-      if (carryOut === undefined) return { kind: "refused", text: `there is no order ${JSON.stringify(order)}` };
-      return await carryOut(OrderRequest.of(message));
+      const carryOut = this.#commands.get(command);
+      if (carryOut === undefined) return { kind: "refused", text: `there is no order ${JSON.stringify(command)}` };
+      return await carryOut(AdminRequest.of(message));
     } catch (error) {
-      const mayCome = error instanceof NotAgreed && (error.code === "busy" || (clustered && mayYetBeDone(error)));
+      const mayCome = error instanceof NotCommitted && (error.code === "busy" || (clustered && mayYetCommit(error)));
       if (mayCome) return undefined;
-      if (error instanceof BadOrder) return { kind: "refused", text: error.message };
-      if (!(error instanceof NotAgreed || error instanceof StoreFailed)) return this.#bug(order, error);
-      log.error(`Order ${order} failed: ${error.message}`);
+      if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
+      if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
+      log.error(`Order ${command} failed: ${error.message}`);
       return { kind: "refused", text: error.message };
     }
   }
 
   /** Clients are served on: an operator's order must not be able to end that. */
-  #bug(order: string, error: unknown): Refusal {
+  #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
-    this.#parts.log.error(`Order ${order} failed. This is a bug, please report it: ${what}`);
+    this.#parts.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
     return { kind: "refused", text: `this order failed in server ${this.#parts.serverId}: its log says more` };
   }
 

@@ -1,24 +1,27 @@
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { Administration, type AdministrationParts } from "./administration.ts";
+import { Administration, type AdministrationDependencies } from "./administration.ts";
 
 const encoder = new TextEncoder();
 
 /** What an order without wishes gets, of servers whose state is `state`. */
-async function answerTo(order: string, state: object): Promise<{ answer: Record<string, unknown>; log: RecordingLog }> {
+async function answerTo(
+  command: string,
+  state: object,
+): Promise<{ answer: Record<string, unknown>; log: RecordingLog }> {
   const log = new RecordingLog();
   const answers: string[] = [];
   const parts = {
     ...{ machine: { state }, log, serverId: "S", maxPayload: () => 1_000_000, journal: {}, clustered: false },
     outbound: {
-      answerWhenSpeaking: (act: () => void) => act(),
+      replyWhenLeased: (act: () => void) => act(),
       answer: (_reply: Uint8Array, payload: Uint8Array) => answers.push(new TextDecoder().decode(payload)),
     },
-  } as unknown as AdministrationParts;
+  } as unknown as AdministrationDependencies;
   const buffer = encoder.encode("reply");
   const message = { buffer, replyStart: 0, replyEnd: buffer.length, payloadStart: 0, payloadEnd: 0 } as Inbound;
-  await new Administration(parts).handle(order, message);
+  await new Administration(parts).handle(command, message);
   assert.equal(answers.length, 1);
   return { answer: JSON.parse(answers[0]!), log };
 }
@@ -38,17 +41,17 @@ Deno.test("an order that fails for a reason that nobody thought of is refused, a
   };
   const unspeakable = { clients: new Map([["me", { id: 1n, subscriptions: new Set() }]]) };
   for (
-    const [order, state, reason] of [["sub.ls", broken, "not thought of"], [
+    const [command, state, reason] of [["sub.ls", broken, "not thought of"], [
       "client.ls",
       unspeakable,
       "BigInt",
     ]] as const
   ) {
-    const { answer, log } = await answerTo(order, state);
+    const { answer, log } = await answerTo(command, state);
     assert.deepEqual(answer, { server: "S", part: 0, error: "this order failed in server S: its log says more" });
     assert.match(
       log.lines.join(),
-      new RegExp(`^ERR Order ${order} failed\\. This is a bug, please report it: .*${reason}.*\\n +at `),
+      new RegExp(`^ERR Order ${command} failed\\. This is a bug, please report it: .*${reason}.*\\n +at `),
     );
   }
 });

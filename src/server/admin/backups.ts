@@ -8,16 +8,16 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
 import { type Channel, durableOf, ownerOf, shapeOf, type Subscription } from "../../streaming/mod.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { browse } from "./browse.ts";
 import { findChannel } from "./channels.ts";
-import type { OrderParts } from "./order_parts.ts";
-import type { OrderRequest } from "./order_request.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import type { AdminRequest } from "./admin_request.ts";
 
 /** Messages that are handed out at a time, and read in one turn. */
 const PIECE_BYTES = 256 * 1024;
 
-export function backupOrders(parts: OrderParts): Orders {
+export function backupCommands(parts: AdminDependencies): AdminHandlers {
   return {
     "backup.state": (request) => {
       const patterns = request.texts("channels");
@@ -32,7 +32,7 @@ export function backupOrders(parts: OrderParts): Orders {
   };
 }
 
-function channelCopy(parts: OrderParts, channel: Channel): CopiedChannel {
+function channelCopy(parts: AdminDependencies, channel: Channel): CopiedChannel {
   const { name, incarnation, last, stream } = channel;
   const first = Math.min(firstOf(parts, channel), last + 1);
   return {
@@ -41,7 +41,7 @@ function channelCopy(parts: OrderParts, channel: Channel): CopiedChannel {
   };
 }
 
-function firstOf({ recorder }: OrderParts, { name, expiredBefore }: Channel): Sequence {
+function firstOf({ recorder }: AdminDependencies, { name, expiredBefore }: Channel): Sequence {
   return Math.max(recorder.channels.get(name)?.messages.first ?? 0, expiredBefore, 1);
 }
 
@@ -77,7 +77,7 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
  * `first` to `next` - 1; there may be none. Of what is missing before, that below `begins` was removed; the rest is lost.
  * `busy`: for how many milliseconds it kept others waiting.
  */
-async function read(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function read(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const from = request.whole("from", 1);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { backupOrders } from "./backups.ts";
-import type { OrderParts } from "./order_parts.ts";
-import { OrderRequest } from "./order_request.ts";
+import { backupCommands } from "./backups.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import { AdminRequest } from "./admin_request.ts";
 
 Deno.test("a channel that is removed while it is read is gone, not empty", async () => {
   const channel = { name: "foo", incarnation: 1, last: 3, expiredBefore: 0 };
@@ -18,8 +18,8 @@ Deno.test("a channel that is removed while it is read is gone, not empty", async
   }]]);
   const reader = { read: (name: string, from: number, to: number) => stores.get(name)!.messages.read(from, to) };
   const parts = { machine: { state: { channels } }, recorder: { channels: stores }, reader, clock: { now: () => 0 } };
-  const read = backupOrders(parts as unknown as OrderParts)["backup.read"]!;
-  assert.deepEqual(await read(new OrderRequest({ channel: "foo", incarnation: 1, last_seq: 3, from: 1, to: 3 })), {
+  const read = backupCommands(parts as unknown as AdminDependencies)["backup.read"]!;
+  assert.deepEqual(await read(new AdminRequest({ channel: "foo", incarnation: 1, last_seq: 3, from: 1, to: 3 })), {
     kind: "gone",
   });
 });

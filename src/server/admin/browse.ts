@@ -12,9 +12,9 @@ import { hasWildcard, matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Channel, isLeft } from "../../streaming/mod.ts";
 import { findChannel } from "./channels.ts";
-import type { OrderParts } from "./order_parts.ts";
-import { BadOrder, type OrderRequest } from "./order_request.ts";
-import type { Result } from "./orders.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
+import type { Result } from "./handlers.ts";
 
 /** The per-row figures of a page must fit into the 1 KiB that is reserved for a reply's head. */
 const ROWS = 25;
@@ -56,8 +56,8 @@ const NAMINGS = new Map<string, (subject: string) => string | undefined>([
   }],
 ]);
 
-/** Throws BadOrder. */
-export async function browse(parts: OrderParts, request: OrderRequest): Promise<Result> {
+/** Throws BadAdminRequest. */
+export async function browse(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const view = request.text("view");
@@ -73,7 +73,9 @@ export async function browse(parts: OrderParts, request: OrderRequest): Promise<
       ? newestOfChannel(parts, channel, filter, to)
       : await newestOfIndex(index, filter, to, pacer);
   } else if (nameOf === undefined || index === undefined) {
-    throw new BadOrder(`channel ${JSON.stringify(channel.name)} has no view ${JSON.stringify(view)}; use "messages"`);
+    throw new BadAdminRequest(
+      `channel ${JSON.stringify(channel.name)} has no view ${JSON.stringify(view)}; use "messages"`,
+    );
   } else {
     const after = request.has("after") ? nameOf(request.text("after")) ?? "" : undefined;
     found = await subjectsAfter(index, nameOf, optional("filter"), after, pacer);
@@ -81,7 +83,7 @@ export async function browse(parts: OrderParts, request: OrderRequest): Promise<
   return await readRows(parts, channel, found, pacer);
 }
 
-function newestOfChannel({ recorder }: OrderParts, channel: Channel, filter: string, to: Sequence): Found {
+function newestOfChannel({ recorder }: AdminDependencies, channel: Channel, filter: string, to: Sequence): Found {
   const { name, stream } = channel;
   const first = Math.max(recorder.channels.get(name)?.messages.first ?? 0, channel.expiredBefore, 1);
   const sequences: Sequence[] = [];
@@ -161,7 +163,7 @@ async function subjectsAfter(
 }
 
 /** Encodes the rows' messages with truncated payloads. `sizes` has the full sizes. Messages removed meanwhile are left out. */
-async function readRows({ reader }: OrderParts, channel: Channel, found: Found, pacer: Pacer): Promise<Result> {
+async function readRows({ reader }: AdminDependencies, channel: Channel, found: Found, pacer: Pacer): Promise<Result> {
   const pieces: Uint8Array[] = [];
   const sizes: number[] = [];
   const counts: number[] = [];

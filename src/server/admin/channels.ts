@@ -4,16 +4,16 @@ import { goDuration } from "../../protocol/measures.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import { admitChannelRemoval, admitPurge, type Channel, findSeen, type SeenChannel } from "../../streaming/mod.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../requests/mod.ts";
-import type { OrderParts } from "./order_parts.ts";
-import { BadOrder, type OrderRequest } from "./order_request.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** How often a channel's removal is tried while messages are published to it. */
 const REMOVAL_TRIES = 5;
 const NANOS = 1_000_000_000;
 
-export function channelOrders(parts: OrderParts): Orders {
+export function channelCommands(parts: AdminDependencies): AdminHandlers {
   const { machine: { state } } = parts;
   return {
     "channel.ls": () => {
@@ -44,8 +44,8 @@ export function channelOrders(parts: OrderParts): Orders {
 
 /** The channel that a request means; otherwise what to answer. */
 export function findChannel(
-  { machine, partitions }: OrderParts,
-  request: OrderRequest,
+  { machine, partitions }: AdminDependencies,
+  request: AdminRequest,
 ): Channel | Exclude<Result, "list"> {
   const seen = seenChannel(request);
   if (partitions !== undefined && !partitions.owns(seen.channel)) return { kind: "elsewhere" };
@@ -53,7 +53,7 @@ export function findChannel(
   return channel === "gone" ? { kind: "gone" } : channel;
 }
 
-function seenChannel(request: OrderRequest): SeenChannel {
+function seenChannel(request: AdminRequest): SeenChannel {
   return {
     channel: request.text("channel"),
     incarnation: request.wholeIfAny("incarnation"),
@@ -61,7 +61,7 @@ function seenChannel(request: OrderRequest): SeenChannel {
   };
 }
 
-function viewOf({ recorder }: OrderParts, channel: Channel): ChannelView {
+function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView {
   const messages = recorder.channels.get(channel.name)?.messages;
   const { name, incarnation, last, lastTimestamp, subscriptions, limits } = channel;
   return {
@@ -88,9 +88,9 @@ function viewOf({ recorder }: OrderParts, channel: Channel): ChannelView {
 
 /** The first message that is not older than so many seconds, or than a time. */
 async function sequenceAt(
-  { recorder, clock }: OrderParts,
+  { recorder, clock }: AdminDependencies,
   { name }: Channel,
-  request: OrderRequest,
+  request: AdminRequest,
 ): Promise<{ readonly sequence_at?: Sequence }> {
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined || !(request.has("age") || request.has("time"))) return {};
@@ -102,12 +102,12 @@ async function sequenceAt(
 
 function timeOf(text: string): bigint {
   const millis = Date.parse(text);
-  if (Number.isNaN(millis)) throw new BadOrder(`${JSON.stringify(text)} is no time, e.g. 2026-12-31T23:59:00Z`);
+  if (Number.isNaN(millis)) throw new BadAdminRequest(`${JSON.stringify(text)} is no time, e.g. 2026-12-31T23:59:00Z`);
   return BigInt(millis) * 1_000_000n;
 }
 
 /** What is published meanwhile keeps a channel: then it is tried again. */
-async function remove(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function remove(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const channel = findChannel(parts, request);
     if ("kind" in channel) return channel;

@@ -1,11 +1,11 @@
 /** Orders about clients. */
 import type { ClientView } from "../../protocol/administration.ts";
 import { admitEviction, type Client } from "../../streaming/mod.ts";
-import type { Orders } from "./orders.ts";
+import type { AdminHandlers } from "./handlers.ts";
 import { commit } from "../requests/mod.ts";
-import type { OrderParts } from "./order_parts.ts";
+import type { AdminDependencies } from "./dependencies.ts";
 
-export function clientOrders(parts: OrderParts): Orders {
+export function clientCommands(parts: AdminDependencies): AdminHandlers {
   const { state } = parts.machine;
   return {
     "client.ls": () => {

@@ -1,13 +1,13 @@
 /** Orders about the nodes of a cluster. */
 import type { MemberChange } from "../../ports/journal.ts";
-import type { Orders, Result } from "./orders.ts";
-import type { OrderParts } from "./order_parts.ts";
-import type { OrderRequest } from "./order_request.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import type { AdminRequest } from "./admin_request.ts";
 
 const ALONE: Result = { kind: "refused", text: "this server is alone: it belongs to no cluster" };
 
-export function clusterOrders({ journal }: OrderParts): Orders {
-  const change = (what: MemberChange) => async (request: OrderRequest): Promise<Result> => {
+export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
+  const change = (what: MemberChange) => async (request: AdminRequest): Promise<Result> => {
     if (journal.changeMembers === undefined) return ALONE;
     const problem = await journal.changeMembers(what, request.text("node"), request.flag("force"));
     return problem === undefined ? { kind: "done" } : { kind: "refused", text: problem };

@@ -8,15 +8,15 @@ import type { Channel } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { findChannel } from "./channels.ts";
-import type { OrderParts } from "./order_parts.ts";
-import type { OrderRequest } from "./order_request.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import type { AdminRequest } from "./admin_request.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 
 /** Put back with one order at most. */
 const AT_ONCE = 64;
 const BYTES_AT_ONCE = 256 * 1024;
 
-export function letterOrders(parts: OrderParts): Orders {
+export function deadLetterCommands(parts: AdminDependencies): AdminHandlers {
   // One after the other: an order that comes again must not find letters that are on their way.
   let before: Promise<unknown> = Promise.resolve();
   return {
@@ -36,7 +36,7 @@ interface Returning {
 }
 
 /** Answers how many went back, and which one comes next: more than `up_to` when there are no others. */
-async function requeue(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function requeue(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const [outdated] = parts.journal.outdatedMembers ?? [];
@@ -63,13 +63,17 @@ async function requeue(parts: OrderParts, request: OrderRequest): Promise<Result
  * The oldest letters, as far as they came from one channel: a store writes those of one channel in their order, so that a crash
  * leaves the beginning of them.
  */
-async function lettersOf(parts: OrderParts, channel: Channel, upTo: Sequence): Promise<readonly Returning[] | Refusal> {
+async function lettersOf(
+  parts: AdminDependencies,
+  channel: Channel,
+  upTo: Sequence,
+): Promise<readonly Returning[] | Refusal> {
   const first = Math.max(parts.recorder.channels.get(channel.name)?.messages.first ?? 0, channel.expiredBefore, 1);
   const letters: Returning[] = [];
   let odd: Sequence | undefined;
   if (first > upTo) return letters;
   await parts.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
-    if (channel.stream?.holes.has(sequence) === true) return true;
+    if (channel.stream?.deletions.has(sequence) === true) return true;
     const letter = returning(channel.name, sequence, buffer.subarray(start, end));
     if (letter === undefined) odd = sequence;
     else if (letter.to === (letters[0]?.to ?? letter.to)) letters.push(letter);
@@ -94,11 +98,15 @@ function returning(channel: string, sequence: Sequence, stored: Uint8Array): Ret
   return { to: letter.channel, sequence, fields: withHeaders(fields, requeuedHeaders({ channel, sequence }, headers)) };
 }
 
-function creation({ machine: { state } }: OrderParts, channel: string): readonly Operation[] {
+function creation({ machine: { state } }: AdminDependencies, channel: string): readonly Operation[] {
   return state.channels.has(channel) ? [] : [{ kind: "create channel", channel }];
 }
 
-function publish({ clock }: OrderParts, { name, incarnation }: Channel, { to, sequence, fields }: Returning): Publish {
+function publish(
+  { clock }: AdminDependencies,
+  { name, incarnation }: Channel,
+  { to, sequence, fields }: Returning,
+): Publish {
   const original = { channel: name, incarnation, sequence, subscriptionId: 0 };
   return { kind: "publish", channel: to, time: clock.wall(), messages: packStored([fields]), original };
 }

@@ -9,19 +9,19 @@ import {
   repositioning,
   type Subscription,
 } from "../../streaming/mod.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { subscriptionCopy } from "./backups.ts";
 import { findChannel } from "./channels.ts";
 import { commit, settle } from "../requests/mod.ts";
-import { newInbox, type OrderParts } from "./order_parts.ts";
+import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
-import { BadOrder, type OrderRequest } from "./order_request.ts";
+import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** How often it is tried while clients of the durable come. */
 const TRIES = 5;
 const NAME = /^[^\s.*>]+$/;
 
-export function moveOrders(parts: OrderParts): Orders {
+export function moveCommands(parts: AdminDependencies): AdminHandlers {
   return {
     "sub.move": (request) => move(parts, request),
     "sub.return": (request) => bringBack(parts, request),
@@ -29,7 +29,7 @@ export function moveOrders(parts: OrderParts): Orders {
 }
 
 /** Nobody is sent anything more; answers where the durable stands. */
-async function move(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function move(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const { machine: { state } } = parts;
   const consumer = consumerIn(request);
   let refusal: Result = BUSY;
@@ -53,11 +53,11 @@ const BUSY: Result = { kind: "refused", text: "its clients come back at once: st
 function obstacleToMove(members: readonly Subscription[], consumer: Destination, force: boolean): Result | undefined {
   const [one] = members;
   if (one === undefined) return { kind: "gone" };
-  const outlet = members.find(({ consumer }) => consumer !== undefined);
-  if (outlet !== undefined) {
+  const sub = members.find(({ consumer }) => consumer !== undefined);
+  if (sub !== undefined) {
     return {
       kind: "refused",
-      text: `JetStream clients use it here, as consumer "${outlet.consumer!.name}": delete that`,
+      text: `JetStream clients use it here, as consumer "${sub.consumer!.name}": delete that`,
     };
   }
   if (!one.isDurable) return { kind: "refused", text: "it is not durable: there is no place to be kept" };
@@ -72,7 +72,7 @@ function obstacleToMove(members: readonly Subscription[], consumer: Destination,
 }
 
 /** Clients are served again, where the consumer stopped. */
-async function bringBack(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function bringBack(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const { machine: { state } } = parts;
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
@@ -90,15 +90,15 @@ async function bringBack(parts: OrderParts, request: OrderRequest): Promise<Resu
   return await placeDurable(parts, channel, operations, { lastSent, pending });
 }
 
-function consumerIn(request: OrderRequest): Destination {
+function consumerIn(request: AdminRequest): Destination {
   const consumer = { stream: request.text("stream"), consumer: request.text("consumer") };
   const wrong = Object.values(consumer).find((name) => !NAME.test(name));
-  if (wrong !== undefined) throw new BadOrder(`${JSON.stringify(wrong)} is no name of a stream or consumer`);
+  if (wrong !== undefined) throw new BadAdminRequest(`${JSON.stringify(wrong)} is no name of a stream or consumer`);
   return consumer;
 }
 
 /** The durable, or all that there is of its group. */
-function membersIn({ subscriptions }: Channel, request: OrderRequest): readonly Subscription[] {
+function membersIn({ subscriptions }: Channel, request: AdminRequest): readonly Subscription[] {
   const found = request.numbers("ids").flatMap((id) => subscriptions.get(id) ?? []);
   const [one] = found;
   if (one?.group === undefined) return found.slice(0, 1);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Operation } from "../../protocol/operations.ts";
-import { moveOrders } from "./moves.ts";
-import type { OrderParts } from "./order_parts.ts";
-import { OrderRequest } from "./order_request.ts";
+import { moveCommands } from "./moves.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import { AdminRequest } from "./admin_request.ts";
 
 /** What becomes of the order while the durable's client comes back so often, or the channel is removed. */
 async function moved(returns: number, isRemoved = false) {
@@ -40,7 +40,7 @@ async function moved(returns: number, isRemoved = false) {
     consumer: "me_d",
     force: true,
   };
-  return await moveOrders(parts as unknown as OrderParts)["sub.move"]!(new OrderRequest(request));
+  return await moveCommands(parts as unknown as AdminDependencies)["sub.move"]!(new AdminRequest(request));
 }
 
 Deno.test("a durable has moved, at the last try too", async () => {

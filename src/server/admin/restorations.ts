@@ -5,11 +5,11 @@
 import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
 import {
-  APART,
   type ApiError,
   readStoredConsumerConfig,
   readStoredStreamConfig,
   settingOfNewerRelease,
+  STREAM_CHANNEL_PREFIX,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
 import { type Operation, OPERATIONS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
@@ -19,25 +19,25 @@ import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { type Channel, copyMark, durableRestoration } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit, settle } from "../requests/mod.ts";
-import { newInbox, type OrderParts } from "./order_parts.ts";
-import { BadOrder, type OrderRequest } from "./order_request.ts";
+import { type AdminDependencies, newInbox } from "./dependencies.ts";
+import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 /** Leaves room for 2^52 messages before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
 
-export function restorationOrders(parts: OrderParts): Orders {
+export function restoreCommands(parts: AdminDependencies): AdminHandlers {
   const busy = new Set<string>();
   /** A client may repeat a command that is still in flight, and both would append the same messages. */
   const alone =
-    (order: (request: OrderRequest) => Promise<Result>) => async (request: OrderRequest): Promise<Result> => {
+    (command: (request: AdminRequest) => Promise<Result>) => async (request: AdminRequest): Promise<Result> => {
       const name = request.text("channel");
       if (busy.has(name) || parts.partitions?.owns(name) === false) return { kind: "elsewhere" };
       busy.add(name);
       try {
-        return await order(request);
+        return await command(request);
       } finally {
         busy.delete(name);
       }
@@ -50,7 +50,7 @@ export function restorationOrders(parts: OrderParts): Orders {
 }
 
 /** Creates the channel, whose messages will be numbered from `after` + 1 on. */
-async function create(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function create(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const { machine: { state }, recorder } = parts;
   const name = request.text("channel");
   const last = request.whole("after");
@@ -85,24 +85,27 @@ async function create(parts: OrderParts, request: OrderRequest): Promise<Result>
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
 }
 
-/** A configuration is validated before it is committed, because applying it must not throw. Throws BadOrder. */
+/** A configuration is validated before it is committed, because applying it must not throw. Throws BadAdminRequest. */
 function valid<T extends object>(config: T | ApiError): T {
-  if ("err_code" in config) throw new BadOrder(`the configuration in the backup is invalid: ${config.description}`);
+  if ("err_code" in config) {
+    throw new BadAdminRequest(`the configuration in the backup is invalid: ${config.description}`);
+  }
   return config;
 }
 
-function versionOf({ journal }: OrderParts): number {
+function versionOf({ journal }: AdminDependencies): number {
   return journal.operationsVersion ?? OPERATIONS_VERSION;
 }
 
-function setStream(parts: OrderParts, channel: string, config: StreamConfig): Operation {
+function setStream(parts: AdminDependencies, channel: string, config: StreamConfig): Operation {
   const version = versionOf(parts);
   return { kind: "set stream", channel, config: JSON.stringify(config), created: parts.clock.wall(), version };
 }
 
 /** Sealing sets `discard: new`, with which a new stream would not be the channel that it was. */
-function streamCreation(parts: OrderParts, channel: string, config: StreamConfig): Operation[] {
-  const isSealedChannel = config.sealed && !channel.startsWith(APART) && versionOf(parts) >= STRICT_STREAMS_VERSION;
+function streamCreation(parts: AdminDependencies, channel: string, config: StreamConfig): Operation[] {
+  const isSealedChannel = config.sealed && !channel.startsWith(STREAM_CHANNEL_PREFIX) &&
+    versionOf(parts) >= STRICT_STREAMS_VERSION;
   return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(parts, channel, each));
 }
 
@@ -113,7 +116,7 @@ function unsealed(config: StreamConfig): StreamConfig {
 
 /** A sealed stream refuses every message, so one log entry unseals it, appends and seals it again. */
 function despiteSeal(
-  parts: OrderParts,
+  parts: AdminDependencies,
   { name, stream }: Channel,
   operations: readonly Operation[],
 ): readonly Operation[] {
@@ -121,12 +124,12 @@ function despiteSeal(
   return [setStream(parts, name, unsealed(stream.config)), ...operations, setStream(parts, name, stream.config)];
 }
 
-function isEmpty({ recorder }: OrderParts, { name }: Channel): boolean {
+function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
   return (recorder.channels.get(name)?.messages.count ?? 0) === 0;
 }
 
 /** Appends the messages after `last_seq` that the channel does not have yet. */
-async function append(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function append(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const after = request.whole("last_seq");
@@ -157,7 +160,7 @@ function timeOf(copied: readonly CopiedMessage[], count: number): Nanos {
   return copied.slice(0, count).reduce((most, { timestamp }) => timestamp > most ? timestamp : most, 0n);
 }
 
-/** Throws BadOrder. */
+/** Throws BadAdminRequest. */
 function messagesIn(bytes: Uint8Array): CopiedMessage[] {
   const messages: CopiedMessage[] = [];
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -171,7 +174,7 @@ function messagesIn(bytes: Uint8Array): CopiedMessage[] {
     }
   } catch (error) {
     if (!(error instanceof RangeError || error instanceof Malformed)) throw error;
-    throw new BadOrder(`these are no copied messages: ${error.message}`);
+    throw new BadAdminRequest(`these are no copied messages: ${error.message}`);
   }
   return messages;
 }
@@ -198,7 +201,7 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
 }
 
 /** Restores an offline durable with its unacknowledged messages. */
-async function subscribe(parts: OrderParts, request: OrderRequest): Promise<Result> {
+async function subscribe(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;
   const lastSent = Math.min(request.whole("last_sent"), channel.last);
@@ -226,7 +229,7 @@ async function subscribe(parts: OrderParts, request: OrderRequest): Promise<Resu
 
 /** Commits the operations that create an offline durable, and then sets its position and its pending messages. */
 export async function placeDurable(
-  parts: OrderParts,
+  parts: AdminDependencies,
   channel: Channel,
   operations: readonly Operation[],
   { lastSent, pending }: { readonly lastSent: Sequence; readonly pending: readonly Sequence[] },
@@ -240,7 +243,7 @@ export async function placeDurable(
   }
   const subscription = channel.subscriptions.get(outcome.subscriptionId);
   if (subscription?.offline !== true) return { kind: "refused", text: "its client is using it already" };
-  machine.recollect(subscription, lastSent, pending);
+  machine.restorePending(subscription, lastSent, pending);
   outbound.perform(machine.takeEffects());
   // This entry follows the delivery report, so the followers have the report once it commits.
   return await settle(parts, channel) ? { kind: "done" } : { kind: "gone" };

@@ -1,33 +1,38 @@
 import assert from "node:assert/strict";
-import type { OrderParts } from "./order_parts.ts";
-import { restorationOrders } from "./restorations.ts";
-import { BadOrder, OrderRequest } from "./order_request.ts";
+import type { AdminDependencies } from "./dependencies.ts";
+import { restoreCommands } from "./restorations.ts";
+import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 Deno.test("a channel leaves whole numbers for the messages to come", async () => {
-  const orders = restorationOrders({ machine: {} } as OrderParts);
-  const answer = await orders["restore.channel"]!(new OrderRequest({ channel: "foo", after: Number.MAX_SAFE_INTEGER }));
+  const commands = restoreCommands({ machine: {} } as AdminDependencies);
+  const answer = await commands["restore.channel"]!(
+    new AdminRequest({ channel: "foo", after: Number.MAX_SAFE_INTEGER }),
+  );
   assert.deepEqual(answer, { kind: "refused", text: "no channel's messages are numbered up to 9007199254740991" });
 });
 
 Deno.test("lost messages that are there already were restored by the same order before", async () => {
   const channel = { name: "foo", incarnation: 1, last: 5, lastTimestamp: 1_000n };
-  const parts = { machine: { state: { channels: new Map([["foo", channel]]) } } } as unknown as OrderParts;
+  const parts = { machine: { state: { channels: new Map([["foo", channel]]) } } } as unknown as AdminDependencies;
   const twoLost = new Uint8Array(8);
-  const order = new OrderRequest({ channel: "foo", incarnation: 1, last_seq: 3 }, twoLost);
-  assert.deepEqual(await restorationOrders(parts)["restore.messages"]!(order), { kind: "done", what: {} });
+  const command = new AdminRequest({ channel: "foo", incarnation: 1, last_seq: 3 }, twoLost);
+  assert.deepEqual(await restoreCommands(parts)["restore.messages"]!(command), { kind: "done", what: {} });
 });
 
 Deno.test("a configuration that could not be applied is refused before anything is committed", async () => {
   const channel = { name: "foo", incarnation: 1, last: 0 };
-  const parts = { journal: {}, machine: { state: { channels: new Map([["foo", channel]]) } } } as unknown as OrderParts;
-  const orders = restorationOrders(parts);
+  const parts = {
+    journal: {},
+    machine: { state: { channels: new Map([["foo", channel]]) } },
+  } as unknown as AdminDependencies;
+  const commands = restoreCommands(parts);
   const durable = { channel: "foo", incarnation: 1, last_sent: 0, pending: [], durable_name: "d", max_inflight: 1 };
   for (
     const text of ["{", "[".repeat(9_000), '{"name":"S","subjects":["a b"],"filter_subject":"a b"}', '{"backoff":1}']
   ) {
-    const stream = new OrderRequest({ channel: "bar", after: 0, stream: text });
-    await assert.rejects(async () => await orders["restore.channel"]!(stream), BadOrder);
-    const consumer = new OrderRequest({ ...durable, ack_wait: 1, consumer: "c", group: "c", config: text });
-    await assert.rejects(async () => await orders["restore.durable"]!(consumer), /not valid JSON|is invalid/);
+    const stream = new AdminRequest({ channel: "bar", after: 0, stream: text });
+    await assert.rejects(async () => await commands["restore.channel"]!(stream), BadAdminRequest);
+    const consumer = new AdminRequest({ ...durable, ack_wait: 1, consumer: "c", group: "c", config: text });
+    await assert.rejects(async () => await commands["restore.durable"]!(consumer), /not valid JSON|is invalid/);
   }
 });

@@ -14,16 +14,16 @@ import {
   type Subscription,
   subscriptionRemoval,
 } from "../../streaming/mod.ts";
-import type { Orders, Result } from "./orders.ts";
+import type { AdminHandlers, Result } from "./handlers.ts";
 import { findChannel } from "./channels.ts";
 import { commit } from "../requests/mod.ts";
-import { newInbox, type OrderParts } from "./order_parts.ts";
-import type { OrderRequest } from "./order_request.ts";
+import { type AdminDependencies, newInbox } from "./dependencies.ts";
+import type { AdminRequest } from "./admin_request.ts";
 
 /** How often an order is tried while the client of the subscription comes or goes. */
 const TRIES = 3;
 
-export function subscriptionOrders(parts: OrderParts): Orders {
+export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
   const { state } = parts.machine;
   return {
     "sub.ls": (request) => {
@@ -49,8 +49,8 @@ export function subscriptionOrders(parts: OrderParts): Orders {
             consumer?.group.members.some((member) => !subscriptions.includes(member))
           );
           if (inUse !== undefined) return refused(consumerInUse(inUse.consumer!));
-          const outletsLast = subscriptions.toSorted((a, b) => Number(isOutlet(a)) - Number(isOutlet(b)));
-          return outletsLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(parts)));
+          const consumersLast = subscriptions.toSorted((a, b) => Number(isConsumerSub(a)) - Number(isConsumerSub(b)));
+          return consumersLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(parts)));
         },
       ),
     "sub.reset": (request) => {
@@ -68,7 +68,7 @@ export function subscriptionOrders(parts: OrderParts): Orders {
 }
 
 /** Whether it stands for JetStream clients. */
-function isOutlet({ consumer }: Subscription): boolean {
+function isConsumerSub({ consumer }: Subscription): boolean {
   return consumer !== undefined;
 }
 
@@ -78,11 +78,11 @@ function isNamed({ id, durableName, group }: Subscription, name: string): boolea
   return group !== undefined && (group.name === name || group.name.endsWith(`:${name}`));
 }
 
-function listOf(parts: OrderParts, subscriptions: readonly Subscription[]): Result {
+function listOf(parts: AdminDependencies, subscriptions: readonly Subscription[]): Result {
   return { kind: "list", name: "subscriptions", items: subscriptions.map((each) => viewOf(parts, each)) };
 }
 
-function viewOf({ recorder, clock }: OrderParts, subscription: Subscription): SubscriptionView {
+function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscription): SubscriptionView {
   const { id, channel, group, durableName, pending, maxInFlight, consumer } = subscription;
   const lastSent = group?.lastSent ?? subscription.lastSent;
   const moved = movedTo(subscription);
@@ -109,8 +109,8 @@ function viewOf({ recorder, clock }: OrderParts, subscription: Subscription): Su
 
 /** Has the subscriptions changed that the order names by their numbers, as far as they are there. */
 async function change(
-  parts: OrderParts,
-  request: OrderRequest,
+  parts: AdminDependencies,
+  request: AdminRequest,
   admit: (channel: Channel, subscriptions: readonly Subscription[]) => readonly Operation[] | Result,
 ): Promise<Result> {
   for (let i = 0; i < TRIES; i++) {
@@ -133,12 +133,12 @@ function isHandled({ kind }: Operation, outcome: Outcome): boolean {
 }
 
 /** Clients know of their subscriptions: messages may be sent at once. */
-function begin(parts: OrderParts, channel: Channel, outcomes: readonly Outcome[]): void {
+function begin(parts: AdminDependencies, channel: Channel, outcomes: readonly Outcome[]): void {
   const { machine, outbound, deliverer, clock } = parts;
   for (const outcome of outcomes) {
     const subscription = outcome.kind === "subscribed" && channel.subscriptions.get(outcome.subscriptionId);
     if (!subscription) continue;
-    outbound.whenSpeaking(() => {
+    outbound.whenLeased(() => {
       if (subscription.offline || subscription.initialised) return;
       machine.started(subscription, clock.now());
       outbound.perform(machine.takeEffects());

@@ -4,7 +4,7 @@
  * acknowledged message is lost and all nodes hold the same.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
@@ -143,7 +143,7 @@ async function agree(
       if (refusal !== undefined) log.error(`they are not: ${refusal.text}`);
       return refusal === undefined;
     } catch (error) {
-      if (!(error instanceof NotAgreed)) throw error;
+      if (!(error instanceof NotCommitted)) throw error;
       if (error.code !== "store" && error.code !== "busy") return false;
       log.error(`they are not yet: ${error.message}`);
       await new Promise<void>((resolve) => clock.wakeAt(clock.now() + STORE_RETRY_INTERVAL, resolve));

@@ -1,7 +1,7 @@
 /** What the JetStream API tells about all streams together. */
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import type { Api, ApiOperations } from "./api.ts";
-import type { StreamParts } from "./streams.ts";
+import type { StreamDependencies } from "./streams.ts";
 
 const UNLIMITED = {
   max_memory: -1,
@@ -16,7 +16,7 @@ const UNLIMITED = {
 
 /** `api`: counts the requests. */
 export function accountOperations(
-  { machine, recorder, domain }: StreamParts,
+  { machine, recorder, domain }: StreamDependencies,
   api: () => Pick<Api, "total" | "errors">,
 ): ApiOperations {
   return {

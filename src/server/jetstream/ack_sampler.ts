@@ -12,8 +12,8 @@ export class AckSampler {
    * began. Only the ack of a pending message can be one.
    */
   sample(consumer: Consumer, sequence: Sequence, now: Millis): number | undefined {
-    const { config, outlet, group } = consumer;
-    const deadline = outlet.pending.get(sequence);
+    const { config, sub, group } = consumer;
+    const deadline = sub.pending.get(sequence);
     if (deadline === undefined) return undefined;
     const credit = (this.#credit.get(consumer) ?? 0) + samplePercent(config);
     this.#credit.set(consumer, credit % 100);

@@ -1,17 +1,17 @@
 /** Handles the acks of JetStream clients, and confirms those that ask for it once they are committed. */
 import { AtTurnEnd } from "../../ports/clock.ts";
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
-import { ByteTable, type CommitParts, replyTo, settle } from "../requests/mod.ts";
+import { ByteTable, type CommitDependencies, replyTo, settle } from "../requests/mod.ts";
 import { type Ack, readAck } from "./ack_payload.ts";
 import { AckSampler } from "./ack_sampler.ts";
 import { AckSubjectReader } from "./ack_subject.ts";
 import { AckSubscriptions } from "./ack_subscriptions.ts";
 import type { Advisories } from "./advisories.ts";
-import type { ConsumerServices, ServiceParts } from "./consumer_services.ts";
+import type { ConsumerServices, ServicesDependencies } from "./consumer_services.ts";
 import { HeldAcks } from "./held_acks.ts";
 import { sendNoResponders } from "./statuses.ts";
 
@@ -21,13 +21,13 @@ const PLAIN_ACK = new TextEncoder().encode("+ACK");
 /** The number of consumers that are looked up by bytes, without decoding their names. */
 const TABLE_ENTRIES = 65_536;
 
-export interface AckParts extends Omit<ServiceParts, "abandoned" | "pinChanged">, CommitParts {
+export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "pinChanged">, CommitDependencies {
   readonly services: ConsumerServices;
   readonly advisories: Advisories;
 }
 
 export class Acks {
-  readonly #parts: AckParts;
+  readonly #parts: AckDependencies;
   readonly #subject: AckSubjectReader;
   readonly #consumers = new ByteTable<Consumer>(TABLE_ENTRIES);
   /** The reply subjects of the acks that await confirmation. */
@@ -38,7 +38,7 @@ export class Acks {
   readonly #held = new HeldAcks();
   readonly #sampler = new AckSampler();
 
-  constructor(parts: AckParts) {
+  constructor(parts: AckDependencies) {
     this.#parts = parts;
     this.#subject = new AckSubjectReader(parts.domain);
     this.#confirmation = new AtTurnEnd(parts.clock, () => this.#confirm());
@@ -116,7 +116,7 @@ export class Acks {
     if (reply === undefined) return;
     if (ack.kind === "next") return services.ask(consumer, reply, ack.request);
     if (!wasDelivered) return;
-    const { channel } = consumer.outlet;
+    const { channel } = consumer.sub;
     const others = this.#unconfirmed.get(channel);
     if (others === undefined) this.#unconfirmed.set(channel, [reply]);
     else others.push(reply);
@@ -157,7 +157,7 @@ export class Acks {
       const delayNanos = this.#sampler.sample(consumer, sequence, clock.now());
       if (delayNanos !== undefined) advisories.ackSample(consumer, { sequence, deliveries, number, delayNanos });
     }
-    if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.outlet, sequence);
+    if (consumer.config.ack_policy === "explicit") machine.acknowledge(consumer.sub, sequence);
     else machine.acknowledgeUpTo(consumer, sequence, number);
   }
 
@@ -174,7 +174,7 @@ export class Acks {
       if (!await settle(this.#parts, channel)) return;
     } catch (error) {
       // A client that gets no reply repeats its ack.
-      if (error instanceof NotAgreed) return;
+      if (error instanceof NotCommitted) return;
       throw error;
     }
     for (const reply of replies) this.#parts.outbound.answer(reply, NONE);

@@ -4,7 +4,7 @@ import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
-import type { PinChange } from "./preferences.ts";
+import type { PinChange } from "./priority_group.ts";
 
 export type Action = "create" | "delete" | "modify";
 
@@ -26,7 +26,7 @@ export interface Delivery {
   readonly reason?: string;
 }
 
-export interface AdvisoryParts {
+export interface AdvisoryDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly nuid: Nuid;
@@ -43,9 +43,9 @@ export interface AuditedRequest {
 const encoder = new TextEncoder();
 
 export class Advisories {
-  readonly #parts: AdvisoryParts;
+  readonly #parts: AdvisoryDependencies;
 
-  constructor(parts: AdvisoryParts) {
+  constructor(parts: AdvisoryDependencies) {
     this.#parts = parts;
   }
 
@@ -61,9 +61,9 @@ export class Advisories {
   }
 
   /** `delayNanos`: the time from the delivery to its ack. */
-  ackSample({ name, outlet }: Consumer, sample: Delivery & { readonly delayNanos: number }): void {
+  ackSample({ name, sub }: Consumer, sample: Delivery & { readonly delayNanos: number }): void {
     const { sequence, deliveries, number, delayNanos } = sample;
-    const stream = outlet.channel.stream?.config.name ?? "";
+    const stream = sub.channel.stream?.config.name ?? "";
     const content = {
       stream,
       consumer: name,
@@ -83,15 +83,15 @@ export class Advisories {
     this.#publish(subject, "consumer_action", { stream, consumer, action });
   }
 
-  pin({ name: consumer, config, outlet }: Consumer, change: PinChange): void {
-    const stream = outlet.channel.stream?.config.name ?? "";
+  pin({ name: consumer, config, sub }: Consumer, change: PinChange): void {
+    const stream = sub.channel.stream?.config.name ?? "";
     const word = "reason" in change ? "unpinned" : "pinned";
     const content = { stream, consumer, group: config.priority_groups?.[0] ?? "", ...change };
     this.#publish(`CONSUMER.${word.toUpperCase()}.${stream}.${consumer}`, `consumer_group_${word}`, content);
   }
 
-  message(what: keyof typeof MESSAGE_WORDS, { name, outlet }: Consumer, delivery: Delivery): void {
-    const stream = outlet.channel.stream?.config.name ?? "";
+  message(what: keyof typeof MESSAGE_WORDS, { name, sub }: Consumer, delivery: Delivery): void {
+    const stream = sub.channel.stream?.config.name ?? "";
     const [subject, type] = MESSAGE_WORDS[what];
     const { sequence: stream_seq, deliveries, number: consumer_seq, reason } = delivery;
     const content = { stream, consumer: name, consumer_seq, stream_seq, deliveries, reason };

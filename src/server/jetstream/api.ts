@@ -6,7 +6,7 @@
  * - An exception becomes an error reply.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -50,12 +50,12 @@ export interface ApiRequest {
 }
 
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
-export type ApiAnswer = object | ApiError | undefined;
+export type ApiReply = object | ApiError | undefined;
 
 export interface ApiOperation {
   /** The reply's type, without the common prefix. Empty: the replies are messages and statuses. */
   readonly answer: string;
-  handle(request: ApiRequest): Awaitable<ApiAnswer>;
+  handle(request: ApiRequest): Awaitable<ApiReply>;
   /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
   readonly isRepeatable?: true;
   /** Set for pulls, which have many replies: the next leader resumes them. */
@@ -78,7 +78,7 @@ export function isApiError(value: object): value is ApiError {
   return "err_code" in value;
 }
 
-export interface ApiParts {
+export interface ApiDependencies {
   readonly bus: MessageBus;
   readonly publisher: Pick<Publisher, "flush" | "replies">;
   readonly outbound: Pick<Outbound, "leading">;
@@ -99,7 +99,7 @@ interface Rejection {
 }
 
 export class Api {
-  readonly #parts: ApiParts;
+  readonly #parts: ApiDependencies;
   readonly #operations: ReadonlyMap<string, ApiOperation>;
   readonly #held: HeldRequests;
   readonly #advisories: Advisories;
@@ -111,7 +111,7 @@ export class Api {
   total = 0;
   errors = 0;
 
-  constructor(parts: ApiParts, operations: ApiOperations) {
+  constructor(parts: ApiDependencies, operations: ApiOperations) {
     this.#parts = parts;
     this.#operations = new Map(Object.entries(operations));
     this.#held = new HeldRequests(
@@ -216,7 +216,7 @@ export class Api {
       if (answer === undefined) return;
       this.#held.reply(operation, request, isApiError(answer), () => this.#send(operation.answer, request, answer));
     } catch (error) {
-      const isRepeated = error instanceof NotAgreed && mayYetBeDone(error) && operation.isRepeatable === true;
+      const isRepeated = error instanceof NotCommitted && mayYetCommit(error) && operation.isRepeatable === true;
       if (!isRepeated || !clustered) this.#reject(operation, request, this.#rejectionOf(error, request));
     } finally {
       this.#inFlight--;
@@ -227,7 +227,7 @@ export class Api {
     if (error instanceof WrongField || error instanceof SyntaxError) {
       return { error: invalidJson(error), status: "408 Malformed Request" };
     }
-    if (error instanceof NotAgreed) return { error: ApiErrors.notLeader, status: "503" };
+    if (error instanceof NotCommitted) return { error: ApiErrors.notLeader, status: "503" };
     if (error instanceof StoreFailed) return { error: notStored(error.message), status: "500 Store Failed" };
     const details = error instanceof Error ? error.stack ?? error.message : String(error);
     this.#failures.error(() => [

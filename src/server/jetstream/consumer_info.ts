@@ -3,8 +3,8 @@ import type { MessageLog } from "../../ports/store.ts";
 import { shownConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { ackFloorOf, countPending, cursorOf } from "../../streaming/mod.ts";
-import { messagesBehind, pendingBehind } from "./contents.ts";
-import type { Pin } from "./preferences.ts";
+import { messagesAfter, pendingAfter } from "./contents.ts";
+import type { Pin } from "./priority_group.ts";
 import type { ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -43,7 +43,7 @@ export function consumerInfo(
     num_ack_pending: countPending(consumer),
     num_redelivered: group.redeliveries.size,
     num_waiting: waiting,
-    num_pending: own === undefined ? messagesBehind(channel, messages, cursor) : pendingBehind(own, messages, cursor),
+    num_pending: own === undefined ? messagesAfter(channel, messages, cursor) : pendingAfter(own, messages, cursor),
     ...(isBound === true ? { push_bound: true } : {}),
     ...(config.priority_groups === undefined ? {} : {
       priority_groups: config.priority_groups.map((group) => ({

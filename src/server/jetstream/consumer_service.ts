@@ -57,7 +57,7 @@ export class ConsumerService {
   #isClosed = false;
 
   constructor(dependencies: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
-    const { channel } = consumer.outlet;
+    const { channel } = consumer.sub;
     const { max_msg_size: largest } = channel.stream!.config;
     this.#dependencies = dependencies;
     this.consumer = consumer;
@@ -76,7 +76,7 @@ export class ConsumerService {
   /** Sends what the receivers can take now. */
   dispatch(): void {
     const { machine, recorder, clock } = this.#dependencies;
-    const log = recorder.channels.get(this.consumer.outlet.channel.name)?.messages;
+    const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
     if (this.#isBusy || this.#isClosed || log === undefined) return;
     const limit = Math.min(this.#demand(clock.now()), DELIVERY_BATCH);
     const sequences = machine.nextDeliveries(this.consumer, limit, log.first);
@@ -106,8 +106,8 @@ export class ConsumerService {
     if (!this.receivers.send(message, now)) return false;
     machine.markSent(consumer, message.sequence, now);
     if (paced) this.#pacer.sent(consumer.config, message, now);
-    this.timestamps?.add(message.sequence, message.timestamp, consumer.outlet.pending);
-    deliverer.countSent(consumer.outlet, message.sequence, storedSize);
+    this.timestamps?.add(message.sequence, message.timestamp, consumer.sub.pending);
+    deliverer.countSent(consumer.sub, message.sequence, storedSize);
     this.activeAt = this.sentAt = now;
     return true;
   }
@@ -119,7 +119,7 @@ export class ConsumerService {
     if (this.#isClosed) return outbound.perform(machine.takeEffects());
     const now = clock.now();
     if (end.kind === "failed") {
-      log.error(`Error looking up message ${this.consumer.outlet.channel.name}:${end.sequence} (${end.error.message})`);
+      log.error(`Error looking up message ${this.consumer.sub.channel.name}:${end.sequence} (${end.error.message})`);
       this.#notBefore = now + READ_RETRY;
     }
     const demand = this.#demand(now);
@@ -179,8 +179,8 @@ export class ConsumerService {
     if (this.receivers.isActive()) this.activeAt = now;
     if (now < this.activeAt + threshold) return;
     // A worker that has pulled a message counts as active for the whole ack wait.
-    const { config, outlet } = this.consumer;
-    for (const deadline of config.deliver_subject === undefined ? outlet.pending.values() : []) {
+    const { config, sub } = this.consumer;
+    for (const deadline of config.deliver_subject === undefined ? sub.pending.values() : []) {
       this.activeAt = Math.max(this.activeAt, Math.min(deadline, now));
     }
     if (now < this.activeAt + threshold) return;
@@ -195,6 +195,6 @@ export class ConsumerService {
   }
 
   get #timerKey(): string {
-    return `consumer/${this.consumer.outlet.channel.name}/${this.consumer.name}`;
+    return `consumer/${this.consumer.sub.channel.name}/${this.consumer.name}`;
   }
 }

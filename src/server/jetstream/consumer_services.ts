@@ -6,15 +6,15 @@ import { type Millis, type Nanos, nanosFromMillis, type Sequence } from "../../p
 import { type Consumer, cursorOf } from "../../streaming/mod.ts";
 import type { ConsumerUse } from "./consumer_info.ts";
 import { ConsumerService, type ServiceDependencies } from "./consumer_service.ts";
-import { pendingBehind } from "./contents.ts";
+import { pendingAfter } from "./contents.ts";
 import { OutgoingMessage } from "./outgoing_message.ts";
-import type { PinChange } from "./preferences.ts";
+import type { PinChange } from "./priority_group.ts";
 import { PullReceivers } from "./pull_receivers.ts";
 import { PushReceivers } from "./push_receivers.ts";
 import type { Receivers } from "./receivers.ts";
 import { sendStatus } from "./statuses.ts";
 
-export interface ServiceParts extends Omit<ServiceDependencies, "message" | "schedule" | "maxBytes"> {
+export interface ServicesDependencies extends Omit<ServiceDependencies, "message" | "schedule" | "maxBytes"> {
   readonly nuid: Nuid;
   /** A client of a priority group was pinned or unpinned. */
   readonly pinChanged: (consumer: Consumer, change: PinChange) => void;
@@ -24,13 +24,13 @@ export interface ServiceParts extends Omit<ServiceDependencies, "message" | "sch
 const TURN_MAX: Millis = 10;
 
 export class ConsumerServices {
-  readonly #parts: ServiceParts & ServiceDependencies;
+  readonly #parts: ServicesDependencies & ServiceDependencies;
   readonly #services = new Map<Consumer, ConsumerService>();
   /** The services whose next pass is due, in the order in which they run. */
   readonly #due = new Set<ConsumerService>();
   readonly #turnEnd: AtTurnEnd;
 
-  constructor(parts: ServiceParts) {
+  constructor(parts: ServicesDependencies) {
     this.#parts = {
       ...parts,
       message: new OutgoingMessage(parts.bus),
@@ -153,8 +153,8 @@ export class ConsumerServices {
       uniqueId,
       wall: () => clock.wall(),
       undelivered: () => {
-        const log = recorder.channels.get(consumer.outlet.channel.name)?.messages;
-        return log === undefined ? 0 : pendingBehind(consumer, log, cursorOf(consumer));
+        const log = recorder.channels.get(consumer.sub.channel.name)?.messages;
+        return log === undefined ? 0 : pendingAfter(consumer, log, cursorOf(consumer));
       },
       pinChanged: (change) => pinChanged(consumer, change),
     });
@@ -168,7 +168,7 @@ export class ConsumerServices {
   /** A field, so that it waits for the lease only once however often it is passed. */
   readonly #runPasses = (): void => {
     const { outbound, clock } = this.#parts;
-    if (!outbound.speaking) return outbound.whenSpeaking(this.#runPasses);
+    if (!outbound.holdsLease) return outbound.whenLeased(this.#runPasses);
     const until = clock.now() + TURN_MAX;
     // A service that becomes due again goes to the end, and runs in the next turn.
     let count = this.#due.size;

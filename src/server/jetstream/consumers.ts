@@ -21,7 +21,7 @@ import { overlap } from "../../protocol/subjects.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { type Consumer, consumerGroup } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
-import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
 import { contentsOf } from "./contents.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
@@ -31,9 +31,9 @@ import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } fro
 import { sharedGroups, type ShownConsumer } from "./shared_groups.ts";
 import { apiTime } from "./stored_copy.ts";
 import { clusterInfo, type StreamChannel } from "./stream_info.ts";
-import { messagesOf, onStream, type StreamParts } from "./streams.ts";
+import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 
-export interface ConsumerParts extends StreamParts {
+export interface ConsumerDependencies extends StreamDependencies {
   readonly nuid: Nuid;
   readonly bus: MessageBus;
   /**
@@ -47,15 +47,15 @@ export interface ConsumerParts extends StreamParts {
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 
-export function consumerOperations(parts: ConsumerParts): ApiOperations {
-  const named = (handle: (channel: StreamChannel, consumer: ShownConsumer) => Awaitable<ApiAnswer>) => {
+export function consumerOperations(parts: ConsumerDependencies): ApiOperations {
+  const named = (handle: (channel: StreamChannel, consumer: ShownConsumer) => Awaitable<ApiReply>) => {
     return (request: ApiRequest) =>
       onStream(parts, request, (channel) => {
         const consumer = findConsumer(channel, request.names[1] ?? "");
         return consumer === undefined ? ApiErrors.consumerNotFound : handle(channel, consumer);
       });
   };
-  const serialized = (handle: (request: ApiRequest) => Awaitable<ApiAnswer>) => (request: ApiRequest) =>
+  const serialized = (handle: (request: ApiRequest) => Awaitable<ApiReply>) => (request: ApiRequest) =>
     parts.mutations.run(keyOf(request.names[0] ?? "", request.names[1] ?? ""), () => handle(request));
   return {
     "CONSUMER.CREATE": {
@@ -117,7 +117,7 @@ export function consumersOf(channel: StreamChannel): ShownConsumer[] {
   return [...channel.consumers.values(), ...sharedGroups(channel).values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
 
-function infoOf(parts: ConsumerParts, channel: StreamChannel, shown: ShownConsumer): object {
+function infoOf(parts: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
   const consumer = channel.consumers.get(shown.name);
   const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
   const cluster = clusterInfo(parts.journal.describe?.(), parts.clusterName);
@@ -135,7 +135,7 @@ interface Asked {
 }
 
 /** `durably`: by the older request for consumers that stay. */
-function create(parts: ConsumerParts, request: ApiRequest, durably: boolean): ApiAnswer | Promise<ApiAnswer> {
+function create(parts: ConsumerDependencies, request: ApiRequest, durably: boolean): ApiReply | Promise<ApiReply> {
   const fields = fieldsOf(request);
   const [stream, name = "", ...filter] = request.names;
   const action = fields.text("action") ?? "";
@@ -153,7 +153,7 @@ function create(parts: ConsumerParts, request: ApiRequest, durably: boolean): Ap
   });
 }
 
-function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
+function createOn(parts: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { config: stream } = channel.stream;
   const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => parts.nuid.next());
   const { name } = config;
@@ -167,7 +167,11 @@ function createOn(parts: ConsumerParts, channel: StreamChannel, asked: Asked): P
 }
 
 /** A mirror or source connects to an interest stream or a work queue. */
-async function createOrReset(parts: ConsumerParts, channel: StreamChannel, wanted: NamedConfig): Promise<ApiAnswer> {
+async function createOrReset(
+  parts: ConsumerDependencies,
+  channel: StreamChannel,
+  wanted: NamedConfig,
+): Promise<ApiReply> {
   const { name } = wanted;
   const requested = await startOf(parts, channel, wanted);
   if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
@@ -186,7 +190,7 @@ async function createOrReset(parts: ConsumerParts, channel: StreamChannel, wante
   return infoOf(parts, channel, asBegun({ ...consumer, begunAt: Math.min(plan.start - 1, channel.last) }));
 }
 
-async function createOrUpdate(parts: ConsumerParts, channel: StreamChannel, asked: Asked): Promise<ApiAnswer> {
+async function createOrUpdate(parts: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
   if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
@@ -239,7 +243,7 @@ function asBegun({ begunAt: lastSent, ...consumer }: Consumer): ShownConsumer {
 
 /** The consumer itself: a durable group that is shown as one becomes one. */
 export async function adopt(
-  parts: ConsumerParts,
+  parts: ConsumerDependencies,
   channel: StreamChannel,
   shown: ShownConsumer,
 ): Promise<Consumer | undefined> {
@@ -250,7 +254,7 @@ export async function adopt(
 }
 
 function settingOf(
-  { clock }: ConsumerParts,
+  { clock }: ConsumerDependencies,
   { name: channel }: StreamChannel,
   { name, config, group }: { readonly name: string; config: ConsumerConfig; readonly group: { readonly name: string } },
   start: Start = { kind: "new" },
@@ -267,14 +271,14 @@ function settingOf(
   };
 }
 
-async function commitOn(parts: ConsumerParts, operations: readonly Operation[]): Promise<ApiError | undefined> {
+async function commitOn(parts: ConsumerDependencies, operations: readonly Operation[]): Promise<ApiError | undefined> {
   const outdated = refusalByAge(parts.journal);
   if (outdated !== undefined) return outdated;
   const refusal = (await commit(parts, operations)).find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidConsumer);
 }
 
-async function startOf(parts: ConsumerParts, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
+async function startOf(parts: ConsumerDependencies, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
   // Messages that were removed before the consumer existed do not count as missed.
   const from = (sequence: Sequence): Start => {
     return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(parts, channel)).first) };
@@ -299,11 +303,11 @@ async function startOf(parts: ConsumerParts, channel: StreamChannel, config: Con
 
 /** Nothing is delivered until a time; one that has passed ends a pause. */
 async function pause(
-  parts: ConsumerParts,
+  parts: ConsumerDependencies,
   channel: StreamChannel,
   shown: ShownConsumer,
   request: ApiRequest,
-): Promise<ApiAnswer> {
+): Promise<ApiReply> {
   const until = fieldsOf(request).time("pause_until");
   const { pause_until: before, ...rest } = shown.config;
   const left = pauseLeft({ ...(until && { pause_until: until }) }, parts.clock.wall());
@@ -321,7 +325,7 @@ async function pause(
 }
 
 /** Ends it, unless STAN clients are in its group at the moment. */
-async function remove(parts: ConsumerParts, channel: StreamChannel, shown: ShownConsumer): Promise<ApiAnswer> {
+async function remove(parts: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): Promise<ApiReply> {
   const { name } = shown;
   const adoption = channel.consumers.has(name) ? [] : [settingOf(parts, channel, shown)];
   const deletion: Operation = { kind: "delete consumer", channel: channel.name, consumer: name };
@@ -332,8 +336,8 @@ async function remove(parts: ConsumerParts, channel: StreamChannel, shown: Shown
 }
 
 /** Deletes a consumer that has been inactive for too long, unless another one has taken its name meanwhile. */
-export function removeInactive(parts: ConsumerParts, consumer: Consumer): Promise<unknown> {
-  const channel = consumer.outlet.channel as StreamChannel;
+export function removeInactive(parts: ConsumerDependencies, consumer: Consumer): Promise<unknown> {
+  const channel = consumer.sub.channel as StreamChannel;
   const isPresent = () => parts.machine.state.channels.get(channel.name)?.consumers.get(consumer.name) === consumer;
   const key = keyOf(channel.stream.config.name, consumer.name);
   return parts.mutations.run(key, () => isPresent() ? remove(parts, channel, consumer) : undefined);

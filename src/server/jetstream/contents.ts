@@ -14,21 +14,23 @@ export interface Contents {
 }
 
 export function contentsOf({ stream, last }: Channel, log: MessageLog): Contents {
-  const { contents, holes, index } = stream!;
+  const { contents, deletions, index } = stream!;
   const first = contents.first || last + 1;
   // Only the store knows which messages of a channel are lost.
-  const count = index === undefined ? Math.min(contents.size, log.count - holes.countFrom(log.first)) : contents.size;
+  const count = index === undefined
+    ? Math.min(contents.size, log.count - deletions.countFrom(log.first))
+    : contents.size;
   const gone = count === 0 ? 0 : last - first + 1 - count;
   return { first, count, bytes: contents.bytes, gone, subjects: contents.subjectCount };
 }
 
 /** Returns how many messages after `sequence` are for the consumer. */
-export function pendingBehind(consumer: Consumer, log: MessageLog, sequence: Sequence): number {
-  return selectionOf(consumer)?.countBehind(sequence) ?? messagesBehind(consumer.outlet.channel, log, sequence);
+export function pendingAfter(consumer: Consumer, log: MessageLog, sequence: Sequence): number {
+  return selectionOf(consumer)?.countAfter(sequence) ?? messagesAfter(consumer.sub.channel, log, sequence);
 }
 
 /** Returns how many messages follow `sequence` in a channel-backed stream. */
-export function messagesBehind(
+export function messagesAfter(
   { stream, last }: Channel,
   { first, count }: MessageLog,
   sequence: Sequence,
@@ -36,5 +38,5 @@ export function messagesBehind(
   // The store's end can be ahead of the stream's while a write is in flight.
   const next = Math.max(sequence + 1, first, stream!.contents.first);
   const stored = Math.min(count, Math.max(0, last - next + 1));
-  return Math.max(0, stored - stream!.holes.countFrom(next));
+  return Math.max(0, stored - stream!.deletions.countFrom(next));
 }

@@ -7,12 +7,12 @@ import { hasWildcard } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isLeft, type Machine } from "../../streaming/mod.ts";
 import { type ApiRequest, fieldsOf } from "./api.ts";
-import { messagesBehind } from "./contents.ts";
+import { messagesAfter } from "./contents.ts";
 import { withAddedHeaders } from "./republishing.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { findStream, messagesOf, type StreamParts } from "./streams.ts";
+import { findStream, messagesOf, type StreamDependencies } from "./streams.ts";
 import {
   findMessage,
   type GetRequest,
@@ -44,7 +44,7 @@ interface Batch {
 }
 
 /** Throws WrongField and SyntaxError. */
-export async function getDirectly(parts: StreamParts, request: ApiRequest): Promise<undefined> {
+export async function getDirectly(parts: StreamDependencies, request: ApiRequest): Promise<undefined> {
   const { bus, machine } = parts;
   const { reply } = request;
   const channel = responderOf(machine, request);
@@ -81,7 +81,11 @@ function wantedBy(request: ApiRequest): GetRequest | string {
   return isContradictory(wanted) ? "408 Bad Request" : wanted;
 }
 
-async function lastMessages(parts: StreamParts, channel: StreamChannel, wanted: GetRequest): Promise<Batch | string> {
+async function lastMessages(
+  parts: StreamDependencies,
+  channel: StreamChannel,
+  wanted: GetRequest,
+): Promise<Batch | string> {
   const { multiLast, upToSequence, upToTime, sequence: from, batch } = wanted;
   const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(parts, channel, upToTime) - 1;
   const found = new Set<Sequence>();
@@ -110,7 +114,7 @@ function* lastSequences(
   }
 }
 
-async function nextMessages(parts: StreamParts, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
+async function nextMessages(parts: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
   const { sequence, startTime, nextBySubject, batch } = wanted;
   const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
   const { stream, last } = channel;
@@ -129,13 +133,13 @@ async function nextMessages(parts: StreamParts, channel: StreamChannel, wanted: 
     const messages = messagesOf(parts, channel);
     let next = Math.max(messages.first, from);
     for (; next <= last && sequences.length < most; next++) if (isLeft(stream, next)) sequences.push(next);
-    more = messagesBehind(channel, messages, next - 1);
+    more = messagesAfter(channel, messages, next - 1);
   }
   return { sequences, more };
 }
 
 async function sendBatch(
-  parts: StreamParts,
+  parts: StreamDependencies,
   channel: StreamChannel,
   reply: Uint8Array,
   { maxBytes, omitsHeaders }: GetRequest,

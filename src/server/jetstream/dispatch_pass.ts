@@ -66,7 +66,7 @@ export class DispatchPass {
     const visit = (sequence: Sequence, stored: Uint8Array, start: Offset, end: Offset): boolean =>
       this.#skipTo(sequence, runEnd) && this.#send(sequence, stored, start, end);
     try {
-      const { name } = this.#consumer.outlet.channel;
+      const { name } = this.#consumer.sub.channel;
       const next = reader.read(name, sequences[this.#next]!, sequences[last]!, maxBytes - this.bytes, visit);
       if (isLater(next)) return next.then((at) => void this.#skipTo(at, runEnd), (error) => this.#fail(error));
       this.#skipTo(next, runEnd);
@@ -102,8 +102,8 @@ export class DispatchPass {
   /** Anything can happen during an asynchronous read. */
   #isCurrent(): boolean {
     const { machine, outbound } = this.#dependencies;
-    const { name, dispatch, config, outlet: { channel } } = this.#consumer;
-    return outbound.speaking && dispatch === this.#chosenFor.dispatch && config === this.#chosenFor.config &&
+    const { name, dispatch, config, sub: { channel } } = this.#consumer;
+    return outbound.holdsLease && dispatch === this.#chosenFor.dispatch && config === this.#chosenFor.config &&
       channel.consumers.get(name) === this.#consumer && machine.state.channels.get(channel.name) === channel;
   }
 

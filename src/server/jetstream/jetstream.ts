@@ -1,5 +1,5 @@
 /** JetStream as clients meet it: requests, streams' subjects and consumers, served while this server leads. */
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
 import { latin1 } from "../../protocol/bytes.ts";
@@ -7,29 +7,30 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import type { CommitParts } from "../requests/mod.ts";
+import type { CommitDependencies } from "../requests/mod.ts";
 import { accountOperations } from "./account.ts";
 import { Acks } from "./acks.ts";
 import { Advisories } from "./advisories.ts";
 import { Api } from "./api.ts";
-import { ConsumerServices, type ServiceParts } from "./consumer_services.ts";
-import { consumerOperations, type ConsumerParts, removeInactive } from "./consumers.ts";
+import { ConsumerServices, type ServicesDependencies } from "./consumer_services.ts";
+import { type ConsumerDependencies, consumerOperations, removeInactive } from "./consumers.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { leadershipOperations } from "./leadership.ts";
-import { MessageTimes } from "./message_times.ts";
+import { MessageExpirer } from "./message_ttl.ts";
 import { messageOperations } from "./messages.ts";
 import { StreamPublishes } from "./publishes.ts";
-import { jetStreamPage, type PageWish } from "./page.ts";
+import { jetStreamPage, type PageQuery } from "./page.ts";
 import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
-import { recallMessages } from "./message_recall.ts";
-import { SettledMessages } from "./settled_messages.ts";
-import { StreamCopies } from "./stream_copies.ts";
+import { rebuildStreams } from "./stream_recovery.ts";
+import { AckedMessageRemover } from "./interest_retention.ts";
+import { Mirrors } from "./mirrors.ts";
 import { keepSummary } from "./stream_summaries.ts";
 import { streamOperations } from "./streams.ts";
 
-export interface JetStreamParts extends Omit<ServiceParts, "abandoned" | "pinChanged">, CommitParts {
+export interface JetStreamDependencies
+  extends Omit<ServicesDependencies, "abandoned" | "pinChanged">, CommitDependencies {
   readonly journal: Journal;
   readonly reader: MessageReader;
   readonly nuid: Nuid;
@@ -46,20 +47,20 @@ export interface JetStreamParts extends Omit<ServiceParts, "abandoned" | "pinCha
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
 export class JetStream {
-  readonly #parts: JetStreamParts;
+  readonly #parts: JetStreamDependencies;
   readonly #advisories: Advisories;
   readonly #services: ConsumerServices;
   readonly #publishes: StreamPublishes;
-  readonly #copies: StreamCopies;
+  readonly #mirrors: Mirrors;
   readonly #acks: Acks;
-  readonly #settled: SettledMessages;
-  readonly #times: MessageTimes;
+  readonly #settled: AckedMessageRemover;
+  readonly #times: MessageExpirer;
   readonly #api: Api;
-  readonly #common: ConsumerParts;
+  readonly #common: ConsumerDependencies;
   readonly #ready = Promise.withResolvers<void>();
   #flow: BusSubscription | undefined;
 
-  constructor(parts: JetStreamParts) {
+  constructor(parts: JetStreamDependencies) {
     this.#parts = parts;
     const advisories = this.#advisories = new Advisories(parts);
     const services = this.#services = new ConsumerServices({
@@ -69,18 +70,18 @@ export class JetStream {
     });
     this.#publishes = new StreamPublishes(parts);
     this.#acks = new Acks({ ...parts, services, advisories });
-    const copies = this.#copies = new StreamCopies(parts);
+    const mirrors = this.#mirrors = new Mirrors(parts);
     const common = {
       ...parts,
-      copies,
+      mirrors,
       mutations: new KeyedQueue(),
       services,
       advisories,
       useOf: (consumer: Consumer) => services.useOf(consumer),
     };
     this.#common = common;
-    this.#settled = new SettledMessages(common);
-    this.#times = new MessageTimes(common);
+    this.#settled = new AckedMessageRemover(common);
+    this.#times = new MessageExpirer(common);
     this.#api = new Api({ ...parts, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
@@ -130,7 +131,7 @@ export class JetStream {
   #serve(): void {
     this.#publishes.open();
     this.#api.open();
-    this.#copies.lead();
+    this.#mirrors.lead();
     for (const channel of this.#parts.machine.state.streams.values()) this.#settled.lookAtAll(channel);
     void this.#times.watch();
   }
@@ -139,7 +140,7 @@ export class JetStream {
   async #recall(): Promise<void> {
     const { outbound, log } = this.#parts;
     this.#api.listen();
-    await recallMessages(this.#common, (stream, { message }) => {
+    await rebuildStreams(this.#common, (stream, { message }) => {
       const harm = "it may take messages twice, or none, until the server starts again";
       log.error(`Stream "${stream}" cannot be read, so that ${harm}: ${message}`);
     });
@@ -160,7 +161,7 @@ export class JetStream {
     this.#flow?.unsubscribe();
     this.#flow = undefined;
     this.#services.close();
-    this.#copies.follow();
+    this.#mirrors.follow();
     this.#settled.close();
   }
 
@@ -178,7 +179,7 @@ export class JetStream {
   }
 
   /** What the page `/jsz` tells, but its heading. `account`: whose clients are served. Who waits is known to the leader alone. */
-  page(account: string, wish: PageWish): Promise<object> {
+  page(account: string, wish: PageQuery): Promise<object> {
     const { outbound } = this.#parts;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
@@ -194,7 +195,7 @@ export class JetStream {
     switch (effect.kind) {
       case "stream changed":
         this.#parts.publisher.streamsChanged();
-        this.#copies.changed(effect.channel);
+        this.#mirrors.changed(effect.channel);
         this.#acks.streamsChanged(effect.channel);
         this.#retentionChanged(effect.channel);
         return this.#publishes.follow(effect.channel);
@@ -203,7 +204,7 @@ export class JetStream {
         return this.#services.changed(effect.consumer);
       case "consumer deleted":
         this.#acks.consumersChanged();
-        this.#settled.lookAtAll(effect.consumer.outlet.channel);
+        this.#settled.lookAtAll(effect.consumer.sub.channel);
         return this.#services.end(effect.consumer);
       case "dispatch":
         return this.#services.dispatch(effect.consumer);
@@ -213,7 +214,7 @@ export class JetStream {
       case "done with":
         return this.#settled.done(effect.channel, effect.sequence);
       case "exhausted":
-        this.#settled.spare(effect.consumer.outlet.channel, effect.sequence);
+        this.#settled.spare(effect.consumer.sub.channel, effect.sequence);
         return this.#advisories.message("exhausted", effect.consumer, effect);
     }
   }
@@ -262,7 +263,7 @@ export class JetStream {
       await removeInactive(this.#common, consumer);
     } catch (error) {
       // It is found again when its time is up again, here or by the next leader.
-      if (!(error instanceof NotAgreed)) throw error;
+      if (!(error instanceof NotCommitted)) throw error;
     }
   }
 }

@@ -2,10 +2,10 @@
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import { stepDown } from "../failover/mod.ts";
 import { type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
-import { type ConsumerParts, findConsumer } from "./consumers.ts";
+import { type ConsumerDependencies, findConsumer } from "./consumers.ts";
 import { onStream } from "./streams.ts";
 
-export function leadershipOperations(parts: ConsumerParts): ApiOperations {
+export function leadershipOperations(parts: ConsumerDependencies): ApiOperations {
   const transfer = (request: ApiRequest) => stepDown(parts, fieldsOf(request));
   return {
     "STREAM.LEADER.STEPDOWN": {

@@ -3,15 +3,15 @@ import { Buffer } from "node:buffer";
 import { ApiErrors, messageNotDeleted, sequenceNotFound } from "../../protocol/jetstream/mod.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { commit } from "../requests/mod.ts";
-import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "./contents.ts";
 import { getDirectly } from "./direct_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { messagesOf, onStream, type StreamParts } from "./streams.ts";
+import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "./wanted_message.ts";
 
-export function messageOperations(parts: StreamParts): ApiOperations {
+export function messageOperations(parts: StreamDependencies): ApiOperations {
   return {
     "STREAM.MSG.GET": {
       answer: "stream_msg_get_response",
@@ -48,7 +48,7 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }
 
-async function remove(parts: StreamParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
+async function remove(parts: StreamDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
   const { sealed, deny_delete: isDenied } = channel.stream.config;
   if (request.text === "") return ApiErrors.badRequest;
   if (sealed) return ApiErrors.streamSealed;

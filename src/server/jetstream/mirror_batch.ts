@@ -1,5 +1,5 @@
 /** Turns messages of an origin stream into the publish operations of a mirror or source. */
-import { type Origin, originKey, SOURCE_HEADER, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { SOURCE_HEADER, sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { Publish } from "../../protocol/operations.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -37,9 +37,9 @@ export class BatchBuilder {
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
 
-  constructor(channel: string, origin: Origin, readonly config: StreamConfig) {
+  constructor(channel: string, origin: StreamSource, readonly config: StreamConfig) {
     this.#channel = channel;
-    this.#key = originKey(origin);
+    this.#key = sourceKey(origin);
     const rules = (origin.subject_transforms ?? []).filter(({ dest }) => dest !== "");
     this.#transforms = rules.map((rule) => new SubjectRewriting(rule));
     const { subject_transform: own } = config;

@@ -1,12 +1,12 @@
 /** Detects mirrors and sources that would carry a message back into a stream that it came from. */
-import type { Origin, StreamConfig, SubjectRule } from "../../protocol/jetstream/mod.ts";
+import type { StreamConfig, StreamSource, SubjectRule } from "../../protocol/jetstream/mod.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import { originFilters } from "./mirror_protocol.ts";
 
 /** After this many steps the search ignores subjects, so that no configuration makes it slow. */
 const EXACT_STEPS_MAX = 10_000;
 
-export function originsOf({ mirror, sources = [] }: StreamConfig): readonly Origin[] {
+export function originsOf({ mirror, sources = [] }: StreamConfig): readonly StreamSource[] {
   return mirror === undefined ? sources : [mirror];
 }
 
@@ -38,7 +38,7 @@ export function hasCycle(config: StreamConfig, others: readonly StreamConfig[]):
 }
 
 /** Returns patterns that cover the subjects under which `reader` stores the origin's messages on `subjects`. */
-function copiedSubjects(subjects: string, origin: Origin, { subject_transform: own }: StreamConfig): string[] {
+function copiedSubjects(subjects: string, origin: StreamSource, { subject_transform: own }: StreamConfig): string[] {
   const rules = origin.subject_transforms ?? [{ src: originFilters(origin)[0] ?? ">", dest: "" }];
   const copied = rules.filter(({ src }) => overlap(subjects, src || ">")).map((rule) => transformed(subjects, rule));
   if (own === undefined) return copied;

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import type { Origin, StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { StreamConfig, StreamSource } from "../../protocol/jetstream/mod.ts";
 import { hasCycle } from "./mirror_cycles.ts";
 
-function stream(name: string, source: Origin, more: Partial<StreamConfig> = {}): StreamConfig {
+function stream(name: string, source: StreamSource, more: Partial<StreamConfig> = {}): StreamConfig {
   return { name, sources: [source], ...more } as StreamConfig;
 }
 
 Deno.test("two streams may source each other if no subject passes both filters", () => {
   const north = stream("north", { name: "south", filter_subject: "south.>" });
-  const withSouth = (source: Partial<Origin>, more = {}) =>
+  const withSouth = (source: Partial<StreamSource>, more = {}) =>
     hasCycle(north, [stream("south", { name: "north", ...source }, more)]);
   assert.equal(withSouth({ filter_subject: "north.>" }), false);
   assert.equal(withSouth({ subject_transforms: [{ src: "*.x", dest: "east.{{wildcard(1)}}" }] }), false);

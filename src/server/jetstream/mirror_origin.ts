@@ -1,7 +1,7 @@
 /** The JetStream API of the origin of a mirror or source. The origin may be local, remote, or a nats-server. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
-import type { ApiError, Origin } from "../../protocol/jetstream/mod.ts";
+import type { ApiError, StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   apiSubject,
@@ -36,10 +36,10 @@ export interface ConsumerIdentity {
 
 export class OriginApi {
   readonly #bus: MessageBus;
-  readonly #origin: Origin;
+  readonly #origin: StreamSource;
   readonly #identity: ConsumerIdentity;
 
-  constructor(bus: MessageBus, origin: Origin, identity: ConsumerIdentity) {
+  constructor(bus: MessageBus, origin: StreamSource, identity: ConsumerIdentity) {
     this.#bus = bus;
     this.#origin = origin;
     this.#identity = identity;

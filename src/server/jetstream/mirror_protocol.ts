@@ -1,5 +1,5 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
-import { type ApiError, MILLISECOND, type Origin } from "../../protocol/jetstream/mod.ts";
+import { type ApiError, MILLISECOND, type StreamSource } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 
 export const HEARTBEAT: Millis = 5_000;
@@ -11,7 +11,7 @@ const CONSUMER_NAME_IN_USE = 10013;
 const CONSUMER_EXISTS = 10148;
 
 export interface ConsumerRequest {
-  readonly origin: Origin;
+  readonly origin: StreamSource;
   /** The last origin sequence that is stored here; 0 if there is none. */
   readonly position: Sequence;
   readonly inbox: string;
@@ -47,12 +47,12 @@ export interface DeliveryInfo {
   readonly pending: number;
 }
 
-export function apiSubject({ name, external }: Origin, operation: string): string {
+export function apiSubject({ name, external }: StreamSource, operation: string): string {
   return `${external?.api ?? "$JS.API"}.${operation}.${name}`;
 }
 
 /** Returns the subject filters of an origin; none means all subjects. */
-export function originFilters({ filter_subject: filter, subject_transforms: transforms = [] }: Origin): string[] {
+export function originFilters({ filter_subject: filter, subject_transforms: transforms = [] }: StreamSource): string[] {
   return filter === undefined ? transforms.map(({ src }) => src || ">") : [filter];
 }
 
@@ -77,7 +77,7 @@ export function createRequest({ origin, position, inbox, name, sourcing, metadat
   return { stream_name: origin.name, config };
 }
 
-function startOf({ opt_start_seq: first, opt_start_time: time }: Origin, position: Sequence): object {
+function startOf({ opt_start_seq: first, opt_start_time: time }: StreamSource, position: Sequence): object {
   const sequence = position > 0 ? position + 1 : first;
   if (sequence !== undefined) return { deliver_policy: "by_start_sequence", opt_start_seq: sequence };
   return time === undefined ? { deliver_policy: "all" } : { deliver_policy: "by_start_time", opt_start_time: time };

@@ -8,8 +8,8 @@
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import type { ApiError, Origin } from "../../protocol/jetstream/mod.ts";
-import { externalProblem } from "../../protocol/jetstream/origins.ts";
+import type { ApiError, StreamSource } from "../../protocol/jetstream/mod.ts";
+import { externalProblem } from "../../protocol/jetstream/sources.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type ConsumerIdentity, failure, OriginApi } from "./mirror_origin.ts";
@@ -72,7 +72,7 @@ interface Session {
 
 export class MirrorReader {
   readonly #dependencies: ReaderDependencies;
-  readonly #origin: Origin;
+  readonly #origin: StreamSource;
   readonly #api: OriginApi;
   readonly #sink: MessageSink;
   #subscription: BusSubscription | undefined;
@@ -91,7 +91,7 @@ export class MirrorReader {
   /** Why nothing is being read. */
   error: ApiError | undefined;
 
-  constructor(dependencies: ReaderDependencies, origin: Origin, identity: ConsumerIdentity, sink: MessageSink) {
+  constructor(dependencies: ReaderDependencies, origin: StreamSource, identity: ConsumerIdentity, sink: MessageSink) {
     this.#dependencies = dependencies;
     this.#origin = origin;
     this.#api = new OriginApi(dependencies.bus, origin, identity);

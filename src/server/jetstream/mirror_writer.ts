@@ -5,17 +5,17 @@
  * unknown outcome can be repeated. A message that the stream refuses blocks the ones after it: it is never skipped.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
   ApiErrors,
   MILLISECOND,
   notStored,
-  type Origin,
-  originKey,
+  sourceKey,
+  type StreamSource,
 } from "../../protocol/jetstream/mod.ts";
-import { checksum } from "../../protocol/jetstream/origins.ts";
+import { checksum } from "../../protocol/jetstream/sources.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { MARKS, type Publish } from "../../protocol/operations.ts";
@@ -27,7 +27,7 @@ import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import type { ConsumerIdentity } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage } from "./mirror_reader.ts";
 import { Republishing } from "./republishing.ts";
-import { type CapacityParts, refusalToGrow } from "./stream_capacity.ts";
+import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
 /** Backoff while the stream is full or the journal is busy. */
@@ -37,7 +37,7 @@ const RETRY_LAST: Millis = 2_000;
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
 
-export interface WriterDependencies extends CapacityParts {
+export interface WriterDependencies extends CapacityDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
@@ -50,7 +50,7 @@ export interface WriterDependencies extends CapacityParts {
 export class MirrorWriter implements MessageSink {
   readonly #dependencies: WriterDependencies;
   readonly #channel: string;
-  readonly #origin: Origin;
+  readonly #origin: StreamSource;
   readonly #reader: MirrorReader;
   readonly #created: Nanos;
   /** The name of its consumer on the origin. */
@@ -67,13 +67,13 @@ export class MirrorWriter implements MessageSink {
   #isWriting = false;
   #isStopped = false;
 
-  constructor(dependencies: WriterDependencies, channel: string, origin: Origin) {
+  constructor(dependencies: WriterDependencies, channel: string, origin: StreamSource) {
     this.#dependencies = dependencies;
     this.#channel = channel;
     this.#origin = origin;
     const stream = dependencies.machine.state.channels.get(channel)!.stream!;
     this.#created = stream.created;
-    this.position = stream.origins.get(originKey(origin)) ?? 0;
+    this.position = stream.origins.get(sourceKey(origin)) ?? 0;
     const identity = consumerIdentity(stream, origin, dependencies.domain);
     this.consumerName = identity.name;
     this.#reader = new MirrorReader(dependencies, origin, identity, this);
@@ -169,7 +169,7 @@ export class MirrorWriter implements MessageSink {
     try {
       outcomes = await this.#dependencies.journal.commit(operations);
     } catch (error) {
-      if (!(error instanceof NotAgreed)) throw error;
+      if (!(error instanceof NotCommitted)) throw error;
       return error.code === "store" ? notStored(error.message) : undefined;
     }
     const { name, republish } = stream.config;
@@ -189,7 +189,7 @@ export class MirrorWriter implements MessageSink {
   }
 
   #advance(): void {
-    const position = this.position = this.#stream?.origins.get(originKey(this.#origin)) ?? this.position;
+    const position = this.position = this.#stream?.origins.get(sourceKey(this.#origin)) ?? this.position;
     const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
     this.#queue = stored < 0 ? [] : this.#queue.slice(stored);
     while (this.#waiters.length > 0 && this.#waiters[0]!.sequence <= position) this.#waiters.shift()!.callback();
@@ -210,8 +210,8 @@ export class MirrorWriter implements MessageSink {
  * Two streams that shared a durable consumer would acknowledge each other's messages, so the name depends on the
  * creation time too: the origin's other mirrors may have the same stream name and no domain.
  */
-export function consumerIdentity({ config, created }: Stream, origin: Origin, domain: string): ConsumerIdentity {
-  const id = `${created.toString(36)}_${checksum(`${domain} ${config.name} ${originKey(origin)}`).toString(36)}`;
+export function consumerIdentity({ config, created }: Stream, origin: StreamSource, domain: string): ConsumerIdentity {
+  const id = `${created.toString(36)}_${checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36)}`;
   const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
   const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
   return { name: `${prefix}_${id}`, metadata };

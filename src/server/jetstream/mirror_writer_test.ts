@@ -4,12 +4,12 @@ import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { type OriginKind, ScriptedOrigin } from "../../../tests/support/scripted_origin.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import { MARKS, type Publish } from "../../protocol/operations.ts";
-import { StreamCopies } from "./stream_copies.ts";
+import { Mirrors } from "./mirrors.ts";
 
 const CHANNEL = "$JS.copy";
 const MIRROR = { mirror: { name: "O" } };
@@ -27,7 +27,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
   /** The subject and the headers of each message that was stored. */
   const written: [string, string][] = [];
   const apply = (operation: Publish) => {
-    const { count, bytes, bounds } = machine.judge(operation, driver.channel(CHANNEL).last);
+    const { count, bytes, bounds } = machine.stage(operation, driver.channel(CHANNEL).last);
     for (let i = 0, parts = new MessageParts(); i < count; i++) {
       parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
       const text = (start: number, end: number) => decoder.decode(bytes.subarray(start, end));
@@ -43,7 +43,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     return outcomes;
   };
   const storeLimits = { file: -1, memory: -1 };
-  const copies = new StreamCopies({
+  const copies = new Mirrors({
     storeLimits,
     ...{ machine, clock, domain: "", bus: net.connect("hub"), nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
@@ -100,7 +100,7 @@ Deno.test("a work queue gets its ack only after the commit, and the lag counts w
 Deno.test("a commit with an unknown outcome is repeated without a duplicate", async () => {
   const { clock, origin, hooks, stored } = await fixture("work queue", SOURCE, [1, 2, 3]);
   hooks.after = () => {
-    throw new NotAgreed("unknown", "the leader may have changed");
+    throw new NotCommitted("unknown", "the leader may have changed");
   };
   origin.deliver([1, 2, 3]);
   origin.requestFlowControl();

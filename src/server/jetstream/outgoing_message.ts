@@ -7,7 +7,7 @@ import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import type { Consumer } from "../../streaming/mod.ts";
 import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
-import { pendingBehind } from "./contents.ts";
+import { pendingAfter } from "./contents.ts";
 
 const NONE: Uint8Array = new Uint8Array(0);
 const NO_HEADERS = new TextEncoder().encode("NATS/1.0\r\n");
@@ -23,7 +23,7 @@ export interface Envelope {
 }
 
 export function envelopeOf(consumer: Consumer): Envelope {
-  const { config } = consumer.outlet.channel.stream!;
+  const { config } = consumer.sub.channel.stream!;
   const subject = new TextEncoder().encode(config.subjects[0]);
   return { consumer, subject, ackPrefix: ackPrefix(config.name, consumer.name) };
 }
@@ -66,9 +66,9 @@ export class OutgoingMessage {
     this.sequence = sequence;
     this.#varint.reset(stored, parts.timeStart, end);
     const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
-    const isIndexed = consumer.outlet.channel.stream?.index !== undefined;
+    const isIndexed = consumer.sub.channel.stream?.index !== undefined;
     this.#subject = isIndexed ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
-    const pending = pendingBehind(consumer, log, Math.max(sequence, consumer.group.lastSent));
+    const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent));
     const numbers = { deliveries: prior + 1, sequence, number: consumer.delivered + 1, timestamp, pending };
     this.#ackSubject = this.#reply.write(envelope.ackPrefix, numbers);
     if (consumer.config.headers_only === true) this.#takeHeaders(stored);

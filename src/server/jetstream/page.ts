@@ -3,7 +3,7 @@ import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { type ConsumerParts, consumersOf } from "./consumers.ts";
+import { type ConsumerDependencies, consumersOf } from "./consumers.ts";
 import { consumerInfo } from "./consumer_info.ts";
 import { contentsOf } from "./contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
@@ -12,7 +12,7 @@ import { clusterInfo, type StreamChannel, streamInfo } from "./stream_info.ts";
 import { messagesOf } from "./streams.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
-export interface PageWish {
+export interface PageQuery {
   readonly accounts: boolean;
   readonly streams: boolean;
   readonly consumers: boolean;
@@ -23,7 +23,7 @@ export interface PageWish {
   readonly streamLeaderOnly?: boolean;
 }
 
-export interface PageParts extends ConsumerParts {
+export interface PageDependencies extends ConsumerDependencies {
   /** API request counters. */
   readonly api: { readonly total: number; readonly errors: number };
   /** The account that has JetStream. */
@@ -38,7 +38,7 @@ const SLICE: Millis = 5;
 const CONCURRENT_READS = 32;
 
 /** Returns the page without `server_id` and `now`. */
-export async function jetStreamPage(parts: PageParts, options: PageWish): Promise<object> {
+export async function jetStreamPage(parts: PageDependencies, options: PageQuery): Promise<object> {
   const { machine, journal, domain, api, account, outbound } = parts;
   const channels = ([...machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(parts, each));
   const totals = { streams: channels.length, consumers: 0, messages: 0, bytes: 0 };
@@ -77,13 +77,13 @@ export async function jetStreamPage(parts: PageParts, options: PageWish): Promis
 }
 
 /** A stream can be deleted while the page yields. */
-function exists({ machine, recorder }: PageParts, channel: StreamChannel): boolean {
+function exists({ machine, recorder }: PageDependencies, channel: StreamChannel): boolean {
   return machine.state.channels.get(channel.name) === channel && channel.stream !== undefined &&
     recorder.channels.has(channel.name);
 }
 
 /** Only the leader knows how far the replicas are, so a follower lists none. */
-function metaCluster({ clusterName, outbound }: PageParts, cluster: ClusterPage): object {
+function metaCluster({ clusterName, outbound }: PageDependencies, cluster: ClusterPage): object {
   const { replicas, ...group } = (clusterInfo(cluster, clusterName) as { cluster: { replicas?: object } }).cluster;
   return {
     ...group,
@@ -93,12 +93,12 @@ function metaCluster({ clusterName, outbound }: PageParts, cluster: ClusterPage)
 }
 
 async function streamDetails(
-  parts: PageParts,
+  parts: PageDependencies,
   channels: readonly StreamChannel[],
   cluster: ClusterPage | undefined,
-  options: PageWish,
+  options: PageQuery,
 ): Promise<object[]> {
-  const { clock, copies, outbound } = parts;
+  const { clock, mirrors, outbound } = parts;
   const pauses = new Pauses(clock);
   let sliceEnd = clock.now() + SLICE;
   const yieldIfDue = async () => {
@@ -124,7 +124,7 @@ async function streamDetails(
       if (!exists(parts, channel)) break;
       const consumer = channel.consumers.get(shown.name);
       // `useOf` would create a service for a consumer that was deleted meanwhile.
-      if (consumer === undefined && "outlet" in shown) continue;
+      if (consumer === undefined && "sub" in shown) continue;
       const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
       const info = consumerInfo(channel, consumer ?? shown, messagesOf(parts, channel), use, placement);
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
@@ -137,14 +137,14 @@ async function streamDetails(
       ...(options.config ? { config } : {}),
       state,
       ...(consumerDetails.length === 0 ? {} : { consumer_detail: consumerDetails }),
-      ...copies.shown(channel.name),
+      ...mirrors.shown(channel.name),
       ...(options.raft === true && cluster !== undefined ? raftGroups(config.name, consumers) : {}),
     });
   }
   return details;
 }
 
-async function stateOf(parts: PageParts, channel: StreamChannel): Promise<object | undefined> {
+async function stateOf(parts: PageDependencies, channel: StreamChannel): Promise<object | undefined> {
   return exists(parts, channel) ? (await streamInfo(parts, channel, undefined) as { state: object }).state : undefined;
 }
 

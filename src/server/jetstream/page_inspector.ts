@@ -1,6 +1,6 @@
 /** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
 import type { Channel, Consumer } from "../../streaming/mod.ts";
-import type { ConsumerParts } from "./consumers.ts";
+import type { ConsumerDependencies } from "./consumers.ts";
 import { contentsOf } from "./contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
 
@@ -25,7 +25,9 @@ export interface StreamInspector {
   waitingPulls(consumer: Consumer): number | undefined;
 }
 
-export function streamInspector({ machine, recorder, copies, outbound, useOf }: ConsumerParts): StreamInspector {
+export function streamInspector(
+  { machine, recorder, mirrors, outbound, useOf }: ConsumerDependencies,
+): StreamInspector {
   return {
     contents(channel) {
       // A page may be rendered while the stream is being deleted.
@@ -33,7 +35,7 @@ export function streamInspector({ machine, recorder, copies, outbound, useOf }: 
       return log === undefined ? { first: 0, count: 0, bytes: 0, subjects: 0 } : contentsOf(channel, log);
     },
     sources(channel) {
-      const { mirror, sources = [] } = copies.shown(channel.name) as { mirror?: SourceState; sources?: SourceState[] };
+      const { mirror, sources = [] } = mirrors.shown(channel.name) as { mirror?: SourceState; sources?: SourceState[] };
       return mirror === undefined ? sources : [mirror];
     },
     hasConsumer(stream, name) {

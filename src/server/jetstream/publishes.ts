@@ -9,10 +9,10 @@ import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import type { Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { isPlain, type PlainAnswers, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import { isPlain, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
-import { type CapacityParts, refusalToGrow } from "./stream_capacity.ts";
+import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -25,13 +25,13 @@ const STAN_ENVELOPE_BYTES = 64;
 /** What nats-server's size formula adds to a message's subject, headers and data. */
 const RECORD_OVERHEAD_BYTES = 30;
 
-export interface PublishParts {
+export interface PublishDependencies {
   readonly machine: Machine;
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly publisher: Publisher;
   readonly domain: string;
-  readonly storeLimits?: CapacityParts["storeLimits"];
+  readonly storeLimits?: CapacityDependencies["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
   readonly keep: ((message: Inbound, stream: TakeLate) => void) | undefined;
 }
@@ -52,8 +52,8 @@ interface Endpoint {
   readonly republish: Republishing | undefined;
 }
 
-export class StreamPublishes implements PlainAnswers {
-  readonly #parts: PublishParts;
+export class StreamPublishes implements PlainReplies {
+  readonly #parts: PublishDependencies;
   /** By channel. */
   readonly #endpoints = new Map<string, Endpoint>();
   #ackBuffer = new Uint8Array(512);
@@ -61,7 +61,7 @@ export class StreamPublishes implements PlainAnswers {
   /** True while only the preferred successor buffers publishes. */
   #isUnsubscribed = false;
 
-  constructor(parts: PublishParts) {
+  constructor(parts: PublishDependencies) {
     this.#parts = parts;
   }
 

@@ -3,7 +3,7 @@ import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
-import { type Load, type Pin, type PinChange, Preferences, WRONG_PIN } from "./preferences.ts";
+import { type Load, type Pin, type PinChange, PriorityGroup, WRONG_PIN } from "./priority_group.ts";
 import { type PullRequest, PullRequests, readPullRequest } from "./pull_requests.ts";
 import type { Receivers } from "./receivers.ts";
 import { heartbeatOf, sendStatus } from "./statuses.ts";
@@ -24,13 +24,13 @@ export class PullReceivers implements Receivers {
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
   readonly #requests = new PullRequests();
-  readonly #preferences: Preferences;
+  readonly #priorityGroup: PriorityGroup;
 
   constructor(dependencies: PullDependencies) {
     this.#dependencies = dependencies;
     this.#bus = dependencies.bus;
     this.#consumer = dependencies.consumer;
-    this.#preferences = new Preferences(() => dependencies.consumer.config, dependencies.pinChanged);
+    this.#priorityGroup = new PriorityGroup(() => dependencies.consumer.config, dependencies.pinChanged);
   }
 
   /** Queues a request, or sends the status that refuses it to `inbox`. */
@@ -38,7 +38,7 @@ export class PullReceivers implements Receivers {
     const { config } = this.#consumer;
     const request = readPullRequest(inbox, text, config, now);
     if (typeof request === "string") return sendStatus(this.#bus, inbox, request);
-    const refusal = this.#preferences.refusalOf(request, now) ?? this.#refusalOfNoWait(request);
+    const refusal = this.#priorityGroup.refusalOf(request, now) ?? this.#refusalOfNoWait(request);
     if (refusal !== undefined) return sendStatus(this.#bus, inbox, refusal);
     const { max_waiting: limit = Infinity } = config;
     if (this.#requests.count < limit || this.waiting < limit) this.#requests.add(request);
@@ -56,18 +56,18 @@ export class PullReceivers implements Receivers {
   }
 
   get demand(): number {
-    if (!this.#preferences.areThere) return this.#requests.left;
-    return this.#preferences.wanted(this.#requests.all, this.#load);
+    if (!this.#priorityGroup.areThere) return this.#requests.left;
+    return this.#priorityGroup.wanted(this.#requests.all, this.#load);
   }
 
   send(message: OutgoingMessage, now: Millis): boolean {
     const { size } = message;
     for (let request = this.#nextRequest(); request !== undefined; request = this.#nextRequest()) {
-      const pin = this.#preferences.isPinning ? this.#preferences.pin?.id ?? this.#dependencies.uniqueId() : "";
+      const pin = this.#priorityGroup.isPinning ? this.#priorityGroup.pin?.id ?? this.#dependencies.uniqueId() : "";
       if (request.until <= now) this.#finish(request, "408 Request Timeout");
       else if (size > request.bytesLeft) this.#finish(request, "409 Message Size Exceeds MaxBytes");
       else if (message.sendTo(request.inbox, pin === "" ? "" : `Nats-Pin-Id: ${pin}`)) {
-        if (pin !== "") this.#preferences.served(request, pin, this.#dependencies.wall(), now);
+        if (pin !== "") this.#priorityGroup.served(request, pin, this.#dependencies.wall(), now);
         this.#requests.served(size, now);
         this.lastSubject = request.inbox;
         const { left, bytesLeft } = request;
@@ -81,20 +81,20 @@ export class PullReceivers implements Receivers {
 
   /** Ends the no-wait requests for which there is nothing more. One with an expiry waits for its first message. */
   passEnded(isDrained: boolean): void {
-    const load = this.#preferences.areThere ? this.#load : undefined;
+    const load = this.#priorityGroup.areThere ? this.#load : undefined;
     if (!isDrained && load === undefined) return;
-    this.#finishNoWait((request) => isDrained || !this.#preferences.admits(request, load!));
+    this.#finishNoWait((request) => isDrained || !this.#priorityGroup.admits(request, load!));
   }
 
   get wakeAt(): Millis {
-    return Math.min(this.#requests.wakeAt, this.#preferences.until);
+    return Math.min(this.#requests.wakeAt, this.#priorityGroup.until);
   }
 
   wake(now: Millis): void {
     for (const request of this.#requests.takeOver(({ until }) => until <= now)) {
       this.#finish(request, "408 Request Timeout");
     }
-    if (now >= this.#preferences.until) this.#unpin("timeout");
+    if (now >= this.#priorityGroup.until) this.#unpin("timeout");
     // A no-wait request that `max_ack_pending` holds up ends instead of getting a heartbeat.
     this.#finishNoWait(({ heartbeatAt }) => heartbeatAt <= now);
     for (const { inbox } of this.#requests.takeQuiet(now)) {
@@ -117,7 +117,7 @@ export class PullReceivers implements Receivers {
   }
 
   get pin(): Pin | undefined {
-    return this.#preferences.pin;
+    return this.#priorityGroup.pin;
   }
 
   unpin(): void {
@@ -132,20 +132,22 @@ export class PullReceivers implements Receivers {
   }
 
   #unpin(reason: "admin" | "timeout"): void {
-    const id = this.#preferences.unpin(reason);
+    const id = this.#priorityGroup.unpin(reason);
     if (id === undefined) return;
-    for (const request of this.#requests.takeOver(({ wish }) => wish?.id === id)) this.#finish(request, WRONG_PIN);
+    for (const request of this.#requests.takeOver(({ priorityOptions }) => priorityOptions?.id === id)) {
+      this.#finish(request, WRONG_PIN);
+    }
   }
 
   get #load(): Load {
-    const { outlet, dispatch } = this.#consumer;
+    const { sub, dispatch } = this.#consumer;
     const waiting = this.#dependencies.undelivered() + dispatch.redeliveryQueue.size;
-    return { waiting, unacknowledged: outlet.pending.size };
+    return { waiting, unacknowledged: sub.pending.size };
   }
 
   #nextRequest(): PullRequest | undefined {
-    if (!this.#preferences.areThere) return this.#requests.next;
-    const request = this.#preferences.choose(this.#requests.all, this.#load);
+    if (!this.#priorityGroup.areThere) return this.#requests.next;
+    const request = this.#priorityGroup.choose(this.#requests.all, this.#load);
     if (request !== undefined) this.#requests.prefer(request);
     return request;
   }

@@ -4,9 +4,9 @@ import {
   type ConsumerConfig,
   JsonFields,
   MILLISECOND,
-  type PriorityWish,
-  readWish,
-  refusalOfWish,
+  type PriorityOptions,
+  readPriorityOptions,
+  refusalOfPriorityOptions,
   WrongField,
 } from "../../protocol/jetstream/mod.ts";
 import { goDuration } from "../../protocol/measures.ts";
@@ -26,7 +26,7 @@ export interface PullRequest {
   heartbeatAt: Millis;
   hasSome: boolean;
   /** Set if the consumer has priority groups. */
-  wish?: PriorityWish;
+  priorityOptions?: PriorityOptions;
 }
 
 type Limits = Pick<ConsumerConfig, "max_batch" | "max_expires" | "max_bytes" | "priority_groups" | "priority_policy">;
@@ -38,7 +38,7 @@ export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits,
     const refusal = refusalOf(asked, limits);
     if (refusal !== undefined) return refusal;
     const request = requestOf(inbox, asked, now);
-    return limits.priority_policy === undefined ? request : { ...request, wish: asked.wish };
+    return limits.priority_policy === undefined ? request : { ...request, priorityOptions: asked.priorityOptions };
   } catch (error) {
     if (error instanceof WrongField || error instanceof SyntaxError) return `400 Bad Request - ${error.message}`;
     throw error;
@@ -52,13 +52,20 @@ interface Asked {
   readonly expires: number;
   readonly heartbeat: number;
   readonly noWait: boolean;
-  readonly wish: PriorityWish;
+  readonly priorityOptions: PriorityOptions;
 }
 
 /** The short form: a batch size, or an empty payload for one message. */
 function readShort(text: string): Asked {
   const batch = /^\d+$/.test(text) ? Number(text) : 1;
-  return { batch, bytes: 0, expires: 0, heartbeat: 0, noWait: false, wish: readWish(new JsonFields({})) };
+  return {
+    batch,
+    bytes: 0,
+    expires: 0,
+    heartbeat: 0,
+    noWait: false,
+    priorityOptions: readPriorityOptions(new JsonFields({})),
+  };
 }
 
 function read(fields: JsonFields): Asked {
@@ -68,17 +75,17 @@ function read(fields: JsonFields): Asked {
     expires: fields.whole("expires") ?? 0,
     heartbeat: fields.whole("idle_heartbeat") ?? 0,
     noWait: fields.flag("no_wait"),
-    wish: readWish(fields),
+    priorityOptions: readPriorityOptions(fields),
   };
 }
 
-function refusalOf({ batch, bytes, expires, heartbeat, wish }: Asked, limits: Limits): string | undefined {
+function refusalOf({ batch, bytes, expires, heartbeat, priorityOptions }: Asked, limits: Limits): string | undefined {
   const { max_batch: mostMessages = 0, max_expires: longest = 0, max_bytes: mostBytes = 0 } = limits;
   if (heartbeat * 2 > expires) return "400 Bad Request - heartbeat value too large";
   if (mostMessages > 0 && batch > mostMessages) return `409 Exceeded MaxRequestBatch of ${mostMessages}`;
   if (longest > 0 && expires > longest) return `409 Exceeded MaxRequestExpires of ${goDuration(BigInt(longest))}`;
   if (mostBytes > 0 && bytes > mostBytes) return `409 Exceeded MaxRequestMaxBytes of ${mostBytes}`;
-  return refusalOfWish(wish, limits);
+  return refusalOfPriorityOptions(priorityOptions, limits);
 }
 
 function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait }: Asked, now: Millis): PullRequest {

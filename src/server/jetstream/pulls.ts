@@ -2,20 +2,20 @@
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Consumer } from "../../streaming/mod.ts";
-import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import type { ConsumerServices } from "./consumer_services.ts";
-import { adopt, type ConsumerParts, findConsumer } from "./consumers.ts";
+import { adopt, type ConsumerDependencies, findConsumer } from "./consumers.ts";
 import type { HeldPull } from "./held_requests.ts";
 import { readPullRequest } from "./pull_requests.ts";
 import { sendNoResponders, sendStatus } from "./statuses.ts";
 import { findStream, onStream } from "./streams.ts";
 
-export interface PullParts extends ConsumerParts {
+export interface PullOperationDependencies extends ConsumerDependencies {
   readonly bus: MessageBus;
   readonly services: ConsumerServices;
 }
 
-export function pullOperations(parts: PullParts): ApiOperations {
+export function pullOperations(parts: PullOperationDependencies): ApiOperations {
   return {
     "CONSUMER.UNPIN": { answer: "consumer_unpin_response", handle: (request) => unpin(parts, request) },
     "CONSUMER.MSG.NEXT": {
@@ -36,7 +36,7 @@ export function pullOperations(parts: PullParts): ApiOperations {
   };
 }
 
-function unpin(parts: PullParts, request: ApiRequest): ApiAnswer | Promise<ApiAnswer> {
+function unpin(parts: PullOperationDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
   const group = fieldsOf(request).text("group") ?? "";
   return onStream(parts, request, () => {
     const consumer = consumerOf(parts, request);
@@ -47,7 +47,7 @@ function unpin(parts: PullParts, request: ApiRequest): ApiAnswer | Promise<ApiAn
   });
 }
 
-function consumerOf({ machine }: PullParts, request: ApiRequest): Consumer | undefined {
+function consumerOf({ machine }: PullOperationDependencies, request: ApiRequest): Consumer | undefined {
   return findStream(machine, request)?.consumers.get(request.names[1] ?? "");
 }
 
@@ -55,7 +55,7 @@ function consumerOf({ machine }: PullParts, request: ApiRequest): Consumer | und
  * Goes on with a request that an earlier leader heard. How much that one sent is not known where the consumer has moved since:
  * then the request ends, and its client asks anew.
  */
-function resume(parts: PullParts, { request, at, position }: HeldPull): void {
+function resume(parts: PullOperationDependencies, { request, at, position }: HeldPull): void {
   const { bus, services, clock } = parts;
   const { reply, text } = request;
   const consumer = consumerOf(parts, request);

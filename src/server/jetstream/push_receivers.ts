@@ -114,15 +114,15 @@ export class PushReceivers implements Receivers {
   }
 
   #requestAcks(): void {
-    if (!this.acksByFlowControl || this.#flowRequest !== "" || this.#consumer.outlet.pending.size === 0) return;
+    if (!this.acksByFlowControl || this.#flowRequest !== "" || this.#consumer.sub.pending.size === 0) return;
     this.#window.ask();
     this.#flowRequestedAt = this.#consumer.delivered;
     this.#requestFlowReply();
   }
 
   #requestFlowReply(): void {
-    const { name, outlet } = this.#consumer;
-    this.#flowRequest = `$JS.FC.${outlet.channel.stream!.config.name}.${name}.${this.#uniqueId()}`;
+    const { name, sub } = this.#consumer;
+    this.#flowRequest = `$JS.FC.${sub.channel.stream!.config.name}.${name}.${this.#uniqueId()}`;
     sendStatus(this.#bus, this.lastSubject, "100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
   }
 

@@ -16,7 +16,7 @@ import { type Channel, filtersOf, type Machine } from "../../streaming/mod.ts";
 import { type ApiRequest, isApiError } from "./api.ts";
 import { refusalByVersion } from "./errors.ts";
 
-export interface AdmissionParts {
+export interface AdmissionDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly clock: Clock;
@@ -29,7 +29,7 @@ const VOTERS_POLL_INTERVAL: Millis = 50;
 
 /** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
 export async function admitStream(
-  parts: AdmissionParts,
+  parts: AdmissionDependencies,
   request: ApiRequest,
   action: "create" | "update",
 ): Promise<StreamConfig | ApiError> {

@@ -5,7 +5,7 @@
 import { type ApiError, ApiErrors, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { reservedBytes, type State, type StorageBytes, type Stream } from "../../streaming/mod.ts";
 
-export interface CapacityParts {
+export interface CapacityDependencies {
   readonly machine: { readonly state: State };
   /** In bytes; negative or absent: no limit. */
   readonly storeLimits?: Readonly<StorageBytes> | undefined;
@@ -18,7 +18,7 @@ const INSUFFICIENT: Record<StreamConfig["storage"], ApiError> = {
 
 /** Returns why a stream cannot reserve its `max_bytes`. An update that reserves no more than before is never refused. */
 export function refusalToReserve(
-  { machine: { state }, storeLimits }: CapacityParts,
+  { machine: { state }, storeLimits }: CapacityDependencies,
   config: StreamConfig,
 ): ApiError | undefined {
   const { name, storage, max_bytes: maxBytes } = config;
@@ -31,7 +31,7 @@ export function refusalToReserve(
 
 /** Returns why a stream cannot take a message of `size` bytes. A stream that is at its `max_bytes` does not grow. */
 export function refusalToGrow(
-  { machine, storeLimits }: CapacityParts,
+  { machine, storeLimits }: CapacityDependencies,
   stream: Stream,
   size: number,
 ): ApiError | undefined {

@@ -1,5 +1,5 @@
 /** Chooses the channel that stores a new stream. Its name is also a folder's name, which has stricter rules than NATS. */
-import { APART, channelOf, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { channelOf, STREAM_CHANNEL_PREFIX, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { foldCase } from "../../protocol/subjects.ts";
 import type { State } from "../../streaming/mod.ts";
 
@@ -14,10 +14,10 @@ const READABLE_PART = 48;
  * from that. A stream's name has no dot, so a derived name is never another stream's plain one.
  */
 export function channelNameFor(state: State, config: StreamConfig): string {
-  for (const name of [channelOf(config), APART + config.name]) if (isUsable(state, name)) return name;
+  for (const name of [channelOf(config), STREAM_CHANNEL_PREFIX + config.name]) if (isUsable(state, name)) return name;
   const readable = config.name.replace(/[^\w-]/g, "_").slice(0, READABLE_PART);
   for (let number = 1;; number++) {
-    const name = `${APART}${readable}.${number}`;
+    const name = `${STREAM_CHANNEL_PREFIX}${readable}.${number}`;
     if (!state.channelsByFold.has(foldCase(name))) return name;
   }
 }

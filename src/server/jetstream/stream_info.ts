@@ -72,8 +72,8 @@ function countsOf({ stream }: StreamChannel, pattern: string): [string, number][
 /** Deleted sequences that one answer names. */
 const DELETED_MAX = 100_000;
 
-function deletedOf({ stream: { index, holes }, last }: StreamChannel, first: Sequence): Sequence[] {
-  if (index === undefined) return holes.between(first, Infinity).slice(0, DELETED_MAX);
+function deletedOf({ stream: { index, deletions }, last }: StreamChannel, first: Sequence): Sequence[] {
+  if (index === undefined) return deletions.between(first, Infinity).slice(0, DELETED_MAX);
   const deleted: Sequence[] = [];
   let next = first;
   const passTo = (sequence: Sequence) => {

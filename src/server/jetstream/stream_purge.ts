@@ -7,8 +7,8 @@ import { runsOf } from "../../protocol/sequence_runs.ts";
 import { byteFilter } from "../../protocol/subject_filter.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { commit, type CommitParts } from "../requests/mod.ts";
-import { type ApiAnswer, type ApiRequest, fieldsOf } from "./api.ts";
+import { commit, type CommitDependencies } from "../requests/mod.ts";
+import { type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { errorOf } from "./errors.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
@@ -23,7 +23,7 @@ interface PurgeRequest {
   readonly keep: number;
 }
 
-export async function purge(parts: CommitParts, channel: StreamChannel, request: ApiRequest): Promise<ApiAnswer> {
+export async function purge(parts: CommitDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
   const { name, incarnation, stream: { index, config } } = channel;
   if (config.sealed) return ApiErrors.streamSealed;
   if (config.deny_purge) return streamNotPurged("stream purge not permitted");
@@ -51,9 +51,9 @@ export async function purge(parts: CommitParts, channel: StreamChannel, request:
 }
 
 /** Returns the first message that a purge leaves in a channel-backed stream, and how many messages precede it. */
-function purgedPrefix({ last, stream: { contents, holes } }: StreamChannel, { before, keep }: PurgeRequest) {
+function purgedPrefix({ last, stream: { contents, deletions } }: StreamChannel, { before, keep }: PurgeRequest) {
   const oldest = contents.first || last + 1;
-  const countFrom = (sequence: Sequence) => last - sequence + 1 - holes.countFrom(sequence);
+  const countFrom = (sequence: Sequence) => last - sequence + 1 - deletions.countFrom(sequence);
   let first = Math.max(oldest, before > 0 ? Math.min(before, last + 1) : last + 1 - keep);
   while (first > oldest && countFrom(first) < keep) first = Math.max(oldest, first - (keep - countFrom(first)));
   return { first, count: contents.size - countFrom(first) };
@@ -74,7 +74,7 @@ function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before
  * operation that follows removes what was published meanwhile, and moves the consumers.
  */
 async function removeInSlices(
-  parts: CommitParts,
+  parts: CommitDependencies,
   { name, incarnation, last, stream: { index } }: StreamChannel,
   { filter, before, keep }: PurgeRequest,
 ): Promise<number> {

@@ -3,13 +3,13 @@ import type { Journal } from "../../ports/journal.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import {
-  APART,
   type ApiError,
   ApiErrors,
   channelOf,
   invalidStream,
   isSameStream,
   refusalToChange,
+  STREAM_CHANNEL_PREFIX,
   type StreamConfig,
   streamNotDeleted,
 } from "../../protocol/jetstream/mod.ts";
@@ -21,23 +21,23 @@ import {
 } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
-import { admitChannelRemoval, type Machine, needsIndex, refusalToGather } from "../../streaming/mod.ts";
+import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
-import { commit, type CommitParts } from "../requests/mod.ts";
+import { commit, type CommitDependencies } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
-import { type ApiAnswer, type ApiOperations, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
 import { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { apiTime, type MessageStores } from "./stored_copy.ts";
-import { formsCycle, mirrorsOf, type StreamCopies } from "./stream_copies.ts";
+import { formsCycle, type Mirrors, mirrorsOf } from "./mirrors.ts";
 import { admitStream } from "./stream_admission.ts";
-import { type CapacityParts, refusalToReserve } from "./stream_capacity.ts";
+import { type CapacityDependencies, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
 
-export interface StreamParts extends CommitParts, MessageStores, CapacityParts {
+export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly bus: MessageBus;
@@ -46,10 +46,10 @@ export interface StreamParts extends CommitParts, MessageStores, CapacityParts {
   readonly domain: string;
   /** The name of the NATS cluster; empty when it has none. */
   readonly clusterName: string;
-  readonly copies: StreamCopies;
+  readonly mirrors: Mirrors;
 }
 
-interface RetentionParts {
+interface RetentionDependencies {
   /** Resolves when the messages that interest retention has found removable so far are removed. */
   removeAcknowledged(): Promise<void>;
 }
@@ -60,11 +60,11 @@ const NAMES_MAX = 1_024;
 /** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
 
-export function streamOperations(parts: StreamParts & RetentionParts): ApiOperations {
+export function streamOperations(parts: StreamDependencies & RetentionDependencies): ApiOperations {
   // Requests that change a stream are decided one after the other, each on the state that the one before has committed. Only the
   // leader proposes them, so this is the order of the log. Names that differ in case compete for one folder.
   const queue = new KeyedQueue();
-  const inOrder = (handle: (request: ApiRequest) => ApiAnswer | Promise<ApiAnswer>) => (request: ApiRequest) =>
+  const inOrder = (handle: (request: ApiRequest) => ApiReply | Promise<ApiReply>) => (request: ApiRequest) =>
     queue.run(foldCase(request.names[0] ?? ""), () => handle(request));
   return {
     "STREAM.CREATE": {
@@ -123,8 +123,8 @@ export function findStream({ state }: Machine, { names: [name = ""] }: ApiReques
 export function onStream(
   { machine }: { readonly machine: Machine },
   request: ApiRequest,
-  handle: (channel: StreamChannel) => ApiAnswer | Promise<ApiAnswer>,
-): ApiAnswer | Promise<ApiAnswer> {
+  handle: (channel: StreamChannel) => ApiReply | Promise<ApiReply>,
+): ApiReply | Promise<ApiReply> {
   const channel = findStream(machine, request);
   return channel === undefined ? ApiErrors.streamNotFound : handle(channel);
 }
@@ -135,17 +135,17 @@ export function messagesOf({ recorder }: { readonly recorder: Recorder }, { name
 }
 
 async function infoOf(
-  parts: StreamParts,
+  parts: StreamDependencies,
   channel: StreamChannel,
   details: Parameters<typeof streamInfo>[3] = {},
 ): Promise<object> {
-  const { journal, domain, copies, machine, clusterName, clock } = parts;
+  const { journal, domain, mirrors, machine, clusterName, clock } = parts;
   const cluster = journal.describe?.();
   const info = await streamInfo(parts, channel, cluster, details);
   const alternates = cluster === undefined ? [] : [channel, ...mirrorsOf(machine.state, channel.stream.config.name)];
   return {
     ...info,
-    ...copies.shown(channel.name),
+    ...mirrors.shown(channel.name),
     ...(domain === "" ? {} : { domain }),
     ts: apiTime(clock.wall()),
     // Its mirrors can serve its messages too.
@@ -160,14 +160,14 @@ async function infoOf(
 }
 
 /** Returns the streams sorted by name. With `subject`, only those that capture it. */
-function streamsFor({ machine: { state } }: StreamParts, request: ApiRequest): StreamChannel[] {
+function streamsFor({ machine: { state } }: StreamDependencies, request: ApiRequest): StreamChannel[] {
   const subject = fieldsOf(request).text("subject") ?? "";
   const streams = [...state.streams.values()] as StreamChannel[];
   return streams.filter(({ stream }) => subject === "" || stream.config.subjects.some((own) => overlap(own, subject)))
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);
 }
 
-async function create(parts: StreamParts, request: ApiRequest): Promise<ApiAnswer> {
+async function create(parts: StreamDependencies, request: ApiRequest): Promise<ApiReply> {
   const config = await admitStream(parts, request, "create");
   if (isApiError(config)) return config;
   const { machine: { state }, recorder } = parts;
@@ -179,7 +179,7 @@ async function create(parts: StreamParts, request: ApiRequest): Promise<ApiAnswe
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const isStrict = versionOf(parts) >= STRICT_STREAMS_VERSION;
   const place = isStrict ? channelNameFor(state, config) : channelOf(config);
-  const overlapping = refusalToGather(state, config, place);
+  const overlapping = refusalToCapture(state, config, place);
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
   const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;
@@ -193,21 +193,21 @@ async function create(parts: StreamParts, request: ApiRequest): Promise<ApiAnswe
   return createdInfo(parts, request);
 }
 
-function createdInfo(parts: StreamParts, request: ApiRequest): ApiAnswer | Promise<ApiAnswer> {
+function createdInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
   return onStream(parts, request, async (channel) => ({ ...await infoOf(parts, channel), did_create: true }));
 }
 
 /** A create that lost a race for its subjects has already made its channel. */
-async function removeUnused(parts: StreamParts, name: string): Promise<void> {
+async function removeUnused(parts: StreamDependencies, name: string): Promise<void> {
   const channel = parts.machine.state.channels.get(name);
-  if (channel === undefined || channel.stream !== undefined || !name.startsWith(APART)) return;
+  if (channel === undefined || channel.stream !== undefined || !name.startsWith(STREAM_CHANNEL_PREFIX)) return;
   const { incarnation, last, expiredBefore } = channel;
   if (last === 0 || last < expiredBefore) {
     await commit(parts, [{ kind: "delete channel", channel: name, incarnation, last }]);
   }
 }
 
-function versionOf({ journal }: StreamParts): number {
+function versionOf({ journal }: StreamDependencies): number {
   return journal.operationsVersion ?? OPERATIONS_VERSION;
 }
 
@@ -217,7 +217,7 @@ function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): Str
   return { ...config, max_msgs, max_bytes, max_msgs_per_subject, discard, max_age: 0 };
 }
 
-async function update(parts: StreamParts & RetentionParts, request: ApiRequest): Promise<ApiAnswer> {
+async function update(parts: StreamDependencies & RetentionDependencies, request: ApiRequest): Promise<ApiReply> {
   const config = await admitStream(parts, request, "update");
   if (isApiError(config)) return config;
   const present = findStream(parts.machine, request);
@@ -235,7 +235,7 @@ async function update(parts: StreamParts & RetentionParts, request: ApiRequest):
 
 /** Commits the configuration. Returns why it was refused. */
 async function set(
-  parts: StreamParts,
+  parts: StreamDependencies,
   config: StreamConfig,
   channel: string,
   isNew: boolean,
@@ -261,7 +261,7 @@ async function set(
 }
 
 /** Describes the messages of a channel-backed stream that becomes an indexed one, so that all nodes build the same index. */
-function contentsFor(parts: StreamParts, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
+function contentsFor(parts: StreamDependencies, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
   const channel = parts.machine.state.channels.get(name);
   if (channel?.stream === undefined) return {};
   if (!needsIndex(channel, config, Math.max(versionOf(parts), channel.stream.version))) return {};
@@ -269,12 +269,12 @@ function contentsFor(parts: StreamParts, name: string, config: StreamConfig): Pi
   return { first: first || channel.last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) };
 }
 
-function answerWithInfo(parts: StreamParts, request: ApiRequest): ApiAnswer | Promise<ApiAnswer> {
+function answerWithInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
   return onStream(parts, request, (channel) => infoOf(parts, channel));
 }
 
 /** Removes the channel with everything in it, unless STAN clients use it at the moment. */
-async function remove(parts: StreamParts, channel: StreamChannel): Promise<ApiAnswer> {
+async function remove(parts: StreamDependencies, channel: StreamChannel): Promise<ApiReply> {
   const { name } = channel.stream.config;
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);

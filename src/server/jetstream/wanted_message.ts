@@ -1,10 +1,10 @@
 /** Reads the request of `STREAM.MSG.GET` and `DIRECT.GET`, and finds the single message that it selects. */
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { type JsonFields, parseApiTime } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { messagesOf, type StreamParts } from "./streams.ts";
+import { messagesOf, type StreamDependencies } from "./streams.ts";
 
 /** Absent numbers are 0, and absent subjects are empty. */
 export interface GetRequest {
@@ -53,12 +53,12 @@ export function isContradictory(request: GetRequest): boolean {
 }
 
 /** The first sequence that was stored at `time` or later. */
-export async function sequenceAt(parts: StreamParts, channel: StreamChannel, time: Nanos): Promise<Sequence> {
+export async function sequenceAt(parts: StreamDependencies, channel: StreamChannel, time: Nanos): Promise<Sequence> {
   return Math.max(1, await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall()));
 }
 
 export async function findMessage(
-  parts: StreamParts,
+  parts: StreamDependencies,
   channel: StreamChannel,
   { sequence, startTime, lastBySubject, nextBySubject }: GetRequest,
 ): Promise<StoredCopy | undefined> {
@@ -80,7 +80,7 @@ export async function findMessage(
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
 async function readCurrent(
-  parts: StreamParts,
+  parts: StreamDependencies,
   channel: StreamChannel,
   lookUp: () => Sequence,
 ): Promise<StoredCopy | undefined> {
@@ -92,5 +92,5 @@ async function readCurrent(
     if (message !== undefined || (isApplied && lookUp() === sequence)) return message;
     if (!isApplied) await new Promise<void>((resolve) => void parts.clock.wakeAt(parts.clock.now() + 5, resolve));
   }
-  throw new NotAgreed("busy", "the subject changes faster than the store can read it");
+  throw new NotCommitted("busy", "the subject changes faster than the store can read it");
 }

@@ -21,7 +21,7 @@ const INTERVAL_SPREAD = 0.1;
 const PRINT_INTERVAL_MIN: Millis = 1000;
 const PRINT_INTERVAL_MAX: Millis = 60_000;
 
-export interface FaultToleranceParts {
+export interface FaultToleranceDependencies {
   readonly clusterId: string;
   readonly group: string;
   readonly serverId: string;
@@ -36,7 +36,7 @@ export interface FaultToleranceParts {
 }
 
 export class FaultTolerance {
-  readonly #parts: FaultToleranceParts;
+  readonly #parts: FaultToleranceDependencies;
   readonly #subject: Uint8Array;
   readonly #interval: Millis;
   readonly #missed: Millis;
@@ -52,7 +52,7 @@ export class FaultTolerance {
   #nextPrint: Millis = 0;
   #printWait = PRINT_INTERVAL_MIN;
 
-  constructor(parts: FaultToleranceParts) {
+  constructor(parts: FaultToleranceDependencies) {
     this.#parts = parts;
     this.#subject = new TextEncoder().encode(faultToleranceSubject(parts.clusterId, parts.group));
     const spread = 1 - INTERVAL_SPREAD + 2 * INTERVAL_SPREAD * parts.random.below(1_000) / 1_000;

@@ -24,7 +24,7 @@ const ENVELOPE_BYTES = 256;
 const TELLS_LATER = "tells later";
 const encoder = new TextEncoder();
 
-export interface PartitionParts {
+export interface PartitionDependencies {
   readonly clusterId: string;
   readonly serverId: string;
   /** Names and patterns of the channels that are this server's. */
@@ -33,13 +33,13 @@ export interface PartitionParts {
   readonly clock: Clock;
   readonly nuid: Nuid;
   /** Whether this server answers orders of operators. */
-  readonly takesOrders: boolean;
+  readonly takesAdminCommands: boolean;
   /** A server that has come within reach serves a channel of ours: this one must not go on. */
   readonly onConflict: (reason: string) => void;
 }
 
 export class Partitions {
-  readonly #parts: PartitionParts;
+  readonly #parts: PartitionDependencies;
   readonly #subject: string;
   readonly #others = new OtherServers();
   /** The channels, as others are sent them. */
@@ -53,7 +53,7 @@ export class Partitions {
   #stopped = false;
 
   /** Throws StartFailed when there are no channels. */
-  constructor(parts: PartitionParts) {
+  constructor(parts: PartitionDependencies) {
     if (parts.channels.length === 0) throw new StartFailed("stan: no configured channel");
     this.#parts = parts;
     this.#subject = partitionSubject(parts.clusterId);
@@ -107,7 +107,7 @@ export class Partitions {
   }
 
   async #compare(): Promise<StartFailed | undefined> {
-    const { bus, clock, nuid, serverId, takesOrders } = this.#parts;
+    const { bus, clock, nuid, serverId, takesAdminCommands } = this.#parts;
     const present = new Set<string>();
     const inbox = `_INBOX.${nuid.next()}`;
     let lastHeard = clock.now();
@@ -128,7 +128,7 @@ export class Partitions {
     });
     const subject = encoder.encode(this.#subject);
     const reply = encoder.encode(inbox);
-    const refId = takesOrders ? TELLS_LATER : "";
+    const refId = takesAdminCommands ? TELLS_LATER : "";
     for (const data of this.#lists) {
       bus.publishRequest(subject, reply, CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data, refId }));
     }
@@ -144,8 +144,8 @@ export class Partitions {
   }
 
   #tell(lists: readonly Uint8Array[]): void {
-    const { bus, serverId, takesOrders } = this.#parts;
-    if (!takesOrders) return;
+    const { bus, serverId, takesAdminCommands } = this.#parts;
+    if (!takesAdminCommands) return;
     for (const data of lists) {
       bus.publish(encoder.encode(this.#subject), CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data }));
     }

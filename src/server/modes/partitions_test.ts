@@ -35,7 +35,7 @@ class World {
       bus,
       clock: this.clock,
       nuid: new Nuid(new SeededRandom(this.buses.size)),
-      takesOrders: !this.silent.has(serverId),
+      takesAdminCommands: !this.silent.has(serverId),
       onConflict: (reason) => this.conflicts.push(`${serverId}: ${reason}`),
     });
     this.servers.set(serverId, partitions);

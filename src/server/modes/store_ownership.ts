@@ -14,7 +14,7 @@ interface Note {
   readonly server: string;
 }
 
-export interface StoreOwnershipParts {
+export interface StoreOwnershipDependencies {
   readonly store: Pick<Store, "readOwner" | "writeOwner">;
   readonly group: string;
   readonly serverId: string;
@@ -22,11 +22,11 @@ export interface StoreOwnershipParts {
 }
 
 export class StoreOwnership {
-  readonly #parts: StoreOwnershipParts;
+  readonly #parts: StoreOwnershipDependencies;
   #own = "";
   #identity = "";
 
-  constructor(parts: StoreOwnershipParts) {
+  constructor(parts: StoreOwnershipDependencies) {
     this.#parts = parts;
   }
 

@@ -1,6 +1,6 @@
 /** The `/streaming` pages: pure functions of the server's current state. */
 import type { DiskSpace } from "../../ports/files.ts";
-import type { ClusterPage, Troubles } from "../../ports/journal.ts";
+import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { jsonPage, type Page, uptimeText } from "../../protocol/json_page.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
@@ -56,7 +56,7 @@ export interface Monitored {
   /** Descriptions of stored messages that are corrupt or missing. */
   readonly losses: readonly string[];
   /** The health problems of this server. */
-  readonly troubles: Troubles;
+  readonly troubles: HealthProblems;
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */

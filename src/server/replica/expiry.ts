@@ -3,7 +3,7 @@
  * replica forgets the same. All channels are looked at now and then, those with something about to expire in time for it.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import type { Expire } from "../../protocol/operations.ts";
@@ -78,7 +78,7 @@ export class Expiry {
     try {
       if (this.#mayExpire) next = Math.min(next, await this.#expire(channels));
     } catch (error) {
-      const isPassing = error instanceof NotAgreed || (error instanceof StoreFailed && error.code === "full");
+      const isPassing = error instanceof NotCommitted || (error instanceof StoreFailed && error.code === "full");
       if (!isPassing) throw error;
       this.#log.debug(`Expiry is put off: ${error.message}`);
     }

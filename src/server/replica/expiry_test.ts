@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { Arrivals } from "./arrivals.ts";
@@ -188,7 +188,7 @@ Deno.test("what this server saw coming expires in its time, however the wall clo
 Deno.test("what is not agreed upon is proposed again a second later", async () => {
   const world = new World();
   world.channel("foo", SECOND).times.push(world.clock.wall());
-  world.failure = new NotAgreed("unknown", "no quorum");
+  world.failure = new NotCommitted("unknown", "no quorum");
   world.expiring.start();
   await world.clock.advance(2_000);
   assert.deepEqual(world.proposed, []);

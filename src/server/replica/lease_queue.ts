@@ -15,7 +15,7 @@ const MAX_REPLIES = 10_000;
 /** Whether this server leads, and whether it also holds the lease. */
 interface Leadership {
   readonly leading: boolean;
-  readonly speaking: boolean;
+  readonly holdsLease: boolean;
 }
 
 export class LeaseQueue {
@@ -49,8 +49,8 @@ export class LeaseQueue {
   }
 
   #run(act: () => void, until: Millis): void {
-    const { leading, speaking } = this.#leadership;
-    if (speaking) {
+    const { leading, holdsLease } = this.#leadership;
+    if (holdsLease) {
       if (this.#waiting.size > 0) this.#runWaiting();
       return act();
     }
@@ -64,7 +64,7 @@ export class LeaseQueue {
     this.#isTimed = true;
     this.#clock.wakeAt(this.#clock.now() + LEASE_CHECK_INTERVAL, () => {
       this.#isTimed = false;
-      if (this.#leadership.speaking) this.#runWaiting();
+      if (this.#leadership.holdsLease) this.#runWaiting();
       this.#checkLater();
     });
   }

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { LeaseQueue } from "./lease_queue.ts";
 
-function setUp(leading: boolean, speaking: boolean) {
-  const leadership = { leading, speaking };
+function setUp(leading: boolean, holdsLease: boolean) {
+  const leadership = { leading, holdsLease };
   const clock = new VirtualClock();
   const queue = new LeaseQueue(leadership, clock);
   const said: string[] = [];
@@ -17,7 +17,7 @@ function setUp(leading: boolean, speaking: boolean) {
 Deno.test("who may speak says it at once, who does not lead never", () => {
   const { leadership, said, say } = setUp(true, true);
   say("now");
-  leadership.leading = leadership.speaking = false;
+  leadership.leading = leadership.holdsLease = false;
   say("never");
   assert.deepEqual(said, ["now"]);
 });
@@ -28,12 +28,12 @@ Deno.test("a leader without a lease says it when it has one, in order", async ()
   await clock.advance(500);
   say("two");
   assert.deepEqual(said, []);
-  leadership.speaking = true;
+  leadership.holdsLease = true;
   await clock.advance(30);
   assert.deepEqual(said, ["one", "two"]);
-  leadership.speaking = false;
+  leadership.holdsLease = false;
   say("three");
-  leadership.speaking = true;
+  leadership.holdsLease = true;
   say("four");
   assert.deepEqual(said, ["one", "two", "three", "four"]);
   await clock.advance(30);
@@ -46,7 +46,7 @@ Deno.test("a leader that is none any more keeps it to itself, whatever it become
   say("one");
   leadership.leading = false;
   queue.clear();
-  leadership.leading = leadership.speaking = true;
+  leadership.leading = leadership.holdsLease = true;
   await clock.advance(30);
   assert.deepEqual(said, []);
 });
@@ -58,7 +58,7 @@ Deno.test("an answer that nobody waits for any more is not given, all else is do
   await clock.advance(1_990);
   answer("young");
   await clock.advance(100);
-  leadership.speaking = true;
+  leadership.holdsLease = true;
   await clock.advance(30);
   assert.deepEqual(said, ["always", "young"]);
 });
@@ -69,7 +69,7 @@ Deno.test("only so many answers wait, and the same act waits once", async () => 
   say("more");
   const again = () => void said.push("once");
   for (let i = 0; i < 3; i++) queue.run(again);
-  leadership.speaking = true;
+  leadership.holdsLease = true;
   await clock.advance(30);
   assert.deepEqual(said.slice(9_999), ["", "more", "once"]);
 });

@@ -11,7 +11,7 @@ import { type ChannelStore, MessagesUnreadable, type MessageVisitor } from "../.
 import { type Awaitable, isLater, type Millis, type Sequence } from "../../protocol/units.ts";
 import type { State } from "../../streaming/mod.ts";
 import { type Losses, lossText, type LostMessages } from "./losses.ts";
-import { MessageRecall } from "./message_recall.ts";
+import { PeerFetcher } from "./peer_fetcher.ts";
 import { readWithPlaceholders } from "./placeholders.ts";
 
 /** What neither the disk nor other nodes give is asked for again for so long before it is passed over. */
@@ -23,7 +23,7 @@ export class MessageReader {
   readonly #channels: ReadonlyMap<string, ChannelStore>;
   readonly #losses: Losses;
   /** Only in a cluster. */
-  readonly #recall: MessageRecall | undefined;
+  readonly #recall: PeerFetcher | undefined;
   readonly #clock: Clock;
   readonly #log: LimitedLog;
   /** By channel and sequence: since when it is asked for. */
@@ -44,7 +44,7 @@ export class MessageReader {
     this.#clock = clock;
     this.#log = new LimitedLog(log, clock, "messages that cannot be read");
     const recall = journal.recall?.bind(journal);
-    this.#recall = recall && new MessageRecall({ recall, machine, channels, losses, clock, log });
+    this.#recall = recall && new PeerFetcher({ recall, machine, channels, losses, clock, log });
   }
 
   /** Called about once a second: gets again what is known to be damaged. */
@@ -117,7 +117,7 @@ export class MessageReader {
   }
 
   async #readElsewhere(
-    recall: MessageRecall,
+    recall: PeerFetcher,
     channel: string,
     wanted: Sequence,
     error: MessagesUnreadable,

@@ -23,7 +23,7 @@ import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
 
-export interface ApplierParts {
+export interface ApplierDependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
   readonly outbound: Outbound;
@@ -65,7 +65,7 @@ export class OperationApplier {
   /** The outcomes of an entry that a full store interrupted. The operations without one are applied when it is retried. */
   #unfinished: { readonly index: number; readonly outcomes: PartialOutcomes } | undefined;
 
-  constructor(parts: ApplierParts) {
+  constructor(parts: ApplierDependencies) {
     this.#machine = parts.machine;
     this.#recorder = parts.recorder;
     this.#outbound = parts.outbound;
@@ -84,8 +84,8 @@ export class OperationApplier {
     this.#failed.clear();
     const left = before === undefined ? operations : operations.filter((_, i) => before[i] === undefined);
     const done = this.#applyFrom(left, 0, index, outcomes);
-    const judge = () => this.#judged(operations, index, merged(before, outcomes));
-    return isLater(done) ? done.then(judge) : judge();
+    const stage = () => this.#judged(operations, index, merged(before, outcomes));
+    return isLater(done) ? done.then(stage) : stage();
   }
 
   /** Throws PartlyStored when the store was full for some of the operations. */
@@ -195,8 +195,8 @@ export class OperationApplier {
     const known = this.#machine.state.channels.get(channel);
     const end = ends.get(channel) ?? known ?? { last: 0, lastTimestamp: 0n };
     const stream = known?.stream;
-    const isJudged = conditional === true || stream?.index !== undefined || stream?.config.sealed === true;
-    const messages = isJudged ? this.#machine.judge(publish, end.last) : publish.messages;
+    const isStaged = conditional === true || stream?.index !== undefined || stream?.config.sealed === true;
+    const messages = isStaged ? this.#machine.stage(publish, end.last) : publish.messages;
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
     ends.set(channel, { last: end.last + messages.count, lastTimestamp });
     return () => {
@@ -229,7 +229,7 @@ export class OperationApplier {
     const now = this.#clock.now();
     const channels = new Set<string>();
     // Staged publishes are rolled back in reverse order.
-    if (failures.size > 0) this.#unjudge(run.filter((each) => "channel" in each && failures.has(each.channel)));
+    if (failures.size > 0) this.#unstage(run.filter((each) => "channel" in each && failures.has(each.channel)));
     for (const operation of run) {
       const failure = "channel" in operation ? failures.get(operation.channel) : undefined;
       if (failure !== undefined) {
@@ -255,8 +255,8 @@ export class OperationApplier {
     this.#recorder.evictBefore(channel, sequence + 1, true);
   }
 
-  #unjudge(failed: readonly Operation[]): void {
-    for (const operation of failed.toReversed()) if (operation.kind === "publish") this.#machine.unjudge(operation);
+  #unstage(failed: readonly Operation[]): void {
+    for (const operation of failed.toReversed()) if (operation.kind === "publish") this.#machine.unstage(operation);
   }
 
   /** Applies operations other than publishes. Their records are durable before the outcomes are returned. */

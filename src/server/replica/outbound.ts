@@ -85,7 +85,7 @@ export class Outbound {
    * Whether what the server says without agreement, such as deliveries and heartbeats, may go out. May be so again a moment
    * later.
    */
-  get speaking(): boolean {
+  get holdsLease(): boolean {
     return this.#leading && this.#journal.mayServe;
   }
 
@@ -95,12 +95,12 @@ export class Outbound {
   }
 
   /** Calls `act` now, or as soon as this server may speak; never when it ceases to lead first. */
-  whenSpeaking(act: () => void): void {
+  whenLeased(act: () => void): void {
     this.#leaseQueue.run(act);
   }
 
-  /** As {@link whenSpeaking}, for an answer without agreement: another server may lead, and know better. */
-  answerWhenSpeaking(answer: () => void): void {
+  /** As {@link whenLeased}, for an answer without agreement: another server may lead, and know better. */
+  replyWhenLeased(answer: () => void): void {
     this.#leaseQueue.answer(answer);
   }
 
@@ -110,13 +110,13 @@ export class Outbound {
   }
 
   /** From now on effects are performed in full. */
-  speak(): void {
+  activate(): void {
     this.#leading = true;
     this.#leaderEpoch++;
   }
 
   /** Falls silent: ends all listening and every deadline. */
-  mute(): void {
+  deactivate(): void {
     this.#leading = false;
     this.#leaderEpoch++;
     for (const listening of this.#listening.values()) listening.unsubscribe();

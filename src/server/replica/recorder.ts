@@ -8,7 +8,7 @@ import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
 import { noRemovals, type Removals } from "./removals.ts";
-import { type Agreed, firstDifference } from "./stored_comparison.ts";
+import { type Committed, firstDifference } from "./stored_comparison.ts";
 
 export class Recorder {
   readonly #store: Store;
@@ -84,7 +84,7 @@ export class Recorder {
    * Appends messages. Where the store holds the same ones already they are left as they are; where it holds others,
    * these go.
    */
-  append(agreed: Agreed): Awaitable<void> {
+  append(agreed: Committed): Awaitable<void> {
     const { channel, first } = agreed;
     const store = this.#channels.get(channel);
     if (store === undefined || this.#failures.has(channel)) return;
@@ -99,7 +99,7 @@ export class Recorder {
     }
   }
 
-  async #appendAfter(cut: Promise<void>, store: ChannelStore, agreed: Agreed): Promise<void> {
+  async #appendAfter(cut: Promise<void>, store: ChannelStore, agreed: Committed): Promise<void> {
     try {
       await cut;
       if (!this.#failures.has(agreed.channel)) this.#appendTo(store, agreed);
@@ -108,7 +108,7 @@ export class Recorder {
     }
   }
 
-  #cutWhatDiffers({ name, messages }: ChannelStore, agreed: Agreed): Awaitable<void> {
+  #cutWhatDiffers({ name, messages }: ChannelStore, agreed: Committed): Awaitable<void> {
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
       const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;
@@ -119,7 +119,7 @@ export class Recorder {
     return isLater(from) ? from.then(cut) : cut(from);
   }
 
-  #appendTo(store: ChannelStore, { first, time, step = 0n, messages: { count, bytes, bounds } }: Agreed): void {
+  #appendTo(store: ChannelStore, { first, time, step = 0n, messages: { count, bytes, bounds } }: Committed): void {
     this.#dirtyMessages.add(store);
     const { messages } = store;
     const { last, count: before } = messages;

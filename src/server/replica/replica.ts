@@ -3,7 +3,7 @@
  * applied, snapshots and restoring, and which messages of the store are in doubt.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Lack, MessageSource, Replica as ReplicaPort, Troubles } from "../../ports/journal.ts";
+import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Damage, MessageVisitor } from "../../ports/store.ts";
 import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
@@ -58,7 +58,7 @@ export class Replica implements ReplicaPort {
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Damage[];
-  readonly #troubles: { readonly present: Troubles } | undefined;
+  readonly #troubles: { readonly present: HealthProblems } | undefined;
   /** Channels of which the store may hold what is none of this cluster's. */
   readonly #doubted = new Set<string>();
   /** The incarnations of the channels of a state that is being restored. */
@@ -83,7 +83,7 @@ export class Replica implements ReplicaPort {
       /** What the store found damaged. */
       damages?: readonly Damage[] | undefined;
       /** What is wrong with this server at present. */
-      troubles?: { readonly present: Troubles };
+      troubles?: { readonly present: HealthProblems };
       /** This server's own, for a state that is taken over; none when absent. */
       limits?: ResolvedLimits;
     },
@@ -134,7 +134,7 @@ export class Replica implements ReplicaPort {
     return this.#machine.state.digest;
   }
 
-  get troubles(): Troubles {
+  get troubles(): HealthProblems {
     return this.#troubles?.present ?? { failure: "", warnings: [] };
   }
 

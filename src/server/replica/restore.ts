@@ -13,7 +13,7 @@ const UNWRITTEN_BYTES = 8 * 1024 * 1024;
 const SKIPPED_MIN = 4_096;
 
 /** What is known of the channels that the store holds. */
-export interface Judgement {
+export interface StagedPublish {
   /** It is an earlier channel of that name. */
   outdated(channel: string): boolean;
   /** Up to which message it is what was agreed upon; `undefined` where this node knows no such channel. */
@@ -30,7 +30,7 @@ export interface Judgement {
  */
 export async function restoreMessages(
   channels: readonly ChannelSnapshot[],
-  judgement: Judgement,
+  judgement: StagedPublish,
   source: MessageSource,
   recorder: Recorder,
 ): Promise<void> {

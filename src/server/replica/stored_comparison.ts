@@ -13,7 +13,7 @@ import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";
 
 /** Messages that were agreed upon, under consecutive sequences from `first` on. */
-export interface Agreed {
+export interface Committed {
   readonly channel: string;
   readonly messages: PackedMessages;
   readonly first: Sequence;
@@ -27,7 +27,7 @@ export interface Agreed {
  * `undefined` where there is none. What cannot be read is stored again in its place; where that is not possible it is not
  * the same, unless it was agreed upon as empty because it could not be read. What was evicted cannot be compared, but for its time. Throws or rejects with StoreFailed.
  */
-export function firstDifference(messages: MessageLog, agreed: Agreed): Awaitable<Sequence | undefined> {
+export function firstDifference(messages: MessageLog, agreed: Committed): Awaitable<Sequence | undefined> {
   const { first, time, step = 0n, messages: { count, bytes, bounds } } = agreed;
   const timeOf = (sequence: Sequence) => step === 0n ? time : time + BigInt(sequence - first) * step;
   const to = Math.min(first + count - 1, messages.last);

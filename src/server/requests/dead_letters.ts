@@ -3,7 +3,7 @@
  * original's place at the same moment. What cannot be done now the machine asks for again.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { letterHeaders } from "../../protocol/letter_headers.ts";
@@ -28,9 +28,9 @@ type Letter = Extract<Effect, { kind: "dead letter" }>;
 /** Agreed upon together at most. */
 const AT_ONCE = 32;
 /** What failed is tried again sooner, unless it is no dead letter any more. */
-const TROUBLE_MEMORY: Millis = 30_000;
+const PROBLEM_MEMORY: Millis = 30_000;
 
-export interface DeadLetterParts {
+export interface DeadLetterDependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
   readonly reader: MessageReader;
@@ -42,14 +42,14 @@ export interface DeadLetterParts {
 }
 
 export class DeadLetters {
-  readonly #parts: DeadLetterParts;
+  readonly #parts: DeadLetterDependencies;
   #waiting: Letter[] = [];
   /** What waits or is being agreed upon, so that it is not proposed twice. */
   readonly #known = new Set<string>();
   #isBusy = false;
   #trouble: { readonly at: Millis; readonly text: string } | undefined;
 
-  constructor(parts: DeadLetterParts) {
+  constructor(parts: DeadLetterDependencies) {
     this.#parts = parts;
   }
 
@@ -70,7 +70,7 @@ export class DeadLetters {
       try {
         await this.#agreeOn(letters);
       } catch (error) {
-        if (!(error instanceof NotAgreed || error instanceof StoreFailed)) throw error;
+        if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
         this.#failed(letters[0]!, error.message);
       }
       for (const letter of letters) this.#known.delete(keyOf(letter));
@@ -149,7 +149,7 @@ export class DeadLetters {
   /** Why letters are still where they were, in words; empty: they are not. */
   get trouble(): string {
     const { at, text } = this.#trouble ?? { at: -Infinity, text: "" };
-    return this.#parts.clock.now() - at > TROUBLE_MEMORY ? "" : text;
+    return this.#parts.clock.now() - at > PROBLEM_MEMORY ? "" : text;
   }
 
   #failed({ subscription: { channel }, sequence }: Letter, reason: string): void {

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Operation } from "../../protocol/operations.ts";
-import { type DeadLetterParts, DeadLetters } from "./dead_letters.ts";
+import { type DeadLetterDependencies, DeadLetters } from "./dead_letters.ts";
 
 /** One message that was delivered as often as it may be, and a journal that does as `journal` says. */
 function exhausted(journal: object) {
@@ -29,7 +29,7 @@ function exhausted(journal: object) {
     outbound: { leaderEpoch: 1, perform() {} },
     journal: { flushReports() {}, ...journal },
   };
-  const letters = new DeadLetters(parts as unknown as DeadLetterParts);
+  const letters = new DeadLetters(parts as unknown as DeadLetterDependencies);
   return { driver, clock, log, letters, subscription, letter: driver.letters[0]! };
 }
 
@@ -59,7 +59,7 @@ Deno.test("what is being agreed upon is not proposed twice, and again once that 
     await clock.advance(10);
   }
   assert.deepEqual(commits.map((each) => each.map(({ kind }) => kind)), [["create channel", "publish"]]);
-  answers[0]!.reject(new NotAgreed("store", "no room"));
+  answers[0]!.reject(new NotCommitted("store", "no room"));
   await clock.advance(10);
   assert.match(letters.trouble, /yet: no room$/);
   letters.add(letter);

@@ -137,18 +137,18 @@ export class Deliverer {
       this.#acked = false;
       this.#outbound.perform(this.#machine.takeEffects());
     }
-    if (this.#held.length > 0 || this.#woken.size > 0) this.#outbound.whenSpeaking(this.#resume);
+    if (this.#held.length > 0 || this.#woken.size > 0) this.#outbound.whenLeased(this.#resume);
   }
 
   /** Without a lease nothing goes out, and with it again what waited for it goes first. */
   get #mustWait(): boolean {
-    return !this.#outbound.speaking || this.#held.length > 0;
+    return !this.#outbound.holdsLease || this.#held.length > 0;
   }
 
   /** Not within whatever is being performed: that may have more to say to the same subscriber. */
   #resumeLater(): void {
-    if (this.#outbound.speaking) this.#later();
-    else this.#outbound.whenSpeaking(this.#resume);
+    if (this.#outbound.holdsLease) this.#later();
+    else this.#outbound.whenLeased(this.#resume);
   }
 
   #deliverWaiting(): void {
@@ -230,7 +230,7 @@ export class Deliverer {
     const { name, stream } = effect.subscription.channel;
     if (!this.#recorder.channels.has(name)) return at;
     // Where some may be gone that the store still has.
-    const sparse = stream !== undefined && (stream.index ?? stream.holes).size > 0 ? stream : undefined;
+    const sparse = stream !== undefined && (stream.index ?? stream.deletions).size > 0 ? stream : undefined;
     const { tracing } = this.#log;
     let expected = from;
     let refused = false;
@@ -257,7 +257,7 @@ export class Deliverer {
           expected = sequence + 1;
           return true;
         }
-        const maySend = this.#outbound.speaking && effect.subscription.initialised;
+        const maySend = this.#outbound.holdsLease && effect.subscription.initialised;
         if (tracing && maySend) {
           const what = count === undefined ? "Delivering msg to" : "Redelivering msg to";
           this.#log.trace(lineOf(what, effect.subscription, sequence));

@@ -14,9 +14,9 @@ function lonely() {
   const clock = new VirtualClock();
   const outbound = {
     leading: true,
-    speaking: true,
+    holdsLease: true,
     perform() {},
-    whenSpeaking: (act: () => void): void => queue.run(act),
+    whenLeased: (act: () => void): void => queue.run(act),
   };
   const queue = new LeaseQueue(outbound, clock);
   const rounds: string[] = [];
@@ -39,12 +39,12 @@ function lonely() {
 
 Deno.test("deliveries that the lease forbids are made once it is renewed", async () => {
   const { clock, outbound, rounds, deliverer } = lonely();
-  outbound.speaking = false;
+  outbound.holdsLease = false;
   deliverer.channels(["foo"]);
   deliverer.channels(["foo", "bar"]);
   await clock.advance(500);
   assert.deepEqual(rounds, []);
-  outbound.speaking = true;
+  outbound.holdsLease = true;
   await clock.advance(20);
   assert.deepEqual(rounds, ["foo", "bar"]);
   await clock.advance(500);
@@ -66,14 +66,14 @@ Deno.test("what waited for the lease goes out before what comes when it is there
     },
   });
   parts.bus.publish = (_inbox, buffer) => rounds.push(`sent ${buffer[0]}`) > 0;
-  outbound.speaking = false;
+  outbound.holdsLease = false;
   const pending = new Set([1, 2, 3]);
   const waiting = { ...subscription, pending };
   deliverer.deliver({ kind: "deliver", subscription: waiting, sequences: [1, 3], counts: [1, 1] } as never);
   await clock.advance(5);
   // Acknowledged meanwhile: it does not come again.
   pending.delete(3);
-  outbound.speaking = true;
+  outbound.holdsLease = true;
   deliverer.channels(["foo"]);
   deliverer.deliver({ kind: "deliver", subscription: waiting, sequences: [2] } as never);
   assert.deepEqual(rounds, []);
@@ -107,13 +107,13 @@ Deno.test("whoever was sent much gets more when that is taken", async () => {
 
 Deno.test("deliveries of a server that does not lead are forgotten", async () => {
   const { clock, outbound, rounds, deliverer } = lonely();
-  outbound.speaking = false;
+  outbound.holdsLease = false;
   deliverer.channels(["foo"]);
   outbound.leading = false;
   deliverer.forget();
   deliverer.channels(["bar"]);
   await clock.advance(500);
-  outbound.leading = outbound.speaking = true;
+  outbound.leading = outbound.holdsLease = true;
   await clock.advance(500);
   assert.deepEqual(rounds, []);
 });

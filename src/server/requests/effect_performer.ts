@@ -13,7 +13,7 @@ import { IdleChannels } from "./idle_channels.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Sessions } from "./sessions.ts";
 
-export interface EffectPerformerParts {
+export interface EffectPerformerDependencies {
   readonly machine: Machine;
   readonly store: Store;
   readonly journal: Journal;
@@ -31,10 +31,10 @@ export interface EffectPerformerParts {
 }
 
 export class EffectPerformer implements Performers {
-  readonly #parts: EffectPerformerParts;
+  readonly #parts: EffectPerformerDependencies;
   readonly #idle: IdleChannels;
 
-  constructor(parts: EffectPerformerParts) {
+  constructor(parts: EffectPerformerDependencies) {
     this.#parts = parts;
     this.#idle = new IdleChannels(parts);
   }

@@ -1,6 +1,6 @@
 /** Deletes channels that have been idle for too long, a few at a time so that client requests are not delayed. */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { DeleteChannel } from "../../protocol/operations.ts";
@@ -49,7 +49,7 @@ export class IdleChannels {
     try {
       await journal.commit(deletions);
     } catch (error) {
-      if (!(error instanceof NotAgreed || error instanceof StoreFailed)) throw error;
+      if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
       for (const { channel } of deletions) {
         log.error(`Unable to delete channel "${channel}": ${error.message}`);
         machine.deletionFailed(channel, clock.now());

@@ -1,7 +1,7 @@
 /** Deleting many idle channels: in small groups, one after the other. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { DeleteChannel } from "../../protocol/operations.ts";
 import { IdleChannels } from "./idle_channels.ts";
@@ -49,7 +49,7 @@ Deno.test("those that were not agreed upon are told to the machine, and others g
   remove("a");
   await clock.advance(1);
   remove("b");
-  commits[0]!.end(new NotAgreed("not-leader", "no"));
+  commits[0]!.end(new NotCommitted("not-leader", "no"));
   await clock.advance(1);
   commits[1]!.end();
   await clock.advance(1);

@@ -1,13 +1,13 @@
 /** Commits operations after everything that was received from clients before. */
 import { type Clock, sleep } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import type { Publisher } from "./publisher.ts";
 
-export interface CommitParts {
+export interface CommitDependencies {
   readonly journal: Journal;
   readonly publisher: Publisher;
   readonly clock: Clock;
@@ -19,10 +19,10 @@ const PAUSE: Millis = 50;
 
 /**
  * Commits the operations after all publishes received so far, and retries while the log is busy. Rejects with
- * NotAgreed.
+ * NotCommitted.
  */
 export async function commit(
-  { journal, publisher, clock }: CommitParts,
+  { journal, publisher, clock }: CommitDependencies,
   operations: readonly Operation[],
 ): Promise<readonly Outcome[]> {
   for (const end = clock.now() + PATIENCE;;) {
@@ -31,7 +31,7 @@ export async function commit(
     try {
       return await journal.commit(operations);
     } catch (error) {
-      if (!(error instanceof NotAgreed && error.code === "busy") || clock.now() >= end) throw error;
+      if (!(error instanceof NotCommitted && error.code === "busy") || clock.now() >= end) throw error;
       await sleep(clock, PAUSE);
     }
   }
@@ -41,7 +41,7 @@ export async function commit(
  * Resolves when everything admitted or reported for the channel so far is committed. Returns false if the channel is
  * gone.
  */
-export async function settle(parts: CommitParts, { name: channel, incarnation }: Channel): Promise<boolean> {
+export async function settle(parts: CommitDependencies, { name: channel, incarnation }: Channel): Promise<boolean> {
   const [outcome] = await commit(parts, [{ kind: "expire", channel, incarnation, first: 0 }]);
   return !isRefusal(outcome!);
 }

@@ -3,7 +3,7 @@
  * nothing per message.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { CtrlMsg } from "../../protocol/client_messages.ts";
@@ -22,11 +22,11 @@ import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
 import {
-  type PlainAnswers,
-  PublishAnswers,
-  type PublishAnswersDependencies,
+  type PlainReplies,
+  PublishReplies,
+  type PublishRepliesDependencies,
   requestedMessage,
-} from "./publish_answers.ts";
+} from "./publish_replies.ts";
 import type { PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
@@ -52,7 +52,7 @@ export class Publisher {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #answers: PublishAnswers;
+  readonly #answers: PublishReplies;
   readonly #offsets = new PubMsgOffsets();
   readonly #names: KnownNames;
   readonly #limit: number;
@@ -67,7 +67,7 @@ export class Publisher {
   /** The recently stored STAN publishes, while publishers may retry them after a leader change. */
   #known: KnownPublishes | undefined;
   /** The batches in flight, in order. */
-  readonly #underWay = new Set<PublishBatch>();
+  readonly #inFlight = new Set<PublishBatch>();
   /** Whether the oldest batch had waited longer than {@link MAX_REPLY_DELAY} at the end of the last input. */
   #isLate = false;
   /** Prevents recursion when a commit completes synchronously. */
@@ -79,7 +79,7 @@ export class Publisher {
 
   /** `batchMessages` is the maximum number of messages per batch, 1 to 65,535 (option `io_batch_size`). */
   constructor(
-    parts: PublishAnswersDependencies & {
+    parts: PublishRepliesDependencies & {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
@@ -98,7 +98,7 @@ export class Publisher {
     this.#bus = parts.bus;
     this.#clock = parts.clock;
     this.#log = parts.log;
-    this.#answers = new PublishAnswers(parts);
+    this.#answers = new PublishReplies(parts);
     this.#limit = Math.max(1, Math.min(parts.batchMessages, 65_535));
     this.#queue = new PublishQueue(this.#limit);
     this.#allowance = parts.room ?? bufferSizes().publishes;
@@ -164,7 +164,7 @@ export class Publisher {
   }
 
   #sendFull(): void {
-    while (this.#waitingBytes < this.#allowance.underWay) {
+    while (this.#waitingBytes < this.#allowance.inFlight) {
       const batch = this.#queue.takeFull();
       if (batch === undefined) return;
       this.#send(batch);
@@ -187,7 +187,7 @@ export class Publisher {
   }
 
   /** Sets the object that replies to JetStream publishes. */
-  answerPlain(answers: PlainAnswers): void {
+  answerPlain(answers: PlainReplies): void {
     this.#answers.plain = answers;
   }
 
@@ -213,13 +213,13 @@ export class Publisher {
 
   /** Commits the queued batches, unless enough are in flight; they then keep growing. */
   batchEnded(): void {
-    const [oldest] = this.#underWay;
+    const [oldest] = this.#inFlight;
     this.#isLate = oldest !== undefined && this.#clock.now() - oldest.began > MAX_REPLY_DELAY;
     if (this.#isSending) return;
     this.#isSending = true;
-    const { underWay } = this.#allowance;
+    const { inFlight } = this.#allowance;
     while (
-      this.#underWay.size < this.#journal.commitsAtOnce && (this.#underWay.size === 0 || this.#waitingBytes < underWay)
+      this.#inFlight.size < this.#journal.commitsAtOnce && (this.#inFlight.size === 0 || this.#waitingBytes < inFlight)
     ) {
       const batch = this.#queue.take();
       if (batch === undefined) break;
@@ -263,7 +263,7 @@ export class Publisher {
   }
 
   #send(batch: PublishBatch): Awaitable<void> {
-    this.#underWay.add(batch);
+    this.#inFlight.add(batch);
     this.#waitingBytes += batch.size;
     this.#forgetKnown();
     try {
@@ -296,7 +296,7 @@ export class Publisher {
   #settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     this.#answers.settled(batch, outcomes);
     this.latency.add((this.#clock.now() - batch.began) / 1_000, batch.count);
-    if (batch.count <= FEW_MESSAGES && this.#underWay.size === 1) this.#bus.push?.();
+    if (batch.count <= FEW_MESSAGES && this.#inFlight.size === 1) this.#bus.push?.();
     this.#release(batch);
   }
 
@@ -311,14 +311,14 @@ export class Publisher {
   }
 
   #failed(batch: PublishBatch, error: unknown): void {
-    if (!(error instanceof NotAgreed)) throw error;
+    if (!(error instanceof NotCommitted)) throw error;
     // Followers have buffered these requests, so the next leader replays and acknowledges them.
-    if (!mayYetBeDone(error) || !this.#clustered) this.#answers.failed(batch, error);
+    if (!mayYetCommit(error) || !this.#clustered) this.#answers.failed(batch, error);
     this.#release(batch);
   }
 
   #release(batch: PublishBatch): void {
-    this.#underWay.delete(batch);
+    this.#inFlight.delete(batch);
     this.#waitingBytes -= batch.size;
     this.#queue.release(batch);
     this.batchEnded();

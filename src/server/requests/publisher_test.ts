@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import { NotAgreed } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { PublishRoom } from "../../protocol/buffer_sizes.ts";
@@ -26,7 +26,7 @@ class World {
   readonly machine = new Machine({ ...SETTINGS, publishMemory: 10_000 });
   readonly publisher: Publisher;
   /** What became of the next commits, where it is not what the machine says. */
-  failure: NotAgreed | undefined;
+  failure: NotCommitted | undefined;
   /** What commits wait for. */
   agreement: Promise<void> | undefined;
   commits = 0;
@@ -152,7 +152,7 @@ Deno.test("a failed commit refuses the publisher unless the next leader may repl
     ] as const
   ) {
     const world = new World(clustered);
-    world.failure = new NotAgreed(code, "sorry");
+    world.failure = new NotCommitted(code, "sorry");
     assert.equal(await world.publish("foo"), answer);
   }
 });
@@ -165,10 +165,10 @@ Deno.test("refused publishes are counted by reason, and the store's error is rem
   await world.publish("bar");
   await world.publish("foo.*");
   await world.publish("foo", { data: new Uint8Array(1_048_550) });
-  world.failure = new NotAgreed("busy", "later");
+  world.failure = new NotCommitted("busy", "later");
   await world.publish("foo");
   assert.equal(refused.storeFailure(world.clock.now()), undefined);
-  world.failure = new NotAgreed("store", "no room");
+  world.failure = new NotCommitted("store", "no room");
   await world.publish("foo");
   assert.deepEqual(refused.counts, { store: 1, limit: 1, too_large: 1, invalid: 1, busy: 1 });
   assert.equal(refused.storeFailure(world.clock.now()), "no room");
@@ -202,7 +202,7 @@ Deno.test("the publishes known from a leader change expire even without traffic"
 });
 
 Deno.test("the bytes in flight are limited, and publishers get backpressure while many wait", async () => {
-  const world = new World(false, { underWay: 1_000, waiting: 5_000, most: 8_000 });
+  const world = new World(false, { inFlight: 1_000, waiting: 5_000, most: 8_000 });
   await world.publish("foo");
   world.commits = 0;
   const agreed = Promise.withResolvers<void>();
@@ -224,7 +224,7 @@ Deno.test("the bytes in flight are limited, and publishers get backpressure whil
 });
 
 Deno.test("publishers get backpressure while replies are slow", async () => {
-  const world = new World(false, { underWay: 10_000, waiting: 50_000, most: 80_000 });
+  const world = new World(false, { inFlight: 10_000, waiting: 50_000, most: 80_000 });
   await world.publish("foo");
   const agreed = Promise.withResolvers<void>();
   world.agreement = agreed.promise;
@@ -244,7 +244,7 @@ Deno.test("publishers get backpressure while replies are slow", async () => {
 });
 
 Deno.test("publishes above the memory limit are refused until there is space again", async () => {
-  const world = new World(false, { underWay: 1_000, waiting: 1_000, most: 100 });
+  const world = new World(false, { inFlight: 1_000, waiting: 1_000, most: 100 });
   const agreed = Promise.withResolvers<void>();
   world.agreement = agreed.promise;
   const first = world.publish("foo", { data: new Uint8Array(100) });

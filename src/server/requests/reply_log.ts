@@ -4,7 +4,7 @@
  * sends the refusal. A refusal that cannot be committed is not sent, and the client times out.
  */
 import { type Clock, sleep } from "../../ports/clock.ts";
-import { type Journal, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import { type RequestKey, stanKey } from "../../protocol/request_keys.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { RequestLedger } from "./request_ledger.ts";
@@ -62,7 +62,7 @@ export class ReplyLog {
         await this.#journal.commitReplies!(keys);
         return true;
       } catch (error) {
-        if (!(error instanceof NotAgreed)) throw error;
+        if (!(error instanceof NotCommitted)) throw error;
         if (error.code !== "busy") return false;
         await sleep(this.#clock, RETRY_INTERVAL);
       }

@@ -1,6 +1,6 @@
 /** Clients: connecting with the check for a client of the same id, pings, heartbeats, closing. */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -33,7 +33,7 @@ const EMPTY = new Uint8Array(0);
 /** Why a request failed: the text for the client, or `elsewhere` when the next leader has the request too, and answers. */
 type Failure = { readonly text: string } | "elsewhere";
 
-export interface SessionParts {
+export interface SessionDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly publisher: Publisher;
@@ -51,12 +51,12 @@ export interface SessionParts {
 }
 
 export class Sessions {
-  readonly #parts: SessionParts;
+  readonly #parts: SessionDependencies;
   /** Ids that are being connected: further connects for them are refused at once. */
   readonly #connecting = new Set<string>();
   readonly #evicting = new Set<string>();
 
-  constructor(parts: SessionParts) {
+  constructor(parts: SessionDependencies) {
     this.#parts = parts;
   }
 
@@ -92,7 +92,7 @@ export class Sessions {
     if (request === undefined) return;
     const reply = replyTo(message)!;
     // Clients whose pings were lost with an old leader should not lose another.
-    this.#parts.outbound.answerWhenSpeaking(() => this.#answerPing(request, reply));
+    this.#parts.outbound.replyWhenLeased(() => this.#answerPing(request, reply));
   }
 
   #answerPing(request: Ping, reply: Uint8Array): void {
@@ -111,7 +111,7 @@ export class Sessions {
     const request = decoded(CloseRequest, message);
     const admitted = admitClose(this.#parts.machine.state, request);
     if (isRefusal(admitted)) {
-      return this.#parts.outbound.answerWhenSpeaking(() => {
+      return this.#parts.outbound.replyWhenLeased(() => {
         this.#parts.refusals.error(() => refusedClose(request, this.#parts.info().close));
         this.#refuse(reply, CloseResponse.encode({ error: admitted.text }));
       });
@@ -131,7 +131,7 @@ export class Sessions {
   /** Asks a client for a sign of life, as soon as this server may speak; the machine is told what came of it. */
   heartbeat(clientId: string): void {
     const client = this.#parts.machine.state.clients.get(clientId);
-    if (client !== undefined) this.#parts.outbound.whenSpeaking(() => void this.#askHeartbeat(client));
+    if (client !== undefined) this.#parts.outbound.whenLeased(() => void this.#askHeartbeat(client));
   }
 
   async #askHeartbeat(client: Client): Promise<void> {
@@ -142,7 +142,7 @@ export class Sessions {
     if (!isCurrent()) return;
     const answered = answer.kind === "reply";
     // Silence means nothing when this server itself was not there to hear.
-    if (!answered && !outbound.speaking) return this.heartbeat(client.id);
+    if (!answered && !outbound.holdsLease) return this.heartbeat(client.id);
     machine.heartbeat(client.id, answered, clock.now());
     outbound.perform(machine.takeEffects());
   }
@@ -184,7 +184,7 @@ export class Sessions {
   /** Without a lease another server may lead, which knows better. */
   #refused(reply: Uint8Array | undefined, request: ConnectRequest | undefined, error: string): void {
     const { outbound, log, refusals } = this.#parts;
-    outbound.answerWhenSpeaking(() => {
+    outbound.replyWhenLeased(() => {
       // Whoever is there already may be the same client, which did not hear the first answer.
       if (error !== Text.clientIdRegistered) refusals.error(() => refusedConnect(request, error));
       else if (log.debugging) log.debug(`[Client:${request!.clientId}] Connect failed; already connected`);
@@ -206,8 +206,8 @@ export class Sessions {
       const outcome: Outcome = (await journal.commit([operation]))[0]!;
       return isRefusal(outcome) ? { text: outcome.text } : undefined;
     } catch (error) {
-      if (!(error instanceof NotAgreed)) throw error;
-      return clustered && mayYetBeDone(error) ? "elsewhere" : { text: error.message };
+      if (!(error instanceof NotCommitted)) throw error;
+      return clustered && mayYetCommit(error) ? "elsewhere" : { text: error.message };
     } finally {
       publisher.clientsChanged();
     }

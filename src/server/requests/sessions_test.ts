@@ -23,7 +23,7 @@ class World {
     const outbound = {
       leaderEpoch: 1,
       answer: (to: Uint8Array, payload: Uint8Array) => bus.publish(to, payload),
-      answerWhenSpeaking: (run: () => void) => run(),
+      replyWhenLeased: (run: () => void) => run(),
     };
     const journal = {
       commit: (operations: Operation[]) =>

@@ -1,6 +1,6 @@
 /** Subscribe, unsubscribe and subscription-close requests. */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, mayYetBeDone, NotAgreed } from "../../ports/journal.ts";
+import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
@@ -30,7 +30,7 @@ import { refusedSubscribe, refusedUnsubscribe } from "./refusal_lines.ts";
 
 const EMPTY = new Uint8Array(0);
 
-export interface SubscriptionParts {
+export interface SubscriptionDependencies {
   readonly machine: Machine;
   readonly journal: Journal;
   readonly publisher: Publisher;
@@ -54,9 +54,9 @@ export interface SubscriptionParts {
 type Refuse = (error: string) => void;
 
 export class Subscriptions {
-  readonly #parts: SubscriptionParts;
+  readonly #parts: SubscriptionDependencies;
 
-  constructor(parts: SubscriptionParts) {
+  constructor(parts: SubscriptionDependencies) {
     this.#parts = parts;
   }
 
@@ -151,7 +151,7 @@ export class Subscriptions {
     this.#parts.outbound.answer(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
     const subscription = machine.state.channels.get(channel)?.subscriptions.get(outcome.subscriptionId);
     // All of it waits for the lease: redeliveries that are refused would come an ack wait later, behind newer messages.
-    if (subscription !== undefined) outbound.whenSpeaking(() => this.#start(subscription, outcome.ackInbox));
+    if (subscription !== undefined) outbound.whenLeased(() => this.#start(subscription, outcome.ackInbox));
   }
 
   /**
@@ -185,14 +185,14 @@ export class Subscriptions {
   }
 
   #failed(refuse: Refuse, error: unknown): void {
-    if (error instanceof NotAgreed && this.#parts.clustered && mayYetBeDone(error)) return;
-    if (error instanceof NotAgreed || error instanceof StoreFailed) refuse(error.message);
+    if (error instanceof NotCommitted && this.#parts.clustered && mayYetCommit(error)) return;
+    if (error instanceof NotCommitted || error instanceof StoreFailed) refuse(error.message);
     else throw error;
   }
 
   /** Refuses without agreement: only with a lease, for else another server may lead, which knows better. */
   #refuseNow(refuse: Refuse, error: string): void {
-    this.#parts.outbound.answerWhenSpeaking(() => refuse(error));
+    this.#parts.outbound.replyWhenLeased(() => refuse(error));
   }
 
   #refuse(reply: Uint8Array | undefined, error: string, lines: () => string | readonly string[]): void {

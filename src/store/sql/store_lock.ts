@@ -19,7 +19,7 @@ const LOOKS = 3;
 /** After this long without a tick another server may soon have the lock: it is looked at before anything is written. */
 const TRUST: Millis = 2500;
 
-export interface StoreLockParts {
+export interface StoreLockDependencies {
   readonly database: Database;
   readonly dialect: Dialect;
   readonly clock: Clock;
@@ -38,7 +38,7 @@ const NOBODY: Holder = { id: "", tick: 0 };
 const LOOK: Statement = { text: "SELECT id, tick FROM StoreLock FOR UPDATE" };
 
 export class StoreLock {
-  readonly #parts: StoreLockParts;
+  readonly #parts: StoreLockDependencies;
   #held = false;
   #lost: string | undefined;
   #confirmedAt: Millis = 0;
@@ -47,7 +47,7 @@ export class StoreLock {
   /** Why the last tick failed. */
   #failure: string | undefined;
 
-  constructor(parts: StoreLockParts) {
+  constructor(parts: StoreLockDependencies) {
     this.#parts = parts;
   }
 

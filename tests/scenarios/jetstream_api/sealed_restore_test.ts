@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
-import { ordersTo } from "../../support/orders.ts";
+import { adminClientOf } from "../../support/admin_client.ts";
 import { scenario } from "../../support/scenario.ts";
 import type { Json } from "./virtual_jetstream.ts";
 
@@ -20,8 +20,8 @@ scenario("sealed streams are restored with their messages and times, and are sti
     await Promise.all([1, 2, 3].map(() => origin!.request(config.name)));
     await origin!.request(`$JS.API.STREAM.UPDATE.${config.name}`, { ...config, sealed: true, max_msgs: 1 });
   }
-  await ordersTo(origin!.url)("backup", `${world.folder}/backup`);
-  await ordersTo(target!.url)("restore", `${world.folder}/backup`);
+  await adminClientOf(origin!.url)("backup", `${world.folder}/backup`);
+  await adminClientOf(target!.url)("restore", `${world.folder}/backup`);
   for (const { name } of STREAMS) {
     const [before, after] = await Promise.all(
       [origin!, target!].map(({ request }) => request(`$JS.API.STREAM.INFO.${name}`)),

@@ -9,7 +9,7 @@ import { MemoryFiles } from "../../support/memory_files.ts";
 import type { SocketProcess } from "../../support/socket_net.ts";
 import { ProcessClock } from "../../support/virtual_clock.ts";
 import { SimulatedNode } from "../servers/simulated_node.ts";
-import { StandingPart } from "../../../src/standstill/mod.ts";
+import { PausablePart } from "../../../src/standstill/mod.ts";
 import type { HostWorld } from "./host_world.ts";
 import { NatsConnection } from "./nats_connection.ts";
 
@@ -52,7 +52,7 @@ export class SimulatedHost {
     this.nats = nats;
     const peers = others.map((other) => other.name);
     const failed = (reason: string) => world.failed(new Error(`${name}: ${reason}`));
-    const part = new StandingPart({ clock, network, files, log: world.logOf(`${name}'s disk`) }, failed);
+    const part = new PausablePart({ clock, network, files, log: world.logOf(`${name}'s disk`) }, failed);
     const openBus = (role: string) => part.connected(nats.openBus(role));
     const machine = { clock: part.clock, files: part.files, network: part.network, openBus };
     const node = this.node = new SimulatedNode(world, name, files, peers, settings, clock, { machine });

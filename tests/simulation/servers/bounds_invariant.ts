@@ -31,7 +31,7 @@ export class BoundsAreKept implements ClusterInvariant {
     const { appendBytes, windowMessages, windowBytes, uncommittedBytes, applyBytes, cacheBytes } = limits;
     const append = Math.max(appendBytes, largest);
     for (const peer of peers) {
-      if (peer.messagesUnderWay <= windowMessages && peer.bytesUnderWay <= windowBytes + append) continue;
+      if (peer.messagesInFlight <= windowMessages && peer.bytesInFlight <= windowBytes + append) continue;
       throw new Violation(this.name, `${host.name} sent too much to ${peer.id}: ${JSON.stringify(peer)}`);
     }
     // One proposal, written at once, is taken whatever its size; the leader's own entries and reports are not counted before.

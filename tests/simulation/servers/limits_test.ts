@@ -31,7 +31,7 @@ function range(node: SimulatedNode): string {
 }
 
 /** What all nodes hold once they are quiet; a node that never gets there is named. */
-async function agreedRange(world: Harness): Promise<string> {
+async function committedRange(world: Harness): Promise<string> {
   await world.pass(3_000);
   const ranges = [...world.nodes.values()].filter(({ alive }) => alive).map((node) => `${node.name}: ${range(node)}`);
   assert.equal(new Set(ranges.map((each) => each.split(": ")[1])).size, 1, ranges.join("; "));
@@ -44,31 +44,31 @@ const OWN = { a: 10, b: 30, c: 0 };
 for (const [what, count] of [["the log", 35], ["a snapshot", 150]] as const) {
   test(`each node is started again, by ${what}: all hold what the agreed limits leave`, async (world) => {
     await publish(world, count);
-    const before = await agreedRange(world);
+    const before = await committedRange(world);
     for (const follower of world.followers) {
       world.restart(follower);
-      assert.equal(await agreedRange(world), before, `after the restart of ${follower.name}`);
+      assert.equal(await committedRange(world), before, `after the restart of ${follower.name}`);
     }
     await publish(world, 1);
-    await agreedRange(world);
+    await committedRange(world);
   }, OWN);
 
   test(
     `all are started again, by ${what}, and others lead: the limits change, the ranges stay equal`,
     async (world) => {
       await publish(world, count);
-      await agreedRange(world);
+      await committedRange(world);
       for (let i = 0; i < 5; i++) {
         await world.restartAll();
-        await agreedRange(world);
+        await committedRange(world);
         await publish(world, 5);
-        await agreedRange(world);
+        await committedRange(world);
         (await world.leader()).kill();
         await world.leader();
         await publish(world, 3);
         const away = [...world.nodes.values()].find(({ alive }) => !alive)!;
         world.restart(away);
-        await agreedRange(world);
+        await committedRange(world);
       }
     },
     OWN,
@@ -77,7 +77,7 @@ for (const [what, count] of [["the log", 35], ["a snapshot", 150]] as const) {
 
 test("a node that gets everything by a snapshot keeps all of it, whatever its own limits are", async (world) => {
   await publish(world, 150);
-  const before = await agreedRange(world);
+  const before = await committedRange(world);
   for (const follower of world.followers) {
     follower.kill();
     const files = follower.files.afterKill();
@@ -94,7 +94,7 @@ test("a node that gets everything by a snapshot keeps all of it, whatever its ow
       20_000,
       "three voters",
     );
-    assert.equal(await agreedRange(world), before);
+    assert.equal(await committedRange(world), before);
   }
 }, OWN);
 
@@ -108,7 +108,7 @@ test(
     await publish(world, 70);
     const back = world.restart(away!);
     await world.clock.until(() => range(back).includes(" to 160,"), 20_000, "what it missed");
-    assert.equal(await agreedRange(world), "61 to 160, 100");
+    assert.equal(await committedRange(world), "61 to 160, 100");
     assert.ok(back.log.lines.some((line) => line.includes("installed snapshot")), back.log.lines.join("\n"));
   },
   { a: 100, b: 100, c: 100 },
@@ -120,17 +120,17 @@ Deno.test("what was evicted does not come back where the limits are raised, over
   try {
     await world.connect("me");
     await publish(world, 35);
-    assert.equal(await agreedRange(world), "26 to 35, 10");
+    assert.equal(await committedRange(world), "26 to 35, 10");
     maxMessages = 0;
     for (let round = 0; round < 3; round++) {
       await world.restartAll();
       await publish(world, 3);
-      assert.equal(await agreedRange(world), `26 to ${38 + 3 * round}, ${13 + 3 * round}`);
+      assert.equal(await committedRange(world), `26 to ${38 + 3 * round}, ${13 + 3 * round}`);
     }
     const [one] = world.followers;
     one!.kill();
     world.begin(one!.name, one!.files.afterCrash(() => Infinity));
-    assert.equal(await agreedRange(world), "26 to 44, 19");
+    assert.equal(await committedRange(world), "26 to 44, 19");
   } finally {
     world.stop();
   }
@@ -143,21 +143,21 @@ Deno.test("what expires is everybody's, whatever a node's own maximum age is whe
   try {
     await world.connect("me");
     await publish(world, 10);
-    await agreedRange(world);
+    await committedRange(world);
     // This one would forget all at once; the next one would keep everything.
     const [one, other] = world.followers;
     age = second;
     world.restart(one!);
-    assert.equal(await agreedRange(world), "1 to 10, 10");
+    assert.equal(await committedRange(world), "1 to 10, 10");
     age = 0n;
     world.restart(other!);
-    assert.equal(await agreedRange(world), "1 to 10, 10");
+    assert.equal(await committedRange(world), "1 to 10, 10");
     await world.pass(30_000);
     await publish(world, 5);
     await world.pass(40_000);
-    assert.equal(await agreedRange(world), "11 to 15, 5");
+    assert.equal(await committedRange(world), "11 to 15, 5");
     world.restart(world.followers[0]!);
-    assert.equal(await agreedRange(world), "11 to 15, 5");
+    assert.equal(await committedRange(world), "11 to 15, 5");
   } finally {
     world.stop();
   }

@@ -303,7 +303,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     bug: "leaves damaged messages to those who need them",
     seed: 103,
     changes: [{
-      file: "server/replica/message_recall.ts",
+      file: "server/replica/peer_fetcher.ts",
       find: "if (damaged.length === 0) return;",
       replace: "return;",
     }],

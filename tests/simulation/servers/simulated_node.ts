@@ -7,7 +7,7 @@ import { openRaftJournal, type RaftJournal } from "../../../src/raft/mod.ts";
 import { Administration } from "../../../src/server/admin/mod.ts";
 import { JetStream } from "../../../src/server/jetstream/mod.ts";
 import { type ServerSettings, StreamingServer } from "../../../src/server/mod.ts";
-import { agreedLimits, messagesOnly, openFileStore, type OpenFileStoreOptions } from "../../../src/store/mod.ts";
+import { committedLimits, messagesOnly, openFileStore, type OpenFileStoreOptions } from "../../../src/store/mod.ts";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { MemoryBus, MemoryNet } from "../../support/memory_bus.ts";
 import type { MemoryFiles } from "../../support/memory_files.ts";
@@ -120,7 +120,7 @@ export class SimulatedNode {
     const network = this.options.machine?.network ?? this.#network;
     const sizes = { bufferSize: 4096, readBufferSize: 4096, flushLag: 50 };
     const code = this.options.code ?? PRODUCTION;
-    const place = { directory: "/store", limits: agreedLimits, replicated: true, ...sizes, ...this.options.store };
+    const place = { directory: "/store", limits: committedLimits, replicated: true, ...sizes, ...this.options.store };
     const store = code.messagesOnly(code.openFileStore(place, ports));
     if (!await store.tryLock()) throw new Error("the store is in use");
     this.server = await code.StreamingServer.open(

@@ -3,7 +3,7 @@
  * was ordered has to be done then, once, whoever leads.
  */
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
-import { adminSubject, COPIED_HEAD, type Order } from "../../../src/protocol/administration.ts";
+import { type AdminCommand, adminSubject, COPIED_HEAD } from "../../../src/protocol/administration.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { MemoryBus } from "../../support/memory_bus.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
@@ -90,7 +90,7 @@ export class Steward {
   }
 
   /** Asks until there is an answer. */
-  async #ask(order: Order, request: object, bytes?: Uint8Array): Promise<Answer> {
+  async #ask(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
     const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
     const payload = new Uint8Array([...head, ...bytes ?? []]);
     for (;;) {
@@ -107,7 +107,7 @@ export class Steward {
   }
 
   /** An order that has to be carried out. */
-  async #order(order: Order, request: object, bytes?: Uint8Array): Promise<Answer> {
+  async #order(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
     let answer = await this.#ask(order, request, bytes);
     while (BROKEN_DISK.test(answer.error)) {
       await this.#wait(PAUSE);

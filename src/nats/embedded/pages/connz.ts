@@ -18,15 +18,15 @@ import type { Nanos } from "../../../protocol/units.ts";
 import type { ShownServer } from "./shown_server.ts";
 import { subscriptionView } from "./subsz.ts";
 
-type Order = (a: ConnectionView, b: ConnectionView, now: Nanos) => number;
+type AdminCommand = (a: ConnectionView, b: ConnectionView, now: Nanos) => number;
 
-const down = (of: (row: ConnectionView) => number | bigint): Order => (a, b) =>
+const down = (of: (row: ConnectionView) => number | bigint): AdminCommand => (a, b) =>
   of(a) > of(b) ? -1 : of(a) < of(b) ? 1 : 0;
-const up = (of: (row: ConnectionView) => number | bigint | string): Order => (a, b) =>
+const up = (of: (row: ConnectionView) => number | bigint | string): AdminCommand => (a, b) =>
   of(a) < of(b) ? -1 : of(a) > of(b) ? 1 : 0;
 const age = (row: ConnectionView, now: Nanos) => (row.stopped || now) - row.started;
 
-const orders = new Map<string, Order>([
+const orders = new Map<string, AdminCommand>([
   ["cid", up((row) => row.id)],
   ["start", up((row) => row.started)],
   ["subs", down((row) => row.subscriptionCount)],
@@ -79,7 +79,7 @@ export function connz(server: ShownServer, query: URLSearchParams): unknown {
   };
 }
 
-function sorting(query: URLSearchParams): { readonly order: Order; readonly state: "open" | "closed" | "any" } {
+function sorting(query: URLSearchParams): { readonly order: AdminCommand; readonly state: "open" | "closed" | "any" } {
   const name = query.get("sort") || "cid";
   const stateName = (query.get("state") ?? "").toLowerCase();
   const state = states.get(stateName);

@@ -1,12 +1,12 @@
 /** Where messages begin, noted beside them for nodes of a cluster: what was evicted stays so, whatever limits come. */
 import assert from "node:assert/strict";
-import { agreedLimits } from "../../limits.ts";
+import { committedLimits } from "../../limits.ts";
 import { UNLIMITED } from "../../../protocol/limits.ts";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
 import { putMany, sequencesOf } from "../../../../tests/support/store_messages.ts";
 import { Place } from "../../../../tests/support/store_place.ts";
 
-const replicated = { replicated: true, limits: agreedLimits };
+const replicated = { replicated: true, limits: committedLimits };
 const NOTE = "/data/foo/.first";
 
 /** Ten messages, of which a limit left the last three. */

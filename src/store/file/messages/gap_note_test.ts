@@ -1,11 +1,11 @@
 /** Messages that are lost for all, noted beside those that are there: a start does not take them for files that are lost here. */
 import assert from "node:assert/strict";
-import { agreedLimits } from "../../limits.ts";
+import { committedLimits } from "../../limits.ts";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
 import { putMany, sequencesOf, start } from "../../../../tests/support/store_messages.ts";
 import { Place } from "../../../../tests/support/store_place.ts";
 
-const replicated = { replicated: true, limits: agreedLimits };
+const replicated = { replicated: true, limits: committedLimits };
 const NOTE = "/data/foo/.gap";
 
 /** Messages 1 to 3; 4 to 6 are lost; then `count` more. */

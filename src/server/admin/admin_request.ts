@@ -1,0 +1,116 @@
+/** What an operator's request says, read value by value. */
+import type { Inbound } from "../../ports/message_bus.ts";
+import { parseClientJson } from "../../protocol/client_json.ts";
+
+/** The request cannot be understood; the message is for the operator. */
+export class BadAdminRequest extends Error {
+  override readonly name = "BadAdminRequest";
+}
+
+const LINE_END = 0x0a;
+/** Sequences that one list of runs may stand for. */
+const RUNS_MAX = 10_000_000;
+
+export class AdminRequest {
+  readonly #values: Readonly<Record<string, unknown>>;
+  /** What follows on the object. */
+  readonly bytes: Uint8Array;
+
+  constructor(values: Readonly<Record<string, unknown>>, bytes: Uint8Array = new Uint8Array(0)) {
+    this.#values = values;
+    this.bytes = bytes;
+  }
+
+  /** Of a request's payload; an empty one says nothing. Throws BadAdminRequest. */
+  static of({ buffer, payloadStart, payloadEnd }: Inbound): AdminRequest {
+    if (payloadStart === payloadEnd) return new AdminRequest({});
+    const payload = buffer.subarray(payloadStart, payloadEnd);
+    const end = payload.indexOf(LINE_END);
+    const first = end < 0 ? undefined : objectIn(payload.subarray(0, end));
+    if (first !== undefined) return new AdminRequest(first, payload.subarray(end + 1));
+    // What people type may have several lines.
+    const values = objectIn(payload);
+    if (values === undefined) throw new BadAdminRequest('the request is no JSON object, e.g. {"channel": "orders"}');
+    return new AdminRequest(values);
+  }
+
+  has(name: string): boolean {
+    return this.#values[name] !== undefined;
+  }
+
+  text(name: string): string {
+    const value = this.#values[name];
+    if (typeof value !== "string" || value === "") throw new BadAdminRequest(`"${name}" is missing, or no text`);
+    return value;
+  }
+
+  /** A text that holds JSON, parsed. */
+  json(name: string): unknown {
+    const text = this.text(name);
+    try {
+      return parseClientJson(text, text.length);
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      throw new BadAdminRequest(`"${name}" is not valid JSON: ${error.message}`);
+    }
+  }
+
+  /** Empty if the field is absent. */
+  texts(name: string): readonly string[] {
+    const value = this.#values[name] ?? [];
+    if (Array.isArray(value) && value.every((each) => typeof each === "string")) return value;
+    throw new BadAdminRequest(`"${name}" is no list of texts`);
+  }
+
+  flag(name: string): boolean {
+    const value = this.#values[name] ?? false;
+    if (typeof value !== "boolean") throw new BadAdminRequest(`"${name}" is neither true nor false`);
+    return value;
+  }
+
+  /** At least `least`. */
+  whole(name: string, least = 0): number {
+    const value = this.#values[name];
+    if (typeof value === "number" && Number.isSafeInteger(value) && value >= least) return value;
+    throw new BadAdminRequest(`"${name}" is missing, or no whole number from ${least} on`);
+  }
+
+  /** Some whole numbers from 1 on. */
+  numbers(name: string): readonly number[] {
+    const value = this.#values[name];
+    const isList = Array.isArray(value) && value.length > 0 &&
+      value.every((each) => Number.isSafeInteger(each) && each > 0);
+    if (!isList) throw new BadAdminRequest(`"${name}" is missing, or no list of whole numbers`);
+    return value;
+  }
+
+  /** Ascending whole numbers from 1 on, of which the first and the last one of each run are given. */
+  runs(name: string): readonly number[] {
+    const ends = this.#values[name];
+    const fault = new BadAdminRequest(`"${name}" is missing, or no list of the ends of ascending runs`);
+    if (!Array.isArray(ends) || ends.length % 2 !== 0) throw fault;
+    const numbers: number[] = [];
+    for (let i = 0; i < ends.length; i += 2) {
+      const [first, last] = [ends[i], ends[i + 1]];
+      const isRun = Number.isSafeInteger(first) && Number.isSafeInteger(last) && first <= last;
+      if (!isRun || first <= (numbers.at(-1) ?? 0) || numbers.length + last - first >= RUNS_MAX) throw fault;
+      for (let number = first; number <= last; number++) numbers.push(number);
+    }
+    return numbers;
+  }
+
+  wholeIfAny(name: string): number | undefined {
+    return this.has(name) ? this.whole(name) : undefined;
+  }
+}
+
+/** Only the depth is limited: the pending list of a durable may be as long as `max_payload` allows. */
+function objectIn(payload: Uint8Array): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const values: unknown = parseClientJson(new TextDecoder().decode(payload), payload.length);
+    const isObject = typeof values === "object" && values !== null && !Array.isArray(values);
+    return isObject ? values as Record<string, unknown> : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,27 @@
+/** What operators' orders work with. */
+import type { Clock } from "../../ports/clock.ts";
+import type { Journal } from "../../ports/journal.ts";
+import type { ChannelServer } from "../../protocol/administration.ts";
+import type { Nuid } from "../../protocol/nuid.ts";
+import type { Machine } from "../../streaming/mod.ts";
+import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
+import type { Deliverer, Publisher } from "../requests/mod.ts";
+
+export interface AdminDependencies {
+  readonly machine: Machine;
+  readonly recorder: Recorder;
+  readonly reader: MessageReader;
+  readonly journal: Journal;
+  readonly publisher: Publisher;
+  readonly deliverer: Deliverer;
+  readonly outbound: Outbound;
+  readonly clock: Clock;
+  readonly nuid: Nuid;
+  /** With partitioning: which channels are this server's, and who has others. */
+  readonly partitions: { owns(channel: string): boolean; readonly servers: readonly ChannelServer[] } | undefined;
+}
+
+/** Makes the inboxes that a subscription's record must have, and that no client listens on. */
+export function newInbox({ nuid }: Pick<AdminDependencies, "nuid">): () => string {
+  return () => `_INBOX.${nuid.next()}`;
+}

@@ -1,0 +1,17 @@
+/** Orders, by name, and what comes of them. */
+import type { AdminCommand } from "../../protocol/administration.ts";
+import type { Refusal } from "../../protocol/outcomes.ts";
+import type { AdminRequest } from "./admin_request.ts";
+
+/** What comes of an order: a list, or what to say; `elsewhere`: another server has what it is about, and answers. */
+export type Result =
+  | { readonly kind: "list"; readonly name: string; readonly items: readonly object[] }
+  | { readonly kind: "done"; readonly what?: object }
+  | { readonly kind: "bytes"; readonly what: object; readonly bytes: Uint8Array }
+  | { readonly kind: "gone" }
+  | { readonly kind: "elsewhere" }
+  | Refusal;
+
+export type AdminHandler = (request: AdminRequest) => Promise<Result>;
+
+export type AdminHandlers = Partial<Record<AdminCommand, AdminHandler>>;

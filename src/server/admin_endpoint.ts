@@ -1,0 +1,77 @@
+/** Where operators' orders arrive while this server leads. What carries them out is loaded with the first one. */
+import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
+import { adminSubject } from "../protocol/administration.ts";
+import type { Awaitable } from "../protocol/units.ts";
+import { copyOf } from "./requests/mod.ts";
+import type { Administration, AdministrationDependencies } from "./admin/mod.ts";
+
+/** The folder `admin/`, loaded. */
+export interface AdminModule {
+  readonly Administration: new (parts: AdministrationDependencies) => Administration;
+}
+
+/** Orders that are carried out at a time. */
+const IN_FLIGHT_MAX = 64;
+
+export class AdminEndpoint {
+  readonly #bus: MessageBus;
+  readonly #clusterId: string;
+  readonly #load: () => Awaitable<AdminModule>;
+  readonly #parts: AdministrationDependencies;
+  #administration: Promise<Administration> | undefined;
+  #inFlight = 0;
+  #subscription: BusSubscription | undefined;
+
+  constructor(
+    bus: MessageBus,
+    clusterId: string,
+    load: () => Awaitable<AdminModule>,
+    parts: AdministrationDependencies,
+  ) {
+    this.#bus = bus;
+    this.#clusterId = clusterId;
+    this.#load = load;
+    this.#parts = parts;
+  }
+
+  open(): void {
+    const subject = adminSubject(this.#clusterId, ">");
+    const orderStart = new TextEncoder().encode(subject).length - 1;
+    this.#subscription ??= this.#bus.subscribe(subject, (message) => {
+      const { buffer, subjectStart, subjectEnd } = message;
+      const command = new TextDecoder().decode(buffer.subarray(subjectStart + orderStart, subjectEnd));
+      // Whoever gets no answer asks again.
+      if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message));
+    });
+  }
+
+  close(): void {
+    this.#subscription?.unsubscribe();
+    this.#subscription = undefined;
+  }
+
+  async #handle(command: string, message: Inbound): Promise<void> {
+    this.#inFlight++;
+    try {
+      const administration = await this.#enter();
+      await administration?.handle(command, message);
+    } finally {
+      this.#inFlight--;
+    }
+  }
+
+  /** `undefined`: the program's files are not what they were when it started. */
+  async #enter(): Promise<Administration | undefined> {
+    try {
+      return await (this.#administration ??= this.#make());
+    } catch (error) {
+      this.#administration = undefined;
+      this.#parts.log.error(`Orders of operators cannot be carried out, start this server again: ${error}`);
+    }
+  }
+
+  async #make(): Promise<Administration> {
+    const { Administration } = await this.#load();
+    return new Administration(this.#parts);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Detects this server's health problems: a store that rejects writes, low disk space, and messages that were removed before
+ * delivery to a durable. The checks run periodically, so they also work while no client publishes.
+ */
+import type { Clock } from "../ports/clock.ts";
+import type { DiskSpace } from "../ports/files.ts";
+import type { HealthProblems } from "../ports/journal.ts";
+import { type Store, StoreFailed } from "../ports/store.ts";
+import { formatBytes } from "../protocol/measures.ts";
+import type { Millis } from "../protocol/units.ts";
+import { type Backlog, backlogsOf, type Machine } from "../streaming/mod.ts";
+import type { Recorder } from "./replica/mod.ts";
+import type { RefusedPublishes } from "./requests/mod.ts";
+
+/** A directory that this server writes to, with its disk's free space. */
+export interface Place extends DiskSpace {
+  readonly path: string;
+}
+
+export interface HealthDependencies {
+  readonly machine: Machine;
+  readonly recorder: Recorder;
+  readonly store: Store;
+  readonly refused: RefusedPublishes;
+  readonly deadLetters: { readonly trouble: string };
+  readonly clock: Clock;
+  /** Empty on a standalone server. */
+  readonly nodeId: string;
+  readonly places: () => readonly Place[];
+}
+
+/** Disk space is low when it is below both this share and `ENOUGH_BYTES`. */
+const LOW_SHARE = 0.05;
+const ENOUGH_BYTES = 1024 ** 3;
+/** A disk with less free space counts as full. */
+const FULL_BYTES = 4096;
+/** How long the warning about missed messages stays. */
+const MISSED_WARNING_DURATION: Millis = 3_600_000;
+
+interface Missed {
+  readonly backlog: Backlog;
+  readonly at: Millis;
+}
+
+export class HealthMonitor {
+  readonly #parts: HealthDependencies;
+  #storeError = "";
+  /** Keyed by channel, client, durable and queue name. */
+  #missed = new Map<string, Missed>();
+
+  constructor(parts: HealthDependencies) {
+    this.#parts = parts;
+  }
+
+  /** Runs the periodic checks. */
+  async look(): Promise<void> {
+    this.#checkMissed();
+    try {
+      await this.#parts.store.reach?.();
+      this.#storeError = "";
+    } catch (error) {
+      if (!(error instanceof StoreFailed)) throw error;
+      this.#storeError = error.message;
+    }
+  }
+
+  get places(): readonly Place[] {
+    return this.#parts.places();
+  }
+
+  get present(): HealthProblems {
+    const { refused, clock, machine } = this.#parts;
+    const found = this.places;
+    const full = found.find(({ free }) => free < FULL_BYTES);
+    const reason = refused.storeFailure(clock.now()) ?? this.#storeError;
+    const cause = reason === "" && full !== undefined ? `no room is left on the disk of ${full.path}` : reason;
+    const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
+    const { trouble } = this.#parts.deadLetters;
+    const letters = machine.leading && trouble !== "" ? [trouble] : [];
+    const warnings = [...low.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
+    if (cause === "") return { failure: "", warnings };
+    // Followers refuse no publishes.
+    if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
+    return { failure: "", warnings: [this.#named(`Nothing can be stored: ${cause}`), ...warnings] };
+  }
+
+  #named(text: string): string {
+    const { nodeId } = this.#parts;
+    return nodeId === "" ? text : `node ${JSON.stringify(nodeId)}: ${text.charAt(0).toLowerCase()}${text.slice(1)}`;
+  }
+
+  /** Only the leader knows exactly what was delivered. */
+  #checkMissed(): void {
+    const { machine, recorder, clock } = this.#parts;
+    const now = clock.now();
+    const missed = new Map<string, Missed>();
+    for (const channel of machine.leading ? machine.state.channels.values() : []) {
+      if (channel.durables.size + channel.groups.size === 0) continue;
+      for (const backlog of backlogsOf(channel, recorder.channels.get(channel.name)?.messages.first ?? 0)) {
+        if (backlog.missed === 0) continue;
+        const key = JSON.stringify([channel.name, backlog.clientId, backlog.durableName, backlog.queueName]);
+        const before = this.#missed.get(key);
+        const hasGrown = before === undefined || before.backlog.missed < backlog.missed;
+        missed.set(key, { backlog, at: hasGrown ? now : before.at });
+      }
+    }
+    this.#missed = missed;
+  }
+
+  #missedText(): string[] {
+    const now = this.#parts.clock.now();
+    const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_WARNING_DURATION);
+    if (first === undefined) return [];
+    const { channel, missed } = first.backlog;
+    const more = others.length === 0 ? "" : `, and other durables missed messages too (${others.length})`;
+    const messages = missed === 1 ? "1 message was" : `${missed} messages were`;
+    const stream = channel.stream?.config.name;
+    const place = stream === undefined ? `channel ${JSON.stringify(channel.name)}` : `stream ${JSON.stringify(stream)}`;
+    return [`${messages} removed from ${place} before delivery to ${subscriberText(first.backlog)}${more}`];
+  }
+}
+
+function subscriberText({ channel, clientId, durableName, queueName }: Backlog): string {
+  if (queueName === "") return `durable ${JSON.stringify(durableName)} of client ${JSON.stringify(clientId)}`;
+  const group = `${durableName}:${queueName}`;
+  const consumer = channel.groups.get(group)?.consumer;
+  return consumer === undefined
+    ? `durable group ${JSON.stringify(group)}`
+    : `consumer ${JSON.stringify(consumer.name)}`;
+}
+
+function isLow({ free, size }: Place): boolean {
+  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES);
+}
+
+function lowSpaceText({ path, free, size }: Place): string {
+  return `${formatBytes(free)} of ${formatBytes(size)} are left on the disk of ${path}`;
+}

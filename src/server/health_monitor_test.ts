@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { MachineDriver } from "../../tests/support/machine_driver.ts";
+import { VirtualClock } from "../../tests/support/virtual_clock.ts";
+import { StartPosition } from "../protocol/client_messages.ts";
+import { RefusedPublishes } from "./requests/refused_publishes.ts";
+import { type HealthDependencies, HealthMonitor } from "./health_monitor.ts";
+
+Deno.test("messages that were removed before delivery to a durable are reported for an hour", async () => {
+  const clock = new VirtualClock();
+  const driver = new MachineDriver();
+  driver.connect("me");
+  driver.publish(10);
+  const all = { durable: "bills", position: StartPosition.first };
+  const subscription = driver.sub(all);
+  driver.ack(subscription, ...Array.from({ length: 10 }, (_, i) => i + 1));
+  driver.close(subscription);
+  driver.publish(20);
+  const { machine } = driver;
+  const recorder = { channels: new Map([["foo", { messages: driver.channels.get("foo") }]]) };
+  const parts = { machine, recorder, store: {}, refused: new RefusedPublishes(), clock, nodeId: "", places: () => [] };
+  const deadLetters = { trouble: "" };
+  const watch = new HealthMonitor({ ...parts, deadLetters } as unknown as HealthDependencies);
+  await watch.look();
+  assert.deepEqual(watch.present, { failure: "", warnings: [] });
+
+  driver.evict(16);
+  await watch.look();
+  const text = (count: number) =>
+    `${count} messages were removed from channel "foo" before delivery to durable "bills" of client "me"`;
+  assert.deepEqual(watch.present.warnings, [text(5)]);
+  // The warning stays after the durable has resumed.
+  driver.sub(all);
+  await clock.advance(3_599_000);
+  await watch.look();
+  assert.deepEqual(watch.present.warnings, [text(5)]);
+  await clock.advance(1_000);
+  await watch.look();
+  assert.deepEqual(watch.present.warnings, []);
+});

@@ -1,0 +1,113 @@
+/** Work-queue and interest retention. Only the leader tracks acks, so it proposes the deletions. */
+import { AtTurnEnd } from "../../ports/clock.ts";
+import { NotCommitted } from "../../ports/journal.ts";
+import type { Operation } from "../../protocol/operations.ts";
+import { runsOf } from "../../protocol/sequence_runs.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { type Channel, findRemovable, removesAcked } from "../../streaming/mod.ts";
+import { commit } from "../requests/mod.ts";
+import type { StreamDependencies } from "./streams.ts";
+
+/** The most messages that one operation deletes. */
+const AT_ONCE = 100_000;
+
+interface Settled {
+  /** Messages that a consumer has acknowledged, or is no longer interested in. */
+  readonly done: Set<Sequence>;
+  /** Every message of the stream must be checked. */
+  checksAll: boolean;
+  /** Messages that reached `max_deliver`. They stay in the stream. */
+  readonly spared: Set<Sequence>;
+}
+
+export class AckedMessageRemover {
+  readonly #parts: StreamDependencies;
+  readonly #round: AtTurnEnd;
+  #settled = new Map<Channel, Settled>();
+  #inFlight: Promise<void> | undefined;
+
+  constructor(parts: StreamDependencies) {
+    this.#parts = parts;
+    this.#round = new AtTurnEnd(parts.clock, () => void this.flush());
+  }
+
+  /** A consumer no longer needs the message. */
+  done(channel: Channel, sequence: Sequence): void {
+    this.#of(channel)?.done.add(sequence);
+  }
+
+  /** The message reached `max_deliver`. It stays, although its consumer has passed it. */
+  spare(channel: Channel, sequence: Sequence): void {
+    this.#of(channel)?.spared.add(sequence);
+  }
+
+  /** Any message may have become removable: a consumer was deleted, or this server became leader. */
+  lookAtAll(channel: Channel): void {
+    const settled = this.#of(channel);
+    if (settled !== undefined) settled.checksAll = true;
+  }
+
+  close(): void {
+    this.#settled.clear();
+    this.#round.cancel();
+  }
+
+  /** Resolves when all deletions collected so far are committed. */
+  async flush(): Promise<void> {
+    while (this.#inFlight !== undefined) await this.#inFlight;
+    if (this.#settled.size === 0) return;
+    const settled = this.#settled;
+    this.#settled = new Map();
+    this.#inFlight = this.#commit([...settled].flatMap(([channel, each]) => this.#operationsOf(channel, each)));
+    await this.#inFlight;
+    this.#inFlight = undefined;
+  }
+
+  async #commit(operations: readonly Operation[]): Promise<void> {
+    if (operations.length === 0) return;
+    // If the commit fails, the next leader checks every message.
+    await commit(this.#parts, operations).catch((error: unknown) => {
+      if (!(error instanceof NotCommitted)) throw error;
+    });
+  }
+
+  #operationsOf(channel: Channel, settled: Settled): Operation[] {
+    const { spared } = settled;
+    const { name, incarnation, stream } = channel;
+    if (this.#parts.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
+    const gone = removable(channel, settled);
+    const operations: Operation[] = [];
+    const base = { kind: "settle messages", channel: name, incarnation } as const;
+    if (spared.size > 0) {
+      operations.push({ ...base, removed: [], spared: runsOf([...spared].sort((a, b) => a - b)) });
+    }
+    for (let i = 0; i < gone.length; i += AT_ONCE) {
+      operations.push(this.#removal(channel, gone.slice(i, i + AT_ONCE)));
+    }
+    return operations;
+  }
+
+  #removal({ name, incarnation }: Channel, sequences: readonly Sequence[]): Operation {
+    return { kind: "settle messages", channel: name, incarnation, removed: runsOf(sequences), spared: [] };
+  }
+
+  #of(channel: Channel): Settled | undefined {
+    if (!removesAcked(channel)) return undefined;
+    let settled = this.#settled.get(channel);
+    if (settled === undefined) {
+      this.#settled.set(channel, settled = { done: new Set(), checksAll: false, spared: new Set() });
+    }
+    this.#round.schedule();
+    return settled;
+  }
+}
+
+/** Returns the messages to delete, ascending. */
+function removable(channel: Channel, { done, checksAll, spared }: Settled): Sequence[] {
+  const { config, index } = channel.stream!;
+  const check = (candidates?: Set<Sequence>) => findRemovable(channel, candidates).filter((each) => !spared.has(each));
+  if (config.retention !== "workqueue") return check(checksAll ? undefined : done);
+  // In a work queue an ack is final, even if the message once reached `max_deliver` or the consumer's filter has changed.
+  const acknowledged = [...done].filter((sequence) => index!.has(sequence));
+  return (checksAll ? [...new Set([...acknowledged, ...check()])] : acknowledged).sort((a, b) => a - b);
+}

@@ -1,0 +1,87 @@
+/** Runs the mirrors and sources of all streams while this server leads. */
+import { sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
+import type { Channel, Machine } from "../../streaming/mod.ts";
+import { hasCycle, originsOf } from "./mirror_cycles.ts";
+import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
+
+export class Mirrors {
+  readonly #dependencies: WriterDependencies;
+  /** By channel, then by origin key. */
+  readonly #writers = new Map<string, Map<string, MirrorWriter>>();
+  /** Writers that are deleting their consumer on the origin, by consumer name. */
+  readonly #removing = new Map<string, MirrorWriter>();
+  #isLeading = false;
+
+  constructor(dependencies: WriterDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  lead(): void {
+    this.#isLeading = true;
+    for (const { name } of this.#dependencies.machine.state.streams.values()) this.changed(name);
+  }
+
+  follow(): void {
+    this.#isLeading = false;
+    for (const writers of [...this.#writers.values(), this.#removing]) {
+      for (const writer of writers.values()) writer.stop();
+    }
+    this.#writers.clear();
+    this.#removing.clear();
+  }
+
+  /** The channel's stream was created, updated or deleted. */
+  changed(channel: string): void {
+    if (!this.#isLeading) return;
+    const wanted = this.#wantedOrigins(channel);
+    const writers = this.#writers.get(channel) ?? new Map<string, MirrorWriter>();
+    for (const [key, writer] of writers) {
+      if (wanted.delete(writer.consumerName)) continue;
+      writers.delete(key);
+      this.#removing.set(writer.consumerName, writer);
+      writer.remove(() => this.#removing.delete(writer.consumerName));
+    }
+    for (const [consumerName, origin] of wanted) {
+      this.#removing.get(consumerName)?.stop();
+      this.#removing.delete(consumerName);
+      const writer = new MirrorWriter(this.#dependencies, channel, origin);
+      writers.set(sourceKey(origin), writer);
+      writer.start();
+    }
+    if (writers.size === 0) this.#writers.delete(channel);
+    else this.#writers.set(channel, writers);
+  }
+
+  /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
+  shown(channel: string): object {
+    const { mirror, sources } = this.#dependencies.machine.state.channels.get(channel)?.stream?.config ?? {};
+    const show = (origin: StreamSource) => {
+      const { opt_start_seq: _sequence, opt_start_time: _time, ...shown } = origin;
+      return { ...shown, ...this.#writers.get(channel)?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
+    };
+    if (mirror !== undefined) return { mirror: show(mirror) };
+    return sources === undefined ? {} : { sources: sources.map(show) };
+  }
+
+  /** Returns the origins to copy from, by consumer name. */
+  #wantedOrigins(channel: string): Map<string, StreamSource> {
+    const { machine, domain } = this.#dependencies;
+    const stream = machine.state.channels.get(channel)?.stream;
+    // The position of a stream that could not be read at startup is unknown.
+    if (stream === undefined || stream.config.sealed || stream.index?.isComplete === false) return new Map();
+    return new Map(originsOf(stream.config).map((origin) => [consumerIdentity(stream, origin, domain).name, origin]));
+  }
+}
+
+/** Returns the local mirrors of a stream. */
+export function mirrorsOf({ streams }: Machine["state"], name: string): Channel[] {
+  return [...streams.values()].filter(({ stream }) => {
+    const { mirror } = stream!.config;
+    return mirror?.name === name && mirror.external === undefined;
+  });
+}
+
+/** Returns whether local streams would copy a message in a loop if `config` took effect. */
+export function formsCycle({ streams }: Machine["state"], config: StreamConfig): boolean {
+  return originsOf(config).length > 0 && hasCycle(config, [...streams.values()].map(({ stream }) => stream!.config));
+}

@@ -1,0 +1,117 @@
+/** Whose turn it is among the clients of a consumer that prefers some of them. */
+import { MILLISECOND, type Priorities } from "../../protocol/jetstream/mod.ts";
+import type { Millis, Nanos } from "../../protocol/units.ts";
+import type { PullRequest } from "./pull_requests.ts";
+
+/** How much there is to do. */
+export interface Load {
+  /** Messages that nobody has been given. */
+  readonly waiting: number;
+  /** Messages that somebody has, and has not acknowledged. */
+  readonly unacknowledged: number;
+}
+
+/** The client that gets all messages. */
+export interface Pin {
+  readonly id: string;
+  readonly since: Nanos;
+}
+
+/** A client was pinned, or is not any more. */
+export type PinChange = { readonly pinned_id: string } | { readonly reason: "admin" | "timeout" };
+
+export class PriorityGroup {
+  readonly #priorities: () => Priorities;
+  readonly #changed: (change: PinChange) => void;
+  #pin: Pin | undefined;
+  /** When the pinned client has been silent for too long. */
+  until: Millis = Infinity;
+
+  constructor(priorities: () => Priorities, changed: (change: PinChange) => void) {
+    this.#priorities = priorities;
+    this.#changed = changed;
+  }
+
+  get areThere(): boolean {
+    return this.#priorities().priority_policy !== undefined;
+  }
+
+  get pin(): Pin | undefined {
+    return this.isPinning ? this.#pin : undefined;
+  }
+
+  /** A client asks; a text is the status that refuses it. */
+  refusalOf({ priorityOptions }: PullRequest, now: Millis): string | undefined {
+    if (!this.isPinning || priorityOptions === undefined || priorityOptions.id === "") return undefined;
+    if (this.#pin === undefined) return WRONG_PIN;
+    if (this.#pin.id !== priorityOptions.id) return "423 Nats-Pin-Id mismatch";
+    this.#prolong(now);
+    return undefined;
+  }
+
+  /** Whether the request may have a message now. */
+  admits({ priorityOptions }: PullRequest, { waiting, unacknowledged }: Load): boolean {
+    if (priorityOptions === undefined) return !this.areThere;
+    if (this.isPinning) return priorityOptions.id === (this.#pin?.id ?? "");
+    const { minPending, minAckPending } = priorityOptions;
+    if (minPending === 0 && minAckPending === 0) return true;
+    return (minPending > 0 && waiting >= minPending) || (minAckPending > 0 && unacknowledged >= minAckPending);
+  }
+
+  /** How many messages the requests may have together. */
+  wanted(requests: readonly PullRequest[], load: Load): number {
+    const admitted = requests.filter((request) => this.admits(request, load));
+    // Whoever gets the first one gets them all.
+    if (this.isPinning && this.#pin === undefined) return admitted[0]?.left ?? 0;
+    return admitted.reduce((sum, { left, priorityOptions }) => {
+      const isByWaiting = priorityOptions!.minPending > 0 &&
+        !(priorityOptions!.minAckPending > 0 && load.unacknowledged >= priorityOptions!.minAckPending);
+      return sum + (isByWaiting ? Math.min(left, load.waiting - priorityOptions!.minPending + 1) : left);
+    }, 0);
+  }
+
+  /** Who gets the next message; `undefined`: nobody. */
+  choose(requests: readonly PullRequest[], load: Load): PullRequest | undefined {
+    const hasNumbers = this.#priorities().priority_policy === "prioritized";
+    let chosen: PullRequest | undefined;
+    for (const request of requests) {
+      if (!this.admits(request, load)) continue;
+      if (!hasNumbers) return request;
+      if (chosen === undefined || request.priorityOptions!.priority < chosen.priorityOptions!.priority) {
+        chosen = request;
+      }
+    }
+    return chosen;
+  }
+
+  /** It got a message, and with it this id, where one client gets them all. */
+  served(request: PullRequest, id: string, since: Nanos, now: Millis): void {
+    if (!this.isPinning) return;
+    if (this.#pin === undefined) {
+      this.#pin = { id, since };
+      request.priorityOptions = { ...request.priorityOptions!, id };
+      this.#changed({ pinned_id: id });
+    }
+    this.#prolong(now);
+  }
+
+  /** No client gets all messages any more; answers the id of the one that did. */
+  unpin(reason: "admin" | "timeout"): string | undefined {
+    const id = this.#pin?.id;
+    this.#pin = undefined;
+    this.until = Infinity;
+    if (id !== undefined) this.#changed({ reason });
+    return id;
+  }
+
+  /** Whether one client gets all messages. */
+  get isPinning(): boolean {
+    return this.#priorities().priority_policy === "pinned_client";
+  }
+
+  #prolong(now: Millis): void {
+    this.until = now + (this.#priorities().priority_timeout ?? 0) / MILLISECOND;
+  }
+}
+
+export const WRONG_PIN = "423 Nats-Wrong-Pin-Id";

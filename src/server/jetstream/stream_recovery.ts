@@ -1,0 +1,114 @@
+/**
+ * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
+ * message ids within each stream's duplicate window.
+ */
+import { Pauses } from "../../ports/clock.ts";
+import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
+import { readPublishConditions, sourceKey } from "../../protocol/jetstream/mod.ts";
+import { MessageParts } from "../../protocol/message_headers.ts";
+import { isErased } from "../../protocol/erased_message.ts";
+import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
+import { VarintReader } from "../../protocol/varint.ts";
+import { type Channel, conditionsOfCopy, goneAt, type Machine, type Replay, sizeOf } from "../../streaming/mod.ts";
+import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
+import type { StreamDependencies } from "./streams.ts";
+
+/** Other work runs after this many bytes were read. */
+const BYTES_AT_ONCE = 1024 * 1024;
+
+/** `failed` is called for each stream that cannot be read. The other streams are not affected. */
+export async function rebuildStreams(
+  parts: StreamDependencies,
+  failed: (stream: string, error: StoreFailed) => void,
+): Promise<void> {
+  for (const { name, stream } of [...parts.machine.state.streams.values()]) {
+    try {
+      await recall(parts, name);
+    } catch (error) {
+      if (!(error instanceof StoreFailed)) throw error;
+      failed(stream!.config.name, error);
+    }
+  }
+  // A publish must not follow checkpoints that are not durable. On a full disk the next flush writes them.
+  try {
+    await parts.recorder.flushSubscriptions();
+    // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
+    await parts.recorder.settle();
+  } catch (error) {
+    if (!(error instanceof StoreFailed)) throw error;
+  }
+}
+
+/** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
+async function recall(parts: StreamDependencies, name: string): Promise<void> {
+  const { machine, recorder, clock, outbound } = parts;
+  const messages = recorder.channels.get(name)?.messages;
+  if (messages === undefined) return;
+  const channel = machine.state.channels.get(name)!;
+  const stream = channel.stream!;
+  const { mirror, duplicate_window: window } = stream.config;
+  const { first, last } = messages;
+  const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
+  const replay = machine.replay(name, first, summary);
+  const oldest = clock.wall() - BigInt(window);
+  // A mirror has the sequences of the stream that it mirrors.
+  if (replay !== undefined && mirror !== undefined && last > 0) {
+    machine.restoreSourcePosition(name, `${sourceKey(mirror)} ${last}`);
+  }
+  const take = messageVisitor(machine, channel, replay, oldest);
+  const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
+  let next = messages.count === 0 ? last + 1 : from;
+  const pauses = new Pauses(clock);
+  while (next <= last) {
+    next = await parts.reader.read(name, next, last, BYTES_AT_ONCE, take);
+    await pauses.pause();
+    // The server stops, or the stream has gone.
+    if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
+  }
+  if (replay === undefined) return;
+  replay.end();
+  outbound.perform(machine.takeEffects());
+  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
+}
+
+/** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
+function messageVisitor(machine: Machine, channel: Channel, replay: Replay | undefined, oldest: Nanos): MessageVisitor {
+  const { name } = channel;
+  const stream = channel.stream!;
+  const { mirror, sources, allow_msg_ttl: hasTtl = false } = stream.config;
+  const found = new MessageParts();
+  const time = new VarintReader();
+  return (sequence, buffer, start, end) => {
+    found.find(buffer, start, end);
+    const { subjectStart, subjectEnd, headersStart, headersEnd } = found;
+    // A message without a subject is a placeholder.
+    if (subjectEnd === subjectStart || isErased(buffer, subjectEnd, end)) return true;
+    const conditions = readPublishConditions(buffer, headersStart, headersEnd) ?? {};
+    const { id, source } = conditions;
+    let published: Nanos = 0n;
+    if (id !== undefined || hasTtl) {
+      time.reset(buffer, found.timeStart, end);
+      published = time.readInt64();
+    }
+    const at = Math.floor(millisFromNanos(published));
+    if (id !== undefined && source === undefined && published >= oldest) {
+      machine.restoreMessageId(name, { id, sequence, time: at });
+    }
+    if (replay === undefined) return true;
+    // Up to the checkpoint, the metadata records have the source positions.
+    if (source !== undefined && sources !== undefined && sequence > replay.replayAfter) {
+      machine.restoreSourcePosition(name, source);
+    }
+    const { rollup, ttl } = source !== undefined || mirror !== undefined
+      ? conditionsOfCopy(stream, conditions)
+      : conditions;
+    const subject = { bytes: buffer, start: subjectStart, end: subjectEnd };
+    replay.take(sequence, {
+      subject,
+      size: sizeOf(found, stream.sizing),
+      rollup,
+      goneAt: hasTtl ? goneAt(ttl, at) : undefined,
+    }, at);
+    return true;
+  };
+}

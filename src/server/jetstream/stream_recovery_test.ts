@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { StoreFailed } from "../../ports/store.ts";
+import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
+import { Machine, recoverState } from "../../streaming/mod.ts";
+import { rebuildStreams } from "./stream_recovery.ts";
+
+Deno.test("a stream that cannot be read does not keep others from being known", async () => {
+  const stored = ["a", "b"].map((name) => {
+    const config = readStreamConfig({ name, subjects: [`${name}.>`] }, { replicas: 1 });
+    const notes = new Map([["stream", JSON.stringify({ config, created: "0", apart: true })]]);
+    return { name: `$JS.${name}`, last: 3, lastTimestamp: 1n, subscriptions: [], highestSubscriptionId: 0, notes };
+  });
+  const settings = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
+  const machine = new Machine(settings, recoverState([], stored).state);
+  const messages = { first: 1, last: 3, count: 3, sequenceAt: () => 4 };
+  const read = (name: string) => {
+    if (name === "$JS.a") throw new StoreFailed("io", "the disk is gone");
+    return 4;
+  };
+  const parts = {
+    machine,
+    recorder: {
+      channels: new Map(stored.map(({ name }) => [name, { messages }])),
+      flushSubscriptions() {},
+      settle() {},
+    },
+    reader: { read },
+    clock: { wall: () => 0n, now: () => 0, soon: (run: () => void) => run() },
+    outbound: { leading: true, perform: () => {} },
+  };
+  const failures: string[] = [];
+  await rebuildStreams(parts as unknown as Parameters<typeof rebuildStreams>[0], (stream, { message }) => {
+    failures.push(`${stream}: ${message}`);
+  });
+  assert.deepEqual(failures, ["a: the disk is gone"]);
+  const isComplete = (stream: string) => machine.state.streams.get(stream)!.stream!.index!.isComplete;
+  assert.deepEqual([isComplete("a"), isComplete("b")], [false, true]);
+});

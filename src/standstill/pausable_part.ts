@@ -1,0 +1,82 @@
+/**
+ * The part of a cluster node that uses the disk. During a disk stall it is paused and other nodes take over, while the
+ * host's NATS server and monitoring pages keep running.
+ */
+import type { Clock } from "../ports/clock.ts";
+import type { FileFailed, Files } from "../ports/files.ts";
+import type { Log } from "../ports/log.ts";
+import type { MessageBus } from "../ports/message_bus.ts";
+import type { Network } from "../ports/network.ts";
+import type { Millis } from "../protocol/units.ts";
+import { StallTolerantFiles } from "./stall_tolerant_files.ts";
+import { PausableBus } from "./pausable_bus.ts";
+import { PausableClock } from "./pausable_clock.ts";
+import { pausableNetwork } from "./pausable_network.ts";
+import { DiskStall } from "./disk_stall.ts";
+
+/** A shorter stall is not logged. */
+const WORTH_TELLING: Millis = 1000;
+
+/** The process's own ports. */
+export interface Machine {
+  readonly clock: Clock;
+  readonly files: Files;
+  readonly network: Network;
+  readonly log: Log;
+}
+
+export class PausablePart {
+  /** The ports that the pausable part uses instead. */
+  readonly clock: Clock;
+  readonly files: Files;
+  readonly network: Network;
+  readonly #machine: Machine;
+  readonly #stall: DiskStall;
+  readonly #failed: (reason: string) => void;
+  /** Called repeatedly during a stall, with its start time. Messages that it sends are not queued. */
+  onStandstill: ((since: Millis) => void) | undefined;
+  #isTold = false;
+
+  /** `failed` is called if a queued change fails, after which the part cannot continue. */
+  constructor(machine: Machine, failed: (reason: string) => void) {
+    const { clock, files, network } = machine;
+    this.#machine = machine;
+    this.#failed = failed;
+    this.#stall = new DiskStall(clock);
+    this.clock = new PausableClock(clock, this.#stall);
+    this.network = pausableNetwork(network, this.#stall);
+    this.files = new StallTolerantFiles(files, clock, this.#stall, {
+      hangs: (since, path) => this.#hangs(since, path),
+      answers: (since) => this.#answers(since),
+      failed: ({ message }: FileFailed) => this.#failed(`the disk answers again, and has failed: ${message}`),
+    });
+  }
+
+  get standsStill(): boolean {
+    return this.#stall.isOn;
+  }
+
+  /** Wraps a NATS connection for the pausable part. */
+  connected(bus: MessageBus): MessageBus {
+    return new PausableBus(bus, this.#stall);
+  }
+
+  #hangs(since: Millis, path: string): void {
+    if (!this.#isTold && this.#machine.clock.now() - since >= WORTH_TELLING) {
+      this.#isTold = true;
+      this.#machine.log.error(
+        `the disk does not answer, asked for ${
+          JSON.stringify(path)
+        }: this node waits for it, and others serve its clients`,
+      );
+    }
+    this.#stall.despite(() => this.onStandstill?.(since));
+  }
+
+  #answers(since: Millis): void {
+    if (!this.#isTold) return;
+    this.#isTold = false;
+    const took = (this.#machine.clock.now() - since) / 1000;
+    this.#machine.log.notice(`the disk answers again, after ${took.toFixed(1)} s`);
+  }
+}

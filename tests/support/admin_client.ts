@@ -1,0 +1,56 @@
+/** Commands of the program, as an operator without a terminal types them, run to their end inside of the test. */
+import { runCommand } from "../../src/commands/mod.ts";
+import { systemWith } from "../../src/process/mod.ts";
+import { readText, systemFiles } from "../../src/system/mod.ts";
+import { deadline } from "./deadline.ts";
+
+export interface Ordered {
+  readonly code: number;
+  readonly output: string;
+  /** Bytes on standard output. */
+  readonly written: readonly Uint8Array[];
+  readonly errors: string;
+  /** What `--json` printed. */
+  // deno-lint-ignore no-explicit-any -- a test reads what it expects
+  readonly json: any;
+}
+
+/** `input`: what comes on standard input. */
+export async function order(args: readonly string[], input: readonly Uint8Array[] = []): Promise<Ordered> {
+  let output = "";
+  let errors = "";
+  const written: Uint8Array[] = [];
+  const running = runCommand(args, {
+    print: (text) => void (output += text),
+    printError: (text) => void (errors += text),
+    write: (bytes) => void written.push(bytes.slice()),
+    readInput: () => 0,
+    input: () => ReadableStream.from(input),
+    confirm: () => undefined,
+    interrupted: () => new Promise(() => {}),
+    environment: () => undefined,
+    read: readText,
+    files: systemFiles(),
+    systemWith,
+  });
+  if (running === undefined) throw new Error(`${args[0]} is no command`);
+  const code = await deadline(running, () => new Error(`${args.join(" ")} does not end`));
+  return {
+    code,
+    written,
+    output,
+    errors,
+    get json() {
+      return JSON.parse(output);
+    },
+  };
+}
+
+/** Orders for the servers at `url`; throws where they are not carried out. */
+export function adminClientOf(url: string): (...args: string[]) => Promise<Ordered> {
+  return async (...args) => {
+    const done = await order([...args, "-nats_server", url]);
+    if (done.code !== 0) throw new Error(`${args.join(" ")}: ${done.errors}`);
+    return done;
+  };
+}
