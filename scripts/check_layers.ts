@@ -27,12 +27,20 @@ const serverLayers = [
   remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
 }));
 
+/** The folders of the machine, from the lowest. Each may import the ones before it. */
+const streamingLayers = ["contents", "core", "streams", "stan", "consumers"].map((folder, i, all) => ({
+  place: `src/streaming/${folder}/`,
+  mayImport: ["src/protocol/", ...all.slice(0, i).map((name) => `src/streaming/${name}/mod.ts`)],
+  remedy: "folders of the machine import lower ones only, through their mod.ts; return an effect for anything else",
+}));
+
 /** The first entry that contains a file decides what it may import. Its own folder is always allowed. */
 const layers: readonly Layer[] = [
   { place: "src/protocol/", mayImport: [], remedy: "pass what it needs as an argument" },
   { place: "src/raft/core/", mayImport: [], remedy: "pass what it needs as an argument, bytes and numbers only" },
   { place: "src/config/", mayImport: ["src/protocol/"], remedy: "pass what it needs as an argument" },
   { place: "src/ports/", mayImport: ["src/protocol/"], remedy: "ports may use only the protocol's types" },
+  ...streamingLayers,
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
   ...infrastructure.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),

@@ -2,19 +2,21 @@
 import type { Operation } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
 import type { Millis } from "../protocol/units.ts";
-import { createChannel, deleteChannel, expire, publish, setLimits } from "./channel.ts";
-import { correctTime } from "./channel_time.ts";
-import { connect, disconnect } from "./clients.ts";
-import { restartConsumer } from "./consumer_restart.ts";
-import { deleteConsumer, setConsumer } from "./consumers.ts";
-import type { Context } from "./context.ts";
-import { settleOriginal } from "./dead_letters.ts";
-import { deleteMessage } from "./message_deletion.ts";
-import { removeAcked } from "./interest_retention.ts";
-import { purge } from "./purge.ts";
-import { afterStreamChange } from "./stream_changes.ts";
-import { setStream } from "./streams.ts";
-import { subscribe, unsubscribe } from "./subscription_lifecycle.ts";
+import {
+  afterStreamChange,
+  createChannel,
+  deleteChannel,
+  deleteMessage,
+  expire,
+  publish,
+  purge,
+  removeAcked,
+  setLimits,
+  setStream,
+} from "./streams/mod.ts";
+import { type Context, correctTime } from "./core/mod.ts";
+import { connect, disconnect, settleOriginal, subscribe, unsubscribe } from "./stan/mod.ts";
+import { deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 
 /** Never throws: what cannot be done is a refusal, and the same one on every node. */
 export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {

@@ -5,7 +5,7 @@
  */
 import { MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
-import type { Channel, State } from "./state.ts";
+import type { Channel, State } from "./core/mod.ts";
 
 /**
  * Names this way of counting: digests of another one are not compared. Raise it with any change that gives other

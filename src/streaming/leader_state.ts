@@ -1,26 +1,40 @@
 /** What only a leader knows, rebuilt when this server begins to lead and forgotten when it stops. */
 import type { DeliveryFact } from "../protocol/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../protocol/units.ts";
-import { type ClockReading, storedDeadlines } from "./ack_state.ts";
-import { startIdling } from "./channel.ts";
-import { armHeartbeat } from "./clients.ts";
-import { keepDelivered } from "./consumer_records.ts";
-import { numberPending } from "./consumers.ts";
-import type { Context } from "./context.ts";
-import { DispatchState } from "./dispatch_state.ts";
-import { learnFormerAcknowledged, learnSent, REASSIGNED, storeRecord } from "./queue_group.ts";
 import {
+  ackWait,
+  armAtMost,
+  type Channel,
+  type ClockReading,
+  type Consumer,
+  type Context,
+  DispatchState,
+  forgetLeadership,
   isCounted,
   isExhausted,
+  keepDelivered,
   noteRedeliveries,
+  pendingInOrder,
+  type QueueGroup,
   repeatsOf,
   repeatsOfPending,
   repeatWait,
-} from "./delivery_limits.ts";
-import { overdue as expire, redeliver } from "./redelivery.ts";
-import { releaseAllRemoved } from "./removed_messages.ts";
-import type { Channel, Consumer, QueueGroup, State, Subscription } from "./state.ts";
-import { ackWait, armAtMost, forgetLeadership, pendingInOrder, setDeadline } from "./subscription.ts";
+  setDeadline,
+  type State,
+  storedDeadlines,
+  type Subscription,
+} from "./core/mod.ts";
+import { startIdling } from "./streams/mod.ts";
+import {
+  armHeartbeat,
+  learnFormerAcknowledged,
+  learnSent,
+  overdue as expire,
+  REASSIGNED,
+  redeliver,
+  storeRecord,
+} from "./stan/mod.ts";
+import { numberPending, releaseAllRemoved } from "./consumers/mod.ts";
 
 /** When a message was stored; 0n when it is gone. */
 export type TimestampOf = (channel: string, sequence: Sequence) => Nanos;

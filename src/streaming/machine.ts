@@ -5,33 +5,70 @@
 import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../protocol/units.ts";
-import { idled, keepChannel, planChannel } from "./channel.ts";
-import { heartbeat, heartbeatDue, pinged } from "./clients.ts";
-import { restoreSourcePosition } from "./mirror_positions.ts";
-import { Context, type MachineSettings } from "./context.ts";
-import { acknowledge, deliver } from "./delivery.ts";
+import {
+  afterStreamChange,
+  beforeStreamChange,
+  idled,
+  keepChannel,
+  measured,
+  planChannel,
+  refusalBySeal,
+  restoreSourcePosition,
+  stage,
+  type StreamSummary,
+  unstage,
+} from "./streams/mod.ts";
+import {
+  acknowledge,
+  deliver,
+  heartbeat,
+  heartbeatDue,
+  missing,
+  offerQueued,
+  overdue,
+  pinged,
+  redeliverAll,
+  revoke,
+  sentLate,
+  undelivered,
+} from "./stan/mod.ts";
+import {
+  type Channel,
+  checkpoint,
+  checkpointAckState,
+  type Client,
+  type ClockReading,
+  type Consumer,
+  Context,
+  type Effect,
+  emptyState,
+  isSettled,
+  type KnownPublishes,
+  type MachineSettings,
+  type State,
+  type Subscription,
+  type WakeKey,
+} from "./core/mod.ts";
 import { digestAfter } from "./digest.ts";
-import type { Effect, WakeKey } from "./effects.ts";
 import { follow, lead, learn, restorePending, statement, type TimestampOf } from "./leader_state.ts";
-import { checkpointAckState, type ClockReading } from "./ack_state.ts";
-import { type AckedDelivery, acknowledgeUpTo, learnDelivered, postpone } from "./consumer_acks.ts";
-import { endDispatch, markSent, nextDeliveries, skipMissing } from "./dispatch.ts";
-import { releaseRemoved } from "./removed_messages.ts";
-import type { StoredId } from "./message_ids.ts";
-import { stage, unstage } from "./publish_conditions.ts";
-import type { KnownPublishes } from "./recent_publishes.ts";
-import { missing, offerQueued, overdue, redeliverAll, sentLate, undelivered } from "./redelivery.ts";
+import {
+  type AckedDelivery,
+  acknowledgeUpTo,
+  endDispatch,
+  learnDelivered,
+  markSent,
+  nextDeliveries,
+  postpone,
+  releaseRemoved,
+  skipMissing,
+} from "./consumers/mod.ts";
+import type { StoredId } from "./contents/mod.ts";
 import { encodeSnapshot, type FirstOf, recentPublishes, restoreSnapshot, SnapshotWriter } from "./snapshot.ts";
 import { SnapshotGuard } from "./snapshot_guard.ts";
-import { type Channel, type Client, type Consumer, emptyState, type State, type Subscription } from "./state.ts";
 import { applyOperation } from "./apply.ts";
-import { checkpoint, isSettled } from "./checkpoints.ts";
-import { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
 import { Replay } from "./stream_replay.ts";
-import type { StreamSummary } from "./stream_summary.ts";
-import { revoke } from "./subscription_lifecycle.ts";
 
-export type { MachineSettings } from "./context.ts";
+export type { MachineSettings } from "./core/mod.ts";
 
 const ALLOWED = { kind: "allowed" } as const;
 

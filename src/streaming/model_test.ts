@@ -9,7 +9,7 @@ import { StartPosition } from "../protocol/client_messages.ts";
 import type { DeliveryFact, Operation } from "../protocol/operations.ts";
 import { DeliveryReports } from "../raft/delivery_reports.ts";
 import { decodeSnapshot, type SnapshotWriter } from "./snapshot.ts";
-import type { Subscription } from "./state.ts";
+import type { Subscription } from "./core/state.ts";
 
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 1_000_000 };
 const CLIENTS = ["a", "b", "c"];

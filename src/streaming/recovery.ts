@@ -6,21 +6,33 @@ import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
-import { addChannel, channelLimits, newChannel } from "./channel.ts";
-import { readCheckpoints } from "./checkpoints.ts";
-import { addClient, newClient } from "./clients.ts";
-import { consumerKey, redeliveriesKey } from "./consumer_records.ts";
-import { newConsumerSub, restoreConsumer } from "./consumers.ts";
-import { restoreOrigins } from "./mirror_positions.ts";
-import { isCounted, noteRedeliveries } from "./delivery_limits.ts";
-import { restoreDeleted } from "./message_deletion.ts";
-import { LegacyRemovals } from "./legacy_removals.ts";
-import { restoreExhausted } from "./interest_retention.ts";
-import { newGroup } from "./queue_group.ts";
+import {
+  addChannel,
+  channelLimits,
+  newChannel,
+  restoreDeleted,
+  restoreExhausted,
+  restoreOrigins,
+  restoreStream,
+} from "./streams/mod.ts";
+import {
+  type Channel,
+  consumerKey,
+  emptyState,
+  isCounted,
+  LegacyRemovals,
+  noteRedeliveries,
+  readCheckpoints,
+  recordOf,
+  redeliveriesKey,
+  type State,
+  type Stream,
+  type Subscription,
+  subscriptionOf,
+} from "./core/mod.ts";
+import { addClient, newClient, newGroup } from "./stan/mod.ts";
+import { newConsumerSub, restoreConsumer } from "./consumers/mod.ts";
 import { attachRestored } from "./snapshot.ts";
-import { type Channel, emptyState, type State, type Stream, type Subscription } from "./state.ts";
-import { restoreStream } from "./streams.ts";
-import { recordOf, subscriptionOf } from "./subscription.ts";
 
 /** A channel as its store holds it. */
 export interface StoredChannel {

@@ -19,24 +19,34 @@ import {
 } from "../protocol/schema.ts";
 import { ClientInfo } from "../protocol/stored_records.ts";
 import type { Sequence } from "../protocol/units.ts";
-import { addChannel, channelLimits, newChannel } from "./channel.ts";
-import { addClient, newClient } from "./clients.ts";
-import { attachConsumer } from "./consumers.ts";
-import { noteRedeliveries, repeatsOfPending } from "./delivery_limits.ts";
-import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "./digest.ts";
-import { newGroup, REASSIGNED } from "./queue_group.ts";
 import {
+  addChannel,
+  channelLimits,
+  IndexWriting,
+  newChannel,
+  restoreStreamFrom,
+  StreamSnapshot,
+  streamSnapshot,
+} from "./streams/mod.ts";
+import { addClient, newClient, newGroup, REASSIGNED } from "./stan/mod.ts";
+import { attachConsumer } from "./consumers/mod.ts";
+import {
+  bringOnline,
   type Channel,
   type Client,
   type Consumer,
+  durableKey,
   emptyState,
+  noteRedeliveries,
+  pendingInOrder,
   type QueueGroup,
+  recordOf,
+  repeatsOfPending,
   type State,
   type Subscription,
-} from "./state.ts";
-import { IndexWriting } from "./index_snapshot.ts";
-import { restoreStreamFrom, StreamSnapshot, streamSnapshot } from "./stream_snapshot.ts";
-import { bringOnline, durableKey, pendingInOrder, recordOf, subscriptionOf } from "./subscription.ts";
+  subscriptionOf,
+} from "./core/mod.ts";
+import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "./digest.ts";
 
 /** The first message that the store holds of a channel at this moment. */
 export type FirstOf = (channel: string) => Sequence;

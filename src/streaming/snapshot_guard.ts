@@ -3,9 +3,8 @@
  * it out only to a caller that names what it is about to change. That part is written to the snapshot first.
  */
 import type { Operation } from "../protocol/operations.ts";
-import type { Context } from "./context.ts";
+import type { Channel, Consumer, Context, Subscription } from "./core/mod.ts";
 import type { SnapshotWriter } from "./snapshot.ts";
-import type { Channel, Consumer, Subscription } from "./state.ts";
 
 export class SnapshotGuard {
   /** The snapshot that is being written. */

@@ -1,22 +1,29 @@
 /** Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact. */
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { checkpoint, type RecoveredCheckpoints, restateAll } from "./checkpoints.ts";
-import { resumeConsumers } from "./consumers.ts";
-import type { Context } from "./context.ts";
-import { type Arrival, limit, type StreamLimits, take, trim } from "./retention.ts";
-import type { LegacyRemovals } from "./legacy_removals.ts";
-import { retainArrival } from "./interest_retention.ts";
-import type { Channel, Stream } from "./state.ts";
-import { resume, type StreamSummary } from "./stream_summary.ts";
-import { countUsage } from "./stream_usage.ts";
-import { streamNote, upgradeStream } from "./streams.ts";
-import type { SubjectIndex } from "./subject_index.ts";
-
-/** What a stream's metadata records say about removed messages. */
-export interface RecordedRemovals extends RecoveredCheckpoints {
-  readonly legacy: LegacyRemovals;
-}
+import {
+  type Channel,
+  checkpoint,
+  type Context,
+  countUsage,
+  type RecordedRemovals,
+  restateAll,
+  type Stream,
+  type StreamLimits,
+} from "./core/mod.ts";
+import { resumeConsumers } from "./consumers/mod.ts";
+import {
+  type Arrival,
+  limit,
+  resume,
+  retainArrival,
+  streamNote,
+  type StreamSummary,
+  take,
+  trim,
+  upgradeStream,
+} from "./streams/mod.ts";
+import type { SubjectIndex } from "./contents/mod.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */

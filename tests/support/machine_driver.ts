@@ -14,7 +14,7 @@ import {
   readStreamConfig,
   type StreamConfig,
 } from "../../src/protocol/jetstream/mod.ts";
-import { redeliveriesKey } from "../../src/streaming/consumer_records.ts";
+import { redeliveriesKey } from "../../src/streaming/core/consumer_records.ts";
 import {
   admitSubscribe,
   type Channel,

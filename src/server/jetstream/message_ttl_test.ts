@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { millisFromNanos } from "../../protocol/units.ts";
-import { SubjectIndex } from "../../streaming/subject_index.ts";
+import { SubjectIndex } from "../../streaming/contents/subject_index.ts";
 import { Timers } from "../replica/mod.ts";
 import { MessageExpirer } from "./message_ttl.ts";
 

@@ -110,7 +110,11 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   {
     bug: "keeps the subscriptions of a client that it evicted",
     seed: 5,
-    changes: [{ file: "streaming/clients.ts", find: "    end(context, subscription, false, now);\n", replace: "" }],
+    changes: [{
+      file: "streaming/stan/clients.ts",
+      find: "    end(context, subscription, false, now);\n",
+      replace: "",
+    }],
     caughtBy: ["state machine safety", "one holder at a time", "recovery"],
     favourites: ["deafen"],
   },
@@ -260,7 +264,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     bug: "deletes a channel that was used meanwhile",
     seed: 17,
     changes: [{
-      file: "streaming/channel.ts",
+      file: "streaming/streams/channel.ts",
       find: "if (until > now) return wakeIdle(context, channel, until);",
       replace: "",
     }],
@@ -271,7 +275,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
   {
     bug: "deletes a channel that got a message after the deletion was proposed",
     seed: 16,
-    changes: [{ file: "streaming/channel.ts", find: " || channel.last !== operation.last) {", replace: ") {" }],
+    changes: [{ file: "streaming/streams/channel.ts", find: " || channel.last !== operation.last) {", replace: ") {" }],
     caughtBy: ["stored once"],
     favourites: ["slowDisk", "cutOneLink", "healNetwork"],
     world: { idleAfter: 80 },

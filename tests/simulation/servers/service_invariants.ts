@@ -1,7 +1,7 @@
 /** What must be true of the service that clients get, at any time: of acknowledgements, deliveries and leases. */
 import { MsgProto, PubAck } from "../../../src/protocol/client_messages.ts";
 import type { Member } from "../../../src/raft/core/mod.ts";
-import type { Subscription } from "../../../src/streaming/state.ts";
+import type { Subscription } from "../../../src/streaming/core/state.ts";
 import { majorityOf } from "../raft_memberships.ts";
 import { Violation } from "../simulation.ts";
 import type { Place } from "./cluster_book.ts";

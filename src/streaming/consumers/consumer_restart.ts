@@ -1,0 +1,41 @@
+/** A consumer that begins anew somewhere else, while its JetStream clients go on. */
+import { ApiErrors } from "../../protocol/jetstream/mod.ts";
+import type { RestartConsumer } from "../../protocol/operations.ts";
+import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { Millis } from "../../protocol/units.ts";
+import { type Context, DispatchState, forgetCounts, storeAckState, storeDelivered } from "../core/mod.ts";
+import { configureSub, consumerInUse, newConsumerSub } from "./consumers.ts";
+import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
+
+/** Group and outlet are replaced: what followers are told late of the former ones does not concern these. */
+export function restartConsumer(context: Context, operation: RestartConsumer, now: Millis): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  const consumer = channel?.consumers.get(operation.consumer);
+  if (channel === undefined || consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
+  if (consumer.group.members.length > 1) return refused(consumerInUse(consumer));
+  const { sub: former } = consumer;
+  forgetCounts(context, consumer);
+  channel.subscriptions.delete(former.id);
+  const group = consumer.group = newGroup(consumer.group.name, positionBefore(operation.start, channel.last));
+  channel.groups.set(group.name, group);
+  const sub = consumer.sub = newConsumerSub(channel, group);
+  group.consumer = sub.consumer = consumer;
+  group.members.push(sub);
+  configureSub(sub, consumer.config);
+  sub.offline = false;
+  sub.initialised = context.leading;
+  consumer.since = now;
+  consumer.dispatch = new DispatchState(sub.pending);
+  consumer.numbers.clear();
+  consumer.ackFloor = undefined;
+  consumer.wasReset = true;
+  // A mirror or source expects the consumer sequence to begin again.
+  if (consumer.config.ack_policy as string === "flow_control") consumer.delivered = 0;
+  // In this order: a power loss between the two records must not lose the consumer.
+  storeRecord(context, sub, "create");
+  storeRecord(context, former, "forget");
+  storeDelivered(context, consumer);
+  storeAckState(context, consumer, { pending: [] });
+  context.emit({ kind: "consumer changed", consumer });
+  return { kind: "done" };
+}

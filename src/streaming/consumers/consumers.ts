@@ -1,0 +1,282 @@
+/**
+ * Consumers: how JetStream clients take part in queue groups. All of a consumer's clients together are one member of its
+ * group, the outlet, which takes as many messages as they ask for; so they share position, pending messages and turns with
+ * the group's other members.
+ */
+import { Text } from "../../protocol/errors.ts";
+import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
+import type { DeleteConsumer, SetConsumer, Start } from "../../protocol/operations.ts";
+import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import { overlap } from "../../protocol/subjects.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import {
+  type AckState,
+  ackStateKey,
+  ackWait,
+  applyStoredNumbers,
+  armAtMost,
+  type Channel,
+  type Consumer,
+  consumerKey,
+  type Context,
+  deliveredKey,
+  DispatchState,
+  dropSelection,
+  filtersOf,
+  forgetCounts,
+  pendingInOrder,
+  type QueueGroup,
+  queueRedelivery,
+  selectionOf,
+  setDeadline,
+  storeAckState,
+  storeConsumer,
+  type Subscription,
+  subscriptionOf,
+} from "../core/mod.ts";
+import { newGroup, positionBefore, shareDurable, storeRecord } from "../stan/mod.ts";
+import { releaseAllRemoved } from "./removed_messages.ts";
+
+const DONE: Outcome = { kind: "done" };
+/** What stands for "as many as there are" in records of subscriptions. */
+const UNLIMITED = 2 ** 31 - 1;
+
+/** The group of a consumer that a JetStream client makes: members join it as durable of this name in a group of this name. */
+export function consumerGroup(consumer: string, isDurable: boolean): string {
+  // No STAN client can name the other one.
+  return isDurable ? `${consumer}:${consumer}` : `:${consumer}`;
+}
+
+export function setConsumer(context: Context, operation: SetConsumer, now: Millis): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  if (channel?.stream === undefined) return refused(ApiErrors.streamNotFound.description);
+  const config = JSON.parse(operation.config) as ConsumerConfig;
+  const present = channel.consumers.get(operation.consumer);
+  if (present !== undefined) {
+    reconfigure(context, present, config);
+    return DONE;
+  }
+  const limit = channel.stream.config.max_consumers;
+  if (limit > 0 && channel.consumers.size >= limit) return refused(ApiErrors.maximumConsumers.description);
+  const conflict = conflictInQueue(channel, config);
+  if (conflict !== undefined) return refused(conflict.description);
+  let group = channel.groups.get(operation.group) ?? shareDurable(context, channel, operation.group);
+  if (group?.consumer !== undefined) return refused(ApiErrors.consumerNameExists.description);
+  if (group === undefined) {
+    group = newGroup(operation.group, positionBefore(startIn(channel, operation.start, config), channel.last));
+    channel.groups.set(group.name, group);
+  }
+  // The place that an empty durable group keeps is what JetStream clients take.
+  const { placeholder } = group;
+  const sub = placeholder ?? newConsumerSub(channel, group);
+  const { consumer: name, created } = operation;
+  const lastOnlyUpTo = isByLastOfSubjects(channel, config) ? channel.last : 0;
+  const consumer = attachConsumer(channel, group, sub, { name, config, created, delivered: 0, lastOnlyUpTo });
+  consumer.since = now;
+  sub.initialised = context.leading;
+  // As of a member that comes back: what was left pending comes first.
+  if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
+  storeRecord(context, sub, placeholder === undefined ? "create" : "update");
+  storeConsumer(context, consumer);
+  storeAckState(context, consumer, { pending: [] });
+  return DONE;
+}
+
+function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfig): void {
+  const { sub, dispatch } = consumer;
+  const waitBefore = ackWait(sub);
+  if (filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ")) {
+    releaseInterest(context, consumer);
+    dropSelection(consumer);
+  }
+  consumer.config = config;
+  configureSub(sub, config);
+  storeConsumer(context, consumer);
+  const shift = ackWait(sub) - waitBefore;
+  if (!context.leading || shift === 0) return;
+  // The new ack wait also applies to the messages that are pending already.
+  for (const [sequence, deadline] of [...sub.pending]) {
+    if (!dispatch.redeliveryQueue.has(sequence)) setDeadline(sub, sequence, deadline + shift);
+  }
+  armAtMost(context, sub, dispatch.deadlines.next);
+}
+
+/** The consumer's filters are about to change, so an interest stream must check whether its messages are still needed. */
+function releaseInterest(context: Context, consumer: Consumer): void {
+  const { channel, pending } = consumer.sub;
+  if (!context.leading || channel.stream!.config.retention !== "interest") return;
+  const undelivered = selectionOf(consumer)?.after(consumer.group.lastSent, Infinity) ?? [];
+  for (const sequence of [...pending.keys(), ...undelivered]) context.emit({ kind: "done with", channel, sequence });
+}
+
+/** In a work queue, at most one consumer may match each subject. */
+function conflictInQueue({ stream, consumers }: Channel, config: ConsumerConfig): ApiError | undefined {
+  if (stream!.config.retention !== "workqueue") return undefined;
+  const filters = filtersOf(config);
+  for (const { config: other } of consumers.values()) {
+    const others = filtersOf(other);
+    if (filters.length === 0) return ApiErrors.consumerWorkQueueUnfiltered;
+    if (others.length === 0 || filters.some((filter) => others.some((each) => overlap(filter, each)))) {
+      return ApiErrors.consumerWorkQueueNotUnique;
+    }
+  }
+  return undefined;
+}
+
+function isByLastOfSubjects({ stream }: Channel, { deliver_policy: policy }: ConsumerConfig): boolean {
+  return stream!.index !== undefined && policy === "last_per_subject";
+}
+
+/** Where the last message counts, that is the last one which is for the consumer. */
+function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start {
+  const { index } = channel.stream!;
+  if (index === undefined || start.kind !== "last") return start;
+  const filters = filtersOf(config);
+  if (isByLastOfSubjects(channel, config)) {
+    if (channel.stream!.config.max_msgs_per_subject === 1) {
+      return { kind: "sequence", sequence: index.first || channel.last + 1 };
+    }
+    let first = index.size === 0 ? channel.last + 1 : channel.last;
+    for (const subject of index.subjectsOf(filters)) first = Math.min(first, subject.last);
+    return { kind: "sequence", sequence: first };
+  }
+  const last = Math.max(...(filters.length === 0 ? [">"] : filters).map((filter) => index.lastOf(filter)));
+  return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
+}
+
+/** A new outlet for a group. */
+export function newConsumerSub(channel: Channel, group: QueueGroup): Subscription {
+  const sub = subscriptionOf(channel, group, {
+    id: ++channel.lastSubscriptionId,
+    clientId: "",
+    queueGroup: group.name,
+    inbox: "",
+    ackInbox: "",
+    maxInFlight: 0,
+    ackWaitInSecs: 0,
+    durableName: "",
+    lastSent: group.lastSent,
+    isDurable: !group.name.startsWith(":"),
+    isClosed: false,
+  });
+  channel.subscriptions.set(sub.id, sub);
+  return sub;
+}
+
+/** Makes a group's member the one that stands for the clients of its consumer. */
+export function attachConsumer(
+  channel: Channel,
+  group: QueueGroup,
+  sub: Subscription,
+  { name, config, created, delivered, lastOnlyUpTo }: Pick<
+    Consumer,
+    "name" | "config" | "created" | "delivered" | "lastOnlyUpTo"
+  >,
+): Consumer {
+  const consumer: Consumer = {
+    name,
+    group,
+    sub,
+    config,
+    created,
+    delivered,
+    noted: undefined,
+    dispatch: new DispatchState(sub.pending),
+    ackFloor: undefined,
+    storedAckState: undefined,
+    wasReset: false,
+    numbers: new Map(),
+    since: 0,
+    begunAt: group.lastSent,
+    lastOnlyUpTo,
+    selection: undefined,
+  };
+  sub.consumer = group.consumer = consumer;
+  sub.offline = false;
+  if (group.placeholder === sub) group.placeholder = undefined;
+  configureSub(sub, config);
+  if (!group.members.includes(sub)) group.members.push(sub);
+  channel.consumers.set(name, consumer);
+  return consumer;
+}
+
+export function configureSub(
+  sub: Subscription,
+  { ack_wait: ackWait = 30 * SECOND, max_ack_pending: most = -1 }: ConsumerConfig,
+): void {
+  // A backoff value may be 0, and a message would then be redelivered without any pause.
+  sub.ackWaitInSecs = Math.max(0.001, ackWait / SECOND);
+  sub.maxInFlight = most > 0 ? most : UNLIMITED;
+}
+
+/** Estimates the consumer sequences of the pending messages, assuming that each later message was delivered once. */
+export function numberPending(consumer: Consumer): void {
+  const { sub, group, delivered, numbers } = consumer;
+  numbers.clear();
+  if (sub.pending.size === 0) return;
+  const selection = selectionOf(consumer);
+  const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countAfter(sequence);
+  const last = countTo(group.lastSent);
+  for (const sequence of [...sub.pending.keys()].sort((a, b) => a - b)) {
+    numbers.set(sequence, Math.max(1, delivered - last + countTo(sequence)));
+  }
+  applyStoredNumbers(consumer);
+}
+
+/** Resumes the consumers of a stream whose index has been rebuilt. */
+export function resumeConsumers(context: Context, channel: Channel): void {
+  for (const consumer of channel.consumers.values()) {
+    dropSelection(consumer);
+    releaseAllRemoved(context, consumer);
+    numberPending(consumer);
+    consumer.storedAckState = undefined;
+    context.askDispatch(consumer);
+  }
+}
+
+/** Gives a group that was read back the consumer that notes tell of; `sub`: the record that was kept for it. */
+export function restoreConsumer(
+  channel: Channel,
+  group: QueueGroup,
+  sub: Subscription,
+  notes: ReadonlyMap<string, string>,
+): void {
+  const { name, config, created, lastOnlyUpTo = 0 } = JSON.parse(notes.get(consumerKey(group))!) as {
+    name: string;
+    config: ConsumerConfig;
+    created: string;
+    lastOnlyUpTo?: Sequence;
+  };
+  const [number = 0, at = 0] = (notes.get(deliveredKey(group)) ?? "").split(" ").map(Number);
+  const delivered = number + Math.max(0, group.lastSent - at);
+  const known = { name, config, created: BigInt(created), delivered, lastOnlyUpTo };
+  const consumer = attachConsumer(channel, group, sub, known);
+  const ackState = notes.get(ackStateKey(group));
+  consumer.noted = { number, at };
+  if (ackState !== undefined) consumer.storedAckState = JSON.parse(ackState) as AckState;
+}
+
+/** Why its group cannot end. */
+export function consumerInUse({ name }: Consumer): string {
+  return `consumer "${name}" is in use by streaming clients`;
+}
+
+export function deleteConsumer(context: Context, operation: DeleteConsumer): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  if (channel === undefined) return refused(Text.unknownChannel);
+  const consumer = channel.consumers.get(operation.consumer);
+  if (consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
+  const { group, sub } = consumer;
+  if (group.members.length > 1) return refused(consumerInUse(consumer));
+  dropSelection(consumer);
+  forgetCounts(context, consumer);
+  channel.consumers.delete(consumer.name);
+  channel.groups.delete(group.name);
+  channel.subscriptions.delete(sub.id);
+  for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {
+    context.emit({ kind: "note", channel: channel.name, key, text: undefined });
+  }
+  storeRecord(context, sub, "forget");
+  context.emit({ kind: "consumer deleted", consumer });
+  return DONE;
+}

@@ -1,0 +1,146 @@
+/**
+ * Consumer dispatch, on the leader. The server asks which messages are next ({@link nextDeliveries}), reads them, and offers
+ * each to a specific receiver. Only a message that has been sent changes the state ({@link markSent}), so a receiver that
+ * refuses, cancels or vanishes leaves nothing to undo.
+ *
+ * Invariants:
+ * - First deliveries are in ascending stream order: the cursor (`group.lastSent`) passes a message only when that message
+ *   was sent or has left the stream.
+ * - Consumer sequences have no gaps: `delivered` grows by one per message sent.
+ * - Only a message that was sent is ack-pending.
+ */
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import {
+  ackWait,
+  armAtMost,
+  type Consumer,
+  type Context,
+  cursorOf,
+  filtersOf,
+  isForNone,
+  isShared,
+  keepDelivered,
+  repeatWait,
+  selectionOf,
+  setDeadline,
+} from "../core/mod.ts";
+import { isLeft } from "../streams/mod.ts";
+import { countUp, offerQueued, reportDone } from "../stan/mod.ts";
+import { releaseBefore, releaseMessage } from "./removed_messages.ts";
+
+/** At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first sequence. */
+export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
+  const { sub, dispatch } = consumer;
+  const { channel } = sub;
+  if (!sub.initialised || channel.stream!.index?.isComplete === false) return [];
+  channel.first = Math.max(first, channel.expiredBefore);
+  releaseBefore(context, consumer, channel.first);
+  const sequences: Sequence[] = [];
+  for (const sequence of dispatch.redeliveryQueue) {
+    if (sequences.length >= limit) break;
+    sequences.push(sequence);
+  }
+  const quota = isShared(consumer) ? dispatch.quota : Infinity;
+  return sequences.concat(newMessages(consumer, Math.min(limit - sequences.length, ackRoom(consumer), quota)));
+}
+
+/** Whether a message waits for a receiver, whatever `max_ack_pending` allows. */
+export function hasDeliveries(consumer: Consumer): boolean {
+  return consumer.dispatch.redeliveryQueue.size > 0 || newMessages(consumer, 1).length > 0;
+}
+
+/** How many more messages may become ack-pending. */
+export function ackRoom({ config, sub }: Consumer): number {
+  return config.ack_policy === "none" ? Infinity : sub.maxInFlight - sub.pending.size;
+}
+
+function newMessages(consumer: Consumer, limit: number): Sequence[] {
+  const { stream, first, last } = consumer.sub.channel;
+  const after = Math.max(cursorOf(consumer), first - 1);
+  const selected = selectionOf(consumer)?.after(after, limit);
+  // The index also holds messages that are not durable yet.
+  if (selected !== undefined) return selected.filter((sequence) => sequence <= last);
+  const sequences: Sequence[] = [];
+  for (let sequence = after + 1; sequence <= last && sequences.length < limit; sequence++) {
+    if (isLeft(stream!, sequence)) sequences.push(sequence);
+  }
+  return sequences;
+}
+
+/**
+ * How often a message from {@link nextDeliveries} was delivered before. Returns `undefined` if it must not be sent any
+ * more: while it was read it was acknowledged, removed, or given to a STAN member.
+ */
+export function priorDeliveries({ group, sub, dispatch }: Consumer, sequence: Sequence): number | undefined {
+  if (!isLeft(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
+  if (sequence > group.lastSent) return 0;
+  return dispatch.redeliveryQueue.has(sequence) ? (group.redeliveries.get(sequence) ?? 0) + 1 : undefined;
+}
+
+/** Records that a message went to a receiver under the consumer sequence `delivered + 1`. */
+export function markSent(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
+  const { group, sub, dispatch } = consumer;
+  const cursor = cursorOf(consumer);
+  consumer.delivered++;
+  if (sequence <= group.lastSent) {
+    sub.redelivered++;
+    context.emit({ kind: "repeated", subscription: sub, counts: [sequence, countUp(group.redeliveries, sequence)] });
+    // Only a message that a STAN member left behind is redelivered to receivers that do not acknowledge.
+    if (consumer.config.ack_policy === "none") releaseMessage(context, consumer, sequence);
+    else awaitAck(context, consumer, sequence, now);
+    return;
+  }
+  advanceCursor(consumer, sequence);
+  if (dispatch.quota > 0) dispatch.quota--;
+  if (consumer.config.ack_policy === "none") {
+    dispatch.hasUnrecordedCursor = true;
+    reportDone(context, sub, sequence);
+    return;
+  }
+  if (sub.pending.size === 0) {
+    consumer.ackFloor = { number: consumer.delivered - 1, sequence: cursor, lowestPending: sequence };
+  }
+  consumer.numbers.set(sequence, consumer.delivered);
+  awaitAck(context, consumer, sequence, now);
+  context.sent(sub, sequence);
+}
+
+/** Starts the ack wait of a message that was sent. */
+export function awaitAck(context: Context, { group, sub }: Consumer, sequence: Sequence, now: Millis): void {
+  const deadline = now + repeatWait(sub, group.redeliveries.get(sequence) ?? 0, ackWait(sub));
+  setDeadline(sub, sequence, deadline);
+  armAtMost(context, sub, deadline);
+}
+
+/** The store does not have a message from {@link nextDeliveries}. The message must not block the ones after it. */
+export function skipMissing(context: Context, consumer: Consumer, sequence: Sequence): void {
+  if (sequence > consumer.group.lastSent) advanceCursor(consumer, sequence);
+  else releaseMessage(context, consumer, sequence);
+}
+
+function advanceCursor({ config, group, sub }: Consumer, sequence: Sequence): void {
+  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
+  const { stream, first } = sub.channel;
+  if (first > group.lastSent + 1 && stream!.config.retention === "limits" && filtersOf(config).length === 0) {
+    group.missed += first - 1 - group.lastSent;
+  }
+  group.lastSent = sub.lastSent = sequence;
+}
+
+/** Ends a dispatch pass. `demand`: how many more messages the receivers could take now. */
+export function endDispatch(context: Context, consumer: Consumer, demand: number, now: Millis): void {
+  const { group, sub, dispatch } = consumer;
+  if (dispatch.hasUnrecordedCursor) {
+    dispatch.hasUnrecordedCursor = false;
+    context.sent(sub, sub.lastSent);
+    context.acked(sub, sub.lastSent);
+  }
+  // Only deleted messages are left: without this the group would offer them again and again.
+  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) group.lastSent = sub.channel.last;
+  keepDelivered(context, consumer);
+  dispatch.demand = isForNone(consumer) ? 0 : demand;
+  dispatch.quota = 0;
+  if (!isShared(consumer)) return;
+  if (dispatch.demand === 0) offerQueued(context, consumer, now);
+  if (group.lastSent < sub.channel.last) context.askMore(sub.channel);
+}

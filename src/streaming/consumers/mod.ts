@@ -1,0 +1,28 @@
+/**
+ * JetStream consumers: creation, dispatch and acks.
+ * Knows cursors, pending messages and the queue group that a consumer shares with STAN clients.
+ * Must not know pull requests, deliver subjects or any other part of the wire protocol.
+ */
+export { type AckedDelivery, acknowledgeUpTo, learnDelivered, postpone } from "./consumer_acks.ts";
+export { restartConsumer } from "./consumer_restart.ts";
+export {
+  attachConsumer,
+  consumerGroup,
+  consumerInUse,
+  deleteConsumer,
+  newConsumerSub,
+  numberPending,
+  restoreConsumer,
+  resumeConsumers,
+  setConsumer,
+} from "./consumers.ts";
+export {
+  ackRoom,
+  endDispatch,
+  hasDeliveries,
+  markSent,
+  nextDeliveries,
+  priorDeliveries,
+  skipMissing,
+} from "./dispatch.ts";
+export { releaseAllRemoved, releaseRemoved } from "./removed_messages.ts";

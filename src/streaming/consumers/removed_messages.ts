@@ -1,0 +1,96 @@
+/**
+ * Invariant: a message that has left its stream is not ack-pending, so it never counts against `max_ack_pending`. Only the
+ * leader releases such messages; followers learn of that like of any ack.
+ */
+import type { Operation } from "../../protocol/operations.ts";
+import { covers, overlap } from "../../protocol/subjects.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import {
+  type Channel,
+  type Consumer,
+  consumerIndexOf,
+  type Context,
+  filtersOf,
+  isShared,
+  keepDelivered,
+} from "../core/mod.ts";
+import { isLeft } from "../streams/mod.ts";
+import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
+
+/** Brings the consumers of a stream up to date with an operation that has just been applied. */
+export function releaseRemoved(context: Context, operation: Operation): void {
+  const channel = "channel" in operation ? context.state.channels.get(operation.channel) : undefined;
+  if (channel?.stream === undefined) return;
+  const { stream, consumers } = channel;
+  const deleted = operation.kind === "delete message" ? operation.sequence : undefined;
+  if (operation.kind === "purge") skipPurged(context, channel, operation.filter);
+  else if (operation.kind === "expire" && operation.ordered === true) skipPurged(context, channel, ">");
+  if (stream.index !== undefined) {
+    for (const [consumer, sequence] of consumerIndexOf(channel)?.takeRemovals() ?? []) {
+      if (consumers.get(consumer.name) === consumer && !isLeft(stream, sequence)) evict(context, consumer, sequence);
+    }
+    return;
+  }
+  const first = stream.contents.isComplete ? stream.contents.first || channel.last + 1 : channel.expiredBefore;
+  for (const consumer of consumers.values()) {
+    releaseBefore(context, consumer, first);
+    if (deleted !== undefined && !isLeft(stream, deleted)) evict(context, consumer, deleted);
+  }
+}
+
+/** A purge moves the cursors of the consumers that it concerns past the purged messages, as clients expect. */
+function skipPurged(context: Context, channel: Channel, filter: string): void {
+  const { index } = channel.stream!;
+  const first = index === undefined ? channel.expiredBefore : index.first || channel.last + 1;
+  let firstOfFilter: Sequence | undefined;
+  for (const consumer of channel.consumers.values()) {
+    const { group, sub } = consumer;
+    const own = filtersOf(consumer.config);
+    if (isShared(consumer) || (own.length > 0 && !own.some((each) => overlap(each, filter)))) continue;
+    const isCovered = index !== undefined && own.length > 0 && own.every((each) => covers(filter, each));
+    const next = isCovered ? firstOfFilter ??= index.firstOf(filter, 0) || channel.last + 1 : first;
+    if (next - 1 <= group.lastSent) continue;
+    group.lastSent = sub.lastSent = next - 1;
+    storeRecord(context, sub, "update");
+    keepDelivered(context, consumer);
+  }
+}
+
+/** Releases the pending messages below `first`. Costs nothing while `first` stays the same. */
+export function releaseBefore(context: Context, consumer: Consumer, first: Sequence): void {
+  const { dispatch, group } = consumer;
+  const from = dispatch.pendingFloor;
+  if (first <= from || !context.leading) return;
+  dispatch.pendingFloor = first;
+  for (const { pending } of group.members) {
+    if (first - from > pending.size) {
+      for (const sequence of pending.keys()) if (sequence < first) evict(context, consumer, sequence);
+    } else for (let sequence = from; sequence < first; sequence++) evict(context, consumer, sequence);
+  }
+}
+
+/** Checks every pending message of a consumer whose removals were not tracked: after a takeover, or with new filters. */
+export function releaseAllRemoved(context: Context, consumer: Consumer): void {
+  const { stream } = consumer.sub.channel;
+  if (stream!.index?.isComplete === false) return;
+  for (const { pending } of consumer.group.members) {
+    for (const sequence of pending.keys()) if (!isLeft(stream!, sequence)) evict(context, consumer, sequence);
+  }
+}
+
+function evict(context: Context, consumer: Consumer, sequence: Sequence): void {
+  if (!context.leading) return;
+  const number = consumer.numbers.get(sequence) ?? 0;
+  const deliveries = (consumer.group.redeliveries.get(sequence) ?? 0) + 1;
+  if (!releaseMessage(context, consumer, sequence)) return;
+  context.emit({ kind: "removed unacknowledged", consumer, sequence, number, deliveries });
+}
+
+/** Takes a message out of the pending set of whichever member holds it. Returns whether one did. */
+export function releaseMessage(context: Context, { group }: Consumer, sequence: Sequence): boolean {
+  const holder = group.members.find(({ pending }) => pending.has(sequence));
+  if (holder === undefined) return false;
+  forgetRedeliveries(context, holder, sequence);
+  release(context, holder, sequence);
+  return true;
+}

@@ -1,0 +1,149 @@
+/**
+ * The contents of a stream that is also a STAN channel: every sequence from the first to the last, except the deleted ones.
+ *
+ * Only the deleted sequences are replicated. Each node takes the first sequence and the sizes of existing messages from its
+ * own store, so the outcome of an operation must not depend on them.
+ */
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { matches } from "../../protocol/subjects.ts";
+import { decodeText } from "../../protocol/text.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import type { DeletedSequences } from "./deleted_sequences.ts";
+import { MessageSizes } from "./message_sizes.ts";
+import type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
+
+export class ChannelContents implements StreamContents, SubjectMessages {
+  readonly name: string;
+  readonly #nameBytes: ByteRun;
+  readonly #deleted: DeletedSequences;
+  /** Deleted messages have size 0, and so do those that are not measured yet. */
+  readonly #sizes = new MessageSizes();
+  /** No message is below `#start` or at or above `#end`. */
+  #start: Sequence;
+  #end: Sequence;
+  bytes = 0;
+  /** The sizes of the messages up to this sequence are yet to be read from the store; 0 when all are known. */
+  unmeasuredUpTo: Sequence;
+
+  /** The channel already holds the messages from `first` to `last`. */
+  constructor(subject: string, deleted: DeletedSequences, first: Sequence, last: Sequence) {
+    const bytes = new TextEncoder().encode(subject);
+    this.name = subject;
+    this.#nameBytes = { bytes, start: 0, end: bytes.length };
+    this.#deleted = deleted;
+    this.#end = last + 1;
+    this.#start = Math.min(Math.max(first, 1), this.#end);
+    this.unmeasuredUpTo = this.#start <= last ? last : 0;
+  }
+
+  get isComplete(): boolean {
+    return this.unmeasuredUpTo === 0;
+  }
+
+  get size(): number {
+    return this.#end - this.#start - this.#deleted.countFrom(this.#start);
+  }
+
+  get count(): number {
+    return this.size;
+  }
+
+  get first(): Sequence {
+    while (this.#deleted.has(this.#start)) this.#advanceTo(this.#start + 1);
+    return this.#start < this.#end ? this.#start : 0;
+  }
+
+  get last(): Sequence {
+    return this.lastUpTo(this.#end - 1);
+  }
+
+  get subjectCount(): number {
+    return Math.min(this.size, 1);
+  }
+
+  has(sequence: Sequence): boolean {
+    return sequence >= this.#start && sequence < this.#end && !this.#deleted.has(sequence);
+  }
+
+  sizeAt(sequence: Sequence): number {
+    return this.has(sequence) ? this.#sizes.get(sequence) : 0;
+  }
+
+  subject(name: string | ByteRun): SubjectMessages | undefined {
+    const text = typeof name === "string" ? name : decodeText(name.bytes, name.start, name.end);
+    return text === this.name && this.size > 0 ? this : undefined;
+  }
+
+  subjects(pattern = ">"): Iterable<SubjectMessages> {
+    return this.size > 0 && matches(pattern, this.name) ? [this] : [];
+  }
+
+  lastOf(pattern: string): Sequence {
+    return matches(pattern, this.name) ? this.last : 0;
+  }
+
+  firstOf(pattern: string, from: Sequence): Sequence {
+    return matches(pattern, this.name) ? this.firstFrom(from) : 0;
+  }
+
+  lastUpTo(sequence: Sequence): Sequence {
+    let found = Math.min(sequence, this.#end - 1);
+    while (found >= this.#start && this.#deleted.has(found)) found--;
+    return found >= this.#start ? found : 0;
+  }
+
+  firstFrom(sequence: Sequence): Sequence {
+    let found = Math.max(sequence, this.#start);
+    while (this.#deleted.has(found)) found++;
+    return found < this.#end ? found : 0;
+  }
+
+  visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
+    for (let each = this.firstFrom(from); each > 0 && visitor(each);) each = this.firstFrom(each + 1);
+  }
+
+  add(sequence: Sequence, _name: string | ByteRun, size: number): SubjectMessages {
+    this.#end = sequence + 1;
+    this.bytes += size - this.#sizes.set(sequence, size);
+    return this;
+  }
+
+  remove(sequence: Sequence): RemovedMessage | undefined {
+    if (!this.has(sequence)) return undefined;
+    const size = this.#sizes.get(sequence);
+    if (sequence === this.first) this.#advanceTo(sequence + 1);
+    else {
+      this.bytes -= this.#sizes.set(sequence, 0);
+      this.#deleted.add(sequence);
+    }
+    return { name: this.#nameBytes, size };
+  }
+
+  removeBefore(sequence: Sequence): void {
+    if (sequence > this.#start) this.#advanceTo(Math.min(sequence, this.#end));
+  }
+
+  #advanceTo(start: Sequence): void {
+    this.bytes -= this.#sizes.dropFront(this.#start, start);
+    this.#start = start;
+  }
+
+  /** Sets the size of a message that was read from the store. */
+  measure(sequence: Sequence, size: number): void {
+    if (this.has(sequence)) this.bytes += size - this.#sizes.set(sequence, size);
+  }
+
+  /** Spreads `bytes` evenly over the messages up to `last`, which are too many to read. */
+  estimate(last: Sequence, bytes: number): void {
+    const end = Math.min(last + 1, this.#end);
+    const deleted = this.#deleted.between(this.#start, end);
+    const count = end - this.#start - deleted.length;
+    if (count <= 0) return;
+    const size = Math.floor(bytes / count);
+    // The oldest messages take one byte more each, so that the sum is exact.
+    let split = this.#start + bytes % count;
+    for (const sequence of deleted) if (sequence < split) split++;
+    this.bytes += bytes - this.#sizes.fill(this.#start, split, size + 1) - this.#sizes.fill(split, end, size);
+    for (const sequence of deleted) this.#sizes.set(sequence, 0);
+  }
+}

@@ -1,0 +1,11 @@
+/**
+ * The messages that a stream holds, without their bytes: one interface, a channel-backed and an indexed implementation.
+ * Knows sequences, subjects, sizes and TTLs.
+ * Must not know consumers, subscriptions or the rest of the state.
+ */
+export { ChannelContents } from "./channel_contents.ts";
+export { DeletedSequences } from "./deleted_sequences.ts";
+export { MessageIds, type StoredId } from "./message_ids.ts";
+export type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_contents.ts";
+export type { Subject } from "./subject.ts";
+export { type IndexWatcher, SubjectIndex } from "./subject_index.ts";

@@ -1,0 +1,293 @@
+/**
+ * The contents of an indexed stream, by sequence and by subject. The index is replicated, so every node decides retention
+ * alike.
+ */
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
+import { hasWildcard } from "../../protocol/subjects.ts";
+import { anyByteFilter, byteFilter } from "../../protocol/subject_filter.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { MessageExpiries } from "./message_ttl.ts";
+import { MessageRows } from "./message_rows.ts";
+import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
+import { Subject } from "./subject.ts";
+import { SubjectTable } from "./subject_table.ts";
+
+export interface IndexWatcher {
+  added(sequence: Sequence, subject: ByteRun): void;
+  /** The message is about to be removed. */
+  removing(sequence: Sequence, subject: Subject): void;
+  /** The index changed in a way that was not reported message by message. */
+  restored(): void;
+}
+
+/** A search alternates between this many steps along a subject's chain and this many rows, which cost about the same. */
+const STEPS = 16;
+const ROWS = 512;
+/** From this size on, replacing the index is cheaper than removing every message. */
+const CLEARED_FROM = 4_096;
+
+export class SubjectIndex implements StreamContents {
+  readonly #seed: number;
+  #rows = new MessageRows();
+  /** For {@link Subject}. */
+  table: SubjectTable;
+  readonly watchers = new Set<IndexWatcher>();
+  ending = new MessageExpiries();
+  isComplete = true;
+  size = 0;
+  bytes = 0;
+
+  /**
+   * The messages removed since the last checkpoint, except those that were the first one; `undefined` when there are no
+   * checkpoints.
+   */
+  removals: Sequence[] | undefined;
+
+  /** `seed`: a hash seed that publishers do not know. */
+  constructor(seed = 0) {
+    this.#seed = seed;
+    this.table = new SubjectTable(seed);
+  }
+
+  /** Returns a read-only view of the current messages and subjects, unaffected by later changes. */
+  share(): SubjectIndex {
+    const shared = new SubjectIndex();
+    shared.#rows = this.#rows.share();
+    shared.table = this.table.share();
+    shared.size = this.size;
+    return shared;
+  }
+
+  /** Returns the sequences as they are now, unaffected by later changes. */
+  shareSequences(): Pick<StreamContents, "has"> {
+    const rows = this.#rows.share();
+    return { has: (sequence) => rows.find(sequence) };
+  }
+
+  /** Serializes the index for {@link restore}. */
+  *pieces(): Iterable<Uint8Array> {
+    yield pieceOf(Float64Array.from([this.size, this.bytes].concat(this.ending.pairs)));
+    yield* this.#rows.pieces();
+    yield* this.table.pieces();
+  }
+
+  /** Throws PiecesMissing, and is unchanged then. */
+  restore(pieces: PieceReader): void {
+    const numbers = pieces.numbers();
+    const rows = MessageRows.fromPieces(pieces);
+    this.table = SubjectTable.fromPieces(pieces);
+    this.#rows = rows;
+    this.size = numbers[0]!;
+    this.bytes = numbers[1]!;
+    for (let i = 2; i < numbers.length; i += 2) this.ending.add(numbers[i]!, numbers[i + 1]!, this);
+  }
+
+  /** Takes over the data of an index that is not used afterwards. */
+  adopt(other: SubjectIndex): void {
+    this.#rows = other.#rows;
+    this.table = other.table;
+    this.ending = other.ending;
+    this.size = other.size;
+    this.bytes = other.bytes;
+  }
+
+  /** 0 when there is no message. */
+  get first(): Sequence {
+    return this.#rows.first;
+  }
+
+  /** No message follows this sequence, which may itself be removed. */
+  get last(): Sequence {
+    return this.#rows.last;
+  }
+
+  /** How many subjects have messages. */
+  get subjectCount(): number {
+    return this.table.size;
+  }
+
+  /** `undefined`: it has no messages. */
+  subject(name: string | ByteRun): Subject | undefined {
+    const id = this.table.find(runOf(name));
+    return id === 0 ? undefined : new Subject(this, id);
+  }
+
+  *subjects(pattern = ">"): Iterable<Subject> {
+    if (hasWildcard(pattern)) return yield* this.subjectsOf([pattern]);
+    const only = this.subject(pattern);
+    if (only !== undefined) yield only;
+  }
+
+  /** Returns each subject that matches one of the patterns once. Without patterns, all match. */
+  *subjectsOf(patterns: readonly string[]): Iterable<Subject> {
+    if (patterns.length > 0 && !patterns.some(hasWildcard)) {
+      for (const pattern of new Set(patterns)) yield* this.subjects(pattern);
+      return;
+    }
+    const isWanted = anyByteFilter(patterns);
+    for (const id of this.table.candidates(patterns)) if (isWanted(this.table.name(id))) yield new Subject(this, id);
+  }
+
+  /** The last message whose subject matches; 0: there is none. */
+  lastOf(pattern: string): Sequence {
+    if (pattern === ">" && this.has(this.last)) return this.last;
+    let last = 0;
+    for (const subject of this.subjects(pattern)) last = Math.max(last, subject.last);
+    return last;
+  }
+
+  has(sequence: Sequence): boolean {
+    return this.#rows.find(sequence);
+  }
+
+  /** The first message from `from` on whose subject matches; 0: there is none. */
+  firstOf(pattern: string, from: Sequence): Sequence {
+    if (!hasWildcard(pattern)) return this.subject(pattern)?.firstFrom(from) ?? 0;
+    const isWanted = byteFilter(pattern);
+    let first = 0;
+    this.#rows.visit(from, (sequence, id) => {
+      if (isWanted(this.table.name(id))) first = sequence;
+      return first === 0;
+    });
+    return first;
+  }
+
+  /** Visits messages from `from` on, in order, until `visitor` returns `false`. */
+  visit(from: Sequence, visitor: (sequence: Sequence, subject: Subject, size: number) => boolean): void {
+    this.#rows.visit(from, (sequence, id, size) => visitor(sequence, new Subject(this, id), size));
+  }
+
+  visitSequences(from: Sequence, visitor: (sequence: Sequence) => boolean): void {
+    this.#rows.visit(from, visitor);
+  }
+
+  add(sequence: Sequence, name: string | ByteRun, size: number): Subject {
+    const run = runOf(name);
+    const id = this.table.take(run);
+    this.addTo(id, sequence, size);
+    for (const watcher of this.watchers) watcher.added(sequence, run);
+    return new Subject(this, id);
+  }
+
+  /** As {@link add}, by subject id and without notifying watchers. */
+  addTo(id: number, sequence: Sequence, size: number): void {
+    const { table } = this;
+    const count = table.count(id);
+    if (count === 0) table.setFirst(id, sequence);
+    else this.#setNext(table.last(id), sequence);
+    table.setLast(id, sequence);
+    table.setCount(id, count + 1);
+    this.#rows.push(sequence, id, size);
+    this.size++;
+    this.bytes += size;
+  }
+
+  /** All messages that are left, in order. */
+  sequences(): Sequence[] {
+    const sequences: Sequence[] = [];
+    this.#rows.visit(0, (sequence) => sequences.push(sequence) > 0);
+    return sequences;
+  }
+
+  /** What a message counts in {@link bytes}; 0: there is none. */
+  sizeAt(sequence: Sequence): number {
+    return this.#rows.find(sequence) ? this.#rows.size : 0;
+  }
+
+  remove(sequence: Sequence): RemovedMessage | undefined {
+    const rows = this.#rows;
+    const { table } = this;
+    if (!rows.find(sequence)) return undefined;
+    const { subject: id, size, next } = rows;
+    const name = table.name(id);
+    for (const watcher of this.watchers) watcher.removing(sequence, new Subject(this, id));
+    if (sequence !== rows.first) this.removals?.push(sequence);
+    const count = table.count(id) - 1;
+    if (count === 0) table.delete(id);
+    else {
+      if (sequence === table.first(id)) table.setFirst(id, next);
+      else {
+        const before = this.lastBefore(id, sequence);
+        this.#setNext(before, next);
+        if (next === 0) table.setLast(id, before);
+      }
+      table.setCount(id, count);
+    }
+    rows.find(sequence);
+    rows.removeFound();
+    this.size--;
+    this.bytes -= size;
+    return { name, size };
+  }
+
+  removeBefore(sequence: Sequence): void {
+    if (sequence > this.last && this.size >= CLEARED_FROM) return this.#clear();
+    for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
+  }
+
+  #clear(): void {
+    this.adopt(new SubjectIndex(this.#seed));
+    for (const watcher of this.watchers) watcher.restored();
+  }
+
+  /** Undoes a removal. */
+  putBack(sequence: Sequence, name: string | ByteRun, size: number): void {
+    const { table } = this;
+    const id = table.take(runOf(name));
+    const count = table.count(id);
+    const before = count === 0 || sequence < table.first(id) ? 0 : this.lastBefore(id, sequence);
+    const next = before > 0 ? this.nextTo(before) : count === 0 ? 0 : table.first(id);
+    this.#rows.putBack(sequence, id, size);
+    this.#rows.next = next;
+    if (before > 0) this.#setNext(before, sequence);
+    else table.setFirst(id, sequence);
+    if (next === 0) table.setLast(id, sequence);
+    table.setCount(id, count + 1);
+    this.size++;
+    this.bytes += size;
+    for (const watcher of this.watchers) watcher.restored();
+  }
+
+  /** `undefined`: there is no such message. */
+  subjectAt(sequence: Sequence): Subject | undefined {
+    return this.#rows.find(sequence) ? new Subject(this, this.#rows.subject) : undefined;
+  }
+
+  /** Returns the next message of the same subject, or 0. */
+  nextTo(sequence: Sequence): Sequence {
+    return this.#rows.find(sequence) ? this.#rows.next : 0;
+  }
+
+  #setNext(sequence: Sequence, next: Sequence): void {
+    this.#rows.find(sequence);
+    this.#rows.next = next;
+  }
+
+  /**
+   * A subject's last message before `sequence`; 0: there is none. Searched from its first one on and from `sequence` back by turns,
+   * as either may be near.
+   */
+  lastBefore(id: number, sequence: Sequence): Sequence {
+    const rows = this.#rows;
+    let before = this.table.first(id);
+    if (before >= sequence) return 0;
+    for (let reached = sequence;;) {
+      for (let step = 0; step < STEPS; step++) {
+        const next = this.nextTo(before);
+        if (next === 0 || next >= sequence) return before;
+        before = next;
+      }
+      reached = rows.goBack(reached, id, ROWS);
+      if (rows.subject === id) return reached;
+    }
+  }
+}
+
+const encoder = new TextEncoder();
+
+function runOf(name: string | ByteRun): ByteRun {
+  if (typeof name !== "string") return name;
+  const bytes = encoder.encode(name);
+  return { bytes, start: 0, end: bytes.length };
+}

@@ -1,0 +1,117 @@
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { rounds } from "../../../tests/support/series.ts";
+import { decodeText } from "../../protocol/text.ts";
+import { matches } from "../../protocol/subjects.ts";
+import { SubjectIndex } from "./subject_index.ts";
+
+const NAMES = ["a", "a.b", "a.c", "b.c", "b.c.d"];
+const PATTERNS = [">", "a.>", "*.c", "b.c", "x"];
+
+interface Known {
+  readonly sequence: number;
+  readonly name: string;
+  readonly size: number;
+}
+
+function remove(index: SubjectIndex, sequence: number): [string, number] {
+  const { name: { bytes, start, end }, size } = index.remove(sequence)!;
+  return [decodeText(bytes, start, end), size];
+}
+
+/** All that an index tells has to be what a plain list tells. */
+function compare(index: SubjectIndex, list: readonly Known[]): void {
+  assert.deepEqual(index.sequences(), list.map(({ sequence }) => sequence));
+  assert.deepEqual([index.size, index.first], [list.length, list[0]?.sequence ?? 0]);
+  assert.equal(index.bytes, list.reduce((sum, { size }) => sum + size, 0));
+  for (const pattern of PATTERNS) {
+    const matching = list.filter(({ name }) => matches(pattern, name));
+    assert.equal(index.lastOf(pattern), matching.at(-1)?.sequence ?? 0);
+    const from = list[Math.floor(list.length / 2)]?.sequence ?? 0;
+    assert.equal(index.firstOf(pattern, from), matching.find(({ sequence }) => sequence >= from)?.sequence ?? 0);
+    const counts = Array.from(index.subjects(pattern), ({ name, count }) => `${name} ${count}`).sort();
+    for (const subject of index.subjects(pattern)) {
+      const own = list.filter(({ name }) => name === subject.name).map(({ sequence }) => sequence);
+      assert.deepEqual([subject.first, subject.last, subject.sequences], [own[0], own.at(-1), own]);
+      assert.equal(subject.lastUpTo(from), own.findLast((sequence) => sequence <= from) ?? 0);
+    }
+    const names = [...new Set(matching.map(({ name }) => name))];
+    assert.deepEqual(counts, names.map((own) => `${own} ${list.filter(({ name }) => name === own).length}`).sort());
+  }
+}
+
+Deno.test("an index tells what a list of all messages tells, whatever was added, removed and put back", () => {
+  const step = fc.record({
+    kind: fc.constantFrom("add", "add", "add", "skip", "remove", "remove oldest", "put back"),
+    name: fc.constantFrom(...NAMES),
+    place: fc.nat(1_000),
+    times: fc.constantFrom(1, 1, 40),
+  });
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+      const index = new SubjectIndex();
+      let list: Known[] = [];
+      const removed: Known[] = [];
+      let last = 0;
+      const drop = (known: Known | undefined) => {
+        if (known === undefined) return assert.equal(index.remove(last + 1), undefined);
+        assert.deepEqual(remove(index, known.sequence), [known.name, known.size]);
+        list = list.filter((each) => each !== known);
+        removed.push(known);
+      };
+      for (const { kind, name, place, times } of steps) {
+        for (let i = 0; i < times; i++) {
+          if (kind === "add") {
+            const known = { sequence: ++last, name, size: place };
+            index.add(known.sequence, name, place);
+            list.push(known);
+          } else if (kind === "skip") last += place * 5_000_000;
+          else if (kind === "remove") drop(list[place % (list.length || 1)]);
+          else if (kind === "remove oldest") drop(list[0]);
+          else {
+            const known = removed.pop();
+            if (known === undefined) continue;
+            index.putBack(known.sequence, known.name, known.size);
+            list = [...list, known].sort((a, b) => a.sequence - b.sequence);
+          }
+        }
+        compare(index, list);
+      }
+    }),
+    { seed: 30, numRuns: rounds(100, 10_000) },
+  );
+});
+
+Deno.test("messages behind one that was put back are found", () => {
+  const index = new SubjectIndex();
+  for (let sequence = 1; sequence <= 40; sequence++) index.add(sequence, "a", sequence);
+  index.remove(2);
+  index.putBack(2, "a", 2);
+  for (let sequence = 1; sequence <= 40; sequence++) {
+    assert.deepEqual(remove(index, sequence), ["a", sequence]);
+  }
+  assert.equal(index.size, 0);
+});
+
+Deno.test("wildcard lookups in many subjects find what a comparison of every name finds", () => {
+  const index = new SubjectIndex();
+  const names = new Map<number, string>();
+  const add = (sequence: number) => {
+    const name = ["kv", sequence % 50, "é", sequence, 1, 2, 3, sequence % 3, sequence % 7].slice(0, 4 + sequence % 6)
+      .join(".");
+    names.set(sequence, name);
+    index.add(sequence, name, 1);
+  };
+  const queries = [["kv.7.>"], ["*.*.é.1207"], ["kv.*.*.*.1.2.3.1.4"], ["kv.7.>", "*.7.*.*", "kv.8.é.8.1.2"], [
+    "none.*",
+  ], ["*.>"]];
+  for (const [from, to] of [[1, 2_000], [2_001, 5_000]] as const) {
+    for (let sequence = from; sequence <= to; sequence++) add(sequence);
+    for (const patterns of queries) {
+      const expected = [...names.values()].filter((name) => patterns.some((pattern) => matches(pattern, name)));
+      assert.deepEqual(Array.from(index.subjectsOf(patterns), ({ name }) => name).sort(), expected.sort());
+    }
+    // New subjects reuse the ids of these.
+    for (let sequence = from; sequence <= to; sequence += 3) names.delete(sequence) && index.remove(sequence);
+  }
+});

@@ -1,0 +1,271 @@
+/**
+ * The subjects of which a stream has messages, by numbers from 1, which are given out again when a subject has gone. Their bytes
+ * stand one behind the other, and a hash finds them: a million subjects take no more than these and some numbers each.
+ */
+import { type ByteRun, copyBytes, sameBytes } from "../../protocol/bytes.ts";
+import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
+import { fromHalves, type Offset, type Sequence } from "../../protocol/units.ts";
+import { TokenHashes } from "./token_hashes.ts";
+
+/** Of each subject: where its bytes are, how many messages it has, and the first and the last of them, each in two halves. */
+const START = 0;
+const LENGTH = 1;
+const HASH = 2;
+const COUNT = 3;
+const FIRST = 4;
+const LAST = 6;
+const CELLS = 8;
+const HALF = 2 ** 32;
+
+/** A wildcard lookup in fewer subjects, or for more patterns, reads every name. */
+const HASHED_FROM = 1_024;
+const HASHED_PATTERNS_MAX = 32;
+
+const SMALLEST = 16;
+const SMALLEST_BYTES = 256;
+
+export class SubjectTable {
+  #cells = new Uint32Array(SMALLEST * CELLS);
+  /** The highest number that was ever given out. */
+  #highest = 0;
+  /** A number that is free; its `START` names the next one. 0: none is. */
+  #free = 0;
+  /** Numbers by hash; their count is a power of two, and half of them at least are 0. */
+  #slots = new Uint32Array(2 * SMALLEST);
+  /** Only added to: who was given a run of them may keep it. */
+  #bytes = new Uint8Array(SMALLEST_BYTES);
+  #used: Offset = 0;
+  /** Bytes of subjects that have gone. */
+  #idle = 0;
+  /** How many there are. */
+  size = 0;
+  /** Another one reads the names there are now. */
+  #isShared = false;
+  /** Nobody who does not know it can choose subjects that get in each other's way. */
+  readonly #seed: number;
+  /** Built by the first wildcard lookup that profits from it. */
+  #tokens: TokenHashes | undefined;
+
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  get highest(): number {
+    return this.#highest;
+  }
+
+  /** The names as they are now, to be asked for by their numbers whatever becomes of this. */
+  share(): SubjectTable {
+    const shared = new SubjectTable(this.#seed);
+    shared.#cells = this.#cells;
+    shared.#bytes = this.#bytes;
+    this.#isShared = true;
+    return shared;
+  }
+
+  /** Before other names take the place of those there are. */
+  #own(): Uint32Array {
+    if (this.#isShared) this.#cells = this.#cells.slice();
+    this.#isShared = false;
+    return this.#cells;
+  }
+
+  /** All of it, for {@link fromPieces}. */
+  *pieces(): Iterable<Uint8Array> {
+    yield pieceOf(Float64Array.of(this.#seed, this.#highest, this.#free, this.#idle, this.size));
+    yield pieceOf(this.#cells.subarray(0, (this.#highest + 1) * CELLS));
+    yield pieceOf(this.#slots);
+    yield this.#bytes.subarray(0, this.#used);
+  }
+
+  /** Throws PiecesMissing. */
+  static fromPieces(pieces: PieceReader): SubjectTable {
+    const [seed, highest, free, idle, size] = pieces.numbers() as unknown as [number, number, number, number, number];
+    const table = new SubjectTable(seed);
+    table.#highest = highest;
+    table.#free = free;
+    table.#idle = idle;
+    table.size = size;
+    table.#cells = pieces.words();
+    table.#slots = pieces.words();
+    table.#bytes = pieces.bytes();
+    table.#used = table.#bytes.length;
+    return table;
+  }
+
+  /** 0: there is none of that name. */
+  find({ bytes, start, end }: ByteRun): number {
+    return this.#slots[this.#slotOf(bytes, start, end, this.#hash(bytes, start, end))]!;
+  }
+
+  /** The number of the subject of that name: a new one where there is none. */
+  take({ bytes, start, end }: ByteRun): number {
+    const hash = this.#hash(bytes, start, end);
+    const slot = this.#slotOf(bytes, start, end, hash);
+    const known = this.#slots[slot]!;
+    if (known !== 0) return known;
+    const id = this.#free || ++this.#highest;
+    const at = id * CELLS;
+    if (at >= this.#cells.length) this.#cells = enlarged(this.#cells, this.#cells.length + CELLS);
+    if (id === this.#free) this.#free = this.#own()[at + START]!;
+    this.#cells.fill(0, at, at + CELLS);
+    const place = this.#keep(bytes, start, end);
+    // Whoever makes room may have changed these.
+    const cells = this.#cells;
+    cells[at + START] = place;
+    cells[at + LENGTH] = end - start;
+    cells[at + HASH] = hash;
+    this.#slots[slot] = id;
+    this.#tokens?.set(id, { bytes, start, end });
+    if (++this.size * 2 > this.#slots.length) this.#spread();
+    return id;
+  }
+
+  delete(id: number): void {
+    const cells = this.#own();
+    const at = id * CELLS;
+    this.#empty(id);
+    this.#idle += cells[at + LENGTH]!;
+    cells[at + COUNT] = cells[at + LENGTH] = 0;
+    cells[at + START] = this.#free;
+    this.#free = id;
+    this.size--;
+  }
+
+  /** All that have messages. */
+  *ids(): Iterable<number> {
+    for (let id = 1; id <= this.#highest; id++) if (this.count(id) > 0) yield id;
+  }
+
+  /** Returns the subjects that have messages and may match one of the patterns. Without patterns, all may. */
+  *candidates(patterns: readonly string[]): Iterable<number> {
+    const isSelective = patterns.length > 0 && patterns.length <= HASHED_PATTERNS_MAX && !patterns.includes(">");
+    if (this.size < HASHED_FROM || !isSelective) return yield* this.ids();
+    if (this.#tokens === undefined) {
+      this.#tokens = new TokenHashes();
+      for (let id = this.#highest; id > 0; id--) if (this.count(id) > 0) this.#tokens.set(id, this.name(id));
+    }
+    for (const id of this.#tokens.candidates(patterns, this.#highest)) if (this.count(id) > 0) yield id;
+  }
+
+  name(id: number): ByteRun {
+    const start = this.#cells[id * CELLS + START]!;
+    return { bytes: this.#bytes, start, end: start + this.#cells[id * CELLS + LENGTH]! };
+  }
+
+  count(id: number): number {
+    return this.#cells[id * CELLS + COUNT]!;
+  }
+
+  setCount(id: number, count: number): void {
+    this.#cells[id * CELLS + COUNT] = count;
+  }
+
+  first(id: number): Sequence {
+    return this.#sequenceAt(id * CELLS + FIRST);
+  }
+
+  setFirst(id: number, first: Sequence): void {
+    this.#setSequence(id * CELLS + FIRST, first);
+  }
+
+  last(id: number): Sequence {
+    return this.#sequenceAt(id * CELLS + LAST);
+  }
+
+  setLast(id: number, last: Sequence): void {
+    this.#setSequence(id * CELLS + LAST, last);
+  }
+
+  #sequenceAt(cell: number): Sequence {
+    return fromHalves(this.#cells[cell]!, this.#cells[cell + 1]!);
+  }
+
+  #setSequence(cell: number, sequence: Sequence): void {
+    this.#cells[cell] = sequence;
+    this.#cells[cell + 1] = Math.floor(sequence / HALF);
+  }
+
+  /** FNV-1a. */
+  #hash(bytes: Uint8Array, start: Offset, end: Offset): number {
+    let hash = this.#seed;
+    for (let i = start; i < end; i++) hash = Math.imul(hash ^ bytes[i]!, 0x01000193);
+    return (hash ^ hash >>> 15) >>> 0;
+  }
+
+  /** The slot that has the subject, or that it would get. */
+  #slotOf(bytes: Uint8Array, start: Offset, end: Offset, hash: number): number {
+    const slots = this.#slots;
+    const cells = this.#cells;
+    const mask = slots.length - 1;
+    for (let slot = hash & mask;; slot = slot + 1 & mask) {
+      const at = slots[slot]! * CELLS;
+      if (at === 0) return slot;
+      if (cells[at + HASH] !== hash) continue;
+      const own = cells[at + START]!;
+      if (sameBytes(this.#bytes, own, own + cells[at + LENGTH]!, bytes, start, end)) return slot;
+    }
+  }
+
+  /** Takes the subject out of its slot, and moves those up that had found slots taken. */
+  #empty(id: number): void {
+    const slots = this.#slots;
+    const mask = slots.length - 1;
+    let gap = this.#cells[id * CELLS + HASH]! & mask;
+    while (slots[gap] !== id) gap = gap + 1 & mask;
+    for (let slot = gap + 1 & mask; slots[slot] !== 0; slot = slot + 1 & mask) {
+      const wanted = this.#cells[slots[slot]! * CELLS + HASH]! & mask;
+      if ((slot - wanted & mask) < (slot - gap & mask)) continue;
+      slots[gap] = slots[slot]!;
+      gap = slot;
+    }
+    slots[gap] = 0;
+  }
+
+  #spread(): void {
+    const slots = new Uint32Array(2 * this.#slots.length);
+    const mask = slots.length - 1;
+    for (const id of this.#slots) {
+      if (id === 0) continue;
+      let slot = this.#cells[id * CELLS + HASH]! & mask;
+      while (slots[slot] !== 0) slot = slot + 1 & mask;
+      slots[slot] = id;
+    }
+    this.#slots = slots;
+  }
+
+  #keep(bytes: Uint8Array, start: Offset, end: Offset): Offset {
+    if (this.#used + end - start > this.#bytes.length) this.#makeRoom(end - start);
+    const at = this.#used;
+    this.#used = copyBytes(bytes, start, end, this.#bytes, at);
+    return at;
+  }
+
+  /** Room for so many bytes more, without those of subjects that have gone. */
+  #makeRoom(more: number): void {
+    const cells = this.#own();
+    const before = this.#bytes;
+    const left = this.#used - this.#idle;
+    const bytes = new Uint8Array(Math.max(SMALLEST_BYTES, Math.ceil(left * GROWTH) + more));
+    let used = 0;
+    for (let at = CELLS; at <= this.#highest * CELLS; at += CELLS) {
+      const length = cells[at + LENGTH]!;
+      if (length === 0) continue;
+      const start = cells[at + START]!;
+      cells[at + START] = used;
+      used = copyBytes(before, start, start + length, bytes, used);
+    }
+    this.#bytes = bytes;
+    this.#used = used;
+    this.#idle = 0;
+  }
+}
+
+/** By how much what is full becomes larger. */
+const GROWTH = 1.5;
+
+function enlarged(cells: Uint32Array, least: number): Uint32Array<ArrayBuffer> {
+  const larger = new Uint32Array(Math.max(least, Math.ceil(cells.length / CELLS * GROWTH) * CELLS));
+  larger.set(cells);
+  return larger;
+}

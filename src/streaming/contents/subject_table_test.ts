@@ -1,0 +1,56 @@
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { rounds } from "../../../tests/support/series.ts";
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { decodeText } from "../../protocol/text.ts";
+import { SubjectTable } from "./subject_table.ts";
+
+function runOf(name: string): ByteRun {
+  const bytes = new TextEncoder().encode(`- ${name} -`);
+  return { bytes, start: 2, end: bytes.length - 2 };
+}
+
+Deno.test("a table finds exactly the subjects that are in it, however many came and went", () => {
+  const steps = fc.array(fc.record({ first: fc.nat(300), count: fc.nat(100), isAdded: fc.boolean() }), {
+    maxLength: 30,
+  });
+  fc.assert(
+    fc.property(steps, fc.nat(), (steps, seed) => {
+      const table = new SubjectTable(seed);
+      const known = new Map<string, number>();
+      const kept: [ByteRun, string][] = [];
+      for (const { first, count, isAdded } of steps) {
+        for (let i = first; i < first + count; i++) {
+          const name = `orders.${"é".repeat(i % 7)}.${i}`;
+          const id = known.get(name) ?? 0;
+          assert.equal(table.find(runOf(name)), id);
+          if (isAdded) {
+            const taken = table.take(runOf(name));
+            assert.ok(id === 0 ? ![...known.values()].includes(taken) : taken === id);
+            table.setCount(taken, i + 1);
+            table.setFirst(taken, 2 ** 40 + i);
+            table.setLast(taken, 2 ** 41 + i);
+            known.set(name, taken);
+          } else if (id > 0) {
+            kept.push([table.name(id), name]);
+            table.delete(id);
+            known.delete(name);
+          }
+        }
+        assert.equal(table.size, known.size);
+        const told = Array.from(table.ids(), (id) => {
+          const { bytes, start, end } = table.name(id);
+          return [decodeText(bytes, start, end), id];
+        });
+        assert.deepEqual(new Map(told as [string, number][]), known);
+        for (const [name, id] of known) {
+          const i = Number(name.split(".").at(-1));
+          assert.deepEqual([table.count(id), table.first(id), table.last(id)], [i + 1, 2 ** 40 + i, 2 ** 41 + i]);
+        }
+      }
+      // Who had been given the name of a subject still has it.
+      for (const [{ bytes, start, end }, name] of kept) assert.equal(decodeText(bytes, start, end), name);
+    }),
+    { seed: 30, numRuns: rounds(30, 2_000) },
+  );
+});

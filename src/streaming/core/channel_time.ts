@@ -1,0 +1,74 @@
+/** The times of a channel's messages: they do not go back, unless a clock was ahead. */
+import { Text } from "../../protocol/errors.ts";
+import { MessageParts } from "../../protocol/message_headers.ts";
+import { type CorrectTime, type PackedMessages, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { type Outcome, refused } from "../../protocol/outcomes.ts";
+import type { Nanos } from "../../protocol/units.ts";
+import type { Context } from "./context.ts";
+import type { Channel, Stream } from "./state.ts";
+
+/** The newest message may be so much younger than the clock says before its time is taken for wrong. */
+const MAX_AHEAD: Nanos = 60_000_000_000n;
+/** The beginning of 2025, before this program was written: a clock that shows less, as one without a battery may, is wrong itself. */
+const EARLIEST_NOW: Nanos = 1_735_689_600_000_000_000n;
+
+type Times = Pick<Channel, "lastTimestamp">;
+
+/** The timestamp that messages published at `time` get. */
+export function publishTime({ lastTimestamp }: Times, time: Nanos): Nanos {
+  return time > lastTimestamp ? time : lastTimestamp;
+}
+
+/** The timestamps of a publish: message `i` has `first + i * step`. */
+export interface Timestamps {
+  readonly first: Nanos;
+  readonly step: 0n | 1n;
+  /** The channel's newest timestamp afterwards. */
+  readonly last: Nanos;
+}
+
+/**
+ * Returns the timestamps of the messages that a publish stores. In a stream every message has its own, so that a start time
+ * selects it. A mirror keeps its source's timestamps, which can be equal, and its placeholders do not advance the time.
+ */
+export function timestampsOf(
+  end: Times,
+  stream: Stream | undefined,
+  time: Nanos,
+  messages: PackedMessages,
+): Timestamps {
+  const shared = publishTime(end, time);
+  if (stream === undefined || stream.version < STRICT_STREAMS_VERSION) return { first: shared, step: 0n, last: shared };
+  if (messages.count === 0) return { first: shared, step: 0n, last: end.lastTimestamp };
+  const isMirror = stream.config.mirror !== undefined;
+  if (isMirror && startsWithPlaceholder(messages)) return { first: shared, step: 0n, last: shared };
+  const first = shared === end.lastTimestamp && !isMirror ? shared + 1n : shared;
+  return { first, step: 1n, last: first + BigInt(messages.count - 1) };
+}
+
+const parts = new MessageParts();
+
+function startsWithPlaceholder({ bytes, bounds }: PackedMessages): boolean {
+  parts.find(bytes, bounds[0]!, bounds[1]!);
+  return parts.subjectStart === parts.subjectEnd;
+}
+
+/** Whether a clock that was ahead of `now` gave the newest message its time: then {@link correctTime} has to come first. */
+export function isAhead({ lastTimestamp }: Times, now: Nanos): boolean {
+  return lastTimestamp - now > MAX_AHEAD && now > EARLIEST_NOW;
+}
+
+/** Messages published from now on get their own times again. */
+export function correctTime(context: Context, { channel: name, time }: CorrectTime): Outcome {
+  const channel = context.state.channels.get(name);
+  if (channel === undefined) return refused(Text.unknownChannel);
+  if (channel.lastTimestamp > time) {
+    const ahead = (channel.lastTimestamp - time) / 1_000_000_000n;
+    context.log(
+      "warn",
+      `Channel "${name}": a clock was ${ahead} s ahead when its newest message came; it is right again`,
+    );
+    channel.lastTimestamp = time;
+  }
+  return { kind: "done" };
+}

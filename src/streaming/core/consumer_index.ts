@@ -1,0 +1,116 @@
+/**
+ * The consumers of an indexed stream, by filter. It routes each change of the subject index to the consumers whose filters
+ * match, so that a publish or a removal costs nothing for the others.
+ */
+import type { ByteRun } from "../../protocol/bytes.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { FilterTree } from "./filter_tree.ts";
+import type { Selection } from "./selection.ts";
+import type { Consumer } from "./state.ts";
+import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
+
+/** Up to this number of consumers, comparing every filter is cheaper than a lookup in the tree. */
+const SCAN_MAX = 8;
+
+interface Entry {
+  readonly consumer: Consumer;
+  readonly selection: Selection;
+  readonly filters: readonly string[];
+}
+
+export class ConsumerIndex implements IndexWatcher {
+  readonly #entries = new Map<Consumer, Entry>();
+  readonly #tree = new FilterTree<Entry>();
+  /** Consumers with new messages, and the newest of these messages. */
+  readonly #arrivals = new Map<Consumer, Sequence>();
+  /** Pending messages that left the index. A removal may still be rolled back. */
+  #removals: [Consumer, Sequence][] = [];
+
+  /** The consumer index that watches `index`; `undefined` until a consumer has been added. */
+  static find(index: SubjectIndex): ConsumerIndex | undefined {
+    for (const watcher of index.watchers) if (watcher instanceof ConsumerIndex) return watcher;
+    return undefined;
+  }
+
+  static of(index: SubjectIndex): ConsumerIndex {
+    let found = ConsumerIndex.find(index);
+    if (found === undefined) index.watchers.add(found = new ConsumerIndex());
+    return found;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** No filter means all subjects. */
+  add(consumer: Consumer, selection: Selection, filters: readonly string[]): void {
+    this.delete(consumer);
+    const entry = { consumer, selection, filters: filters.length === 0 ? [">"] : filters };
+    this.#entries.set(consumer, entry);
+    for (const filter of entry.filters) this.#tree.add(filter, entry);
+  }
+
+  delete(consumer: Consumer): void {
+    const entry = this.#entries.get(consumer);
+    if (entry === undefined) return;
+    for (const filter of entry.filters) this.#tree.remove(filter, entry);
+    this.#entries.delete(consumer);
+    this.#arrivals.delete(consumer);
+  }
+
+  /** The consumers with a filter that matches the subject. */
+  matching(subject: ByteRun): Consumer[] {
+    const consumers: Consumer[] = [];
+    for (const { consumer, selection } of this.#candidates(subject)) {
+      if (selection.wants(subject)) consumers.push(consumer);
+    }
+    return consumers;
+  }
+
+  added(sequence: Sequence, subject: ByteRun): void {
+    for (const { consumer, selection } of this.#candidates(subject)) {
+      if (!selection.wants(subject)) continue;
+      selection.added(sequence);
+      this.#arrivals.set(consumer, sequence);
+    }
+  }
+
+  removing(sequence: Sequence, subject: Subject): void {
+    if (this.size === 0) return;
+    const name = subject.bytes;
+    for (const { consumer, selection } of this.#candidates(name)) {
+      if (!selection.wants(name)) continue;
+      selection.removing(sequence, subject);
+      if (consumer.sub.pending.has(sequence)) this.#removals.push([consumer, sequence]);
+    }
+  }
+
+  restored(): void {
+    for (const { consumer, selection } of this.#entries.values()) {
+      selection.recount();
+      this.#arrivals.set(consumer, this.#arrivals.get(consumer) ?? 0);
+      for (const sequence of consumer.sub.pending.keys()) this.#removals.push([consumer, sequence]);
+    }
+  }
+
+  /**
+   * Returns the consumers that got a message since the last call. A message enters the index before it is durable, so a
+   * consumer is returned again until `last`, the end of the stream, has reached its newest message.
+   */
+  takeArrivals(last: Sequence): Consumer[] {
+    const consumers = [...this.#arrivals.keys()];
+    for (const [consumer, newest] of this.#arrivals) if (newest <= last) this.#arrivals.delete(consumer);
+    return consumers;
+  }
+
+  /** Returns the pending messages that may have left the stream since the last call. */
+  takeRemovals(): readonly (readonly [Consumer, Sequence])[] {
+    const removals = this.#removals;
+    if (removals.length > 0) this.#removals = [];
+    return removals;
+  }
+
+  #candidates(subject: ByteRun): Iterable<Entry> {
+    return this.size <= SCAN_MAX ? this.#entries.values() : this.#tree.match(subject);
+  }
+}

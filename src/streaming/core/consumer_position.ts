@@ -1,0 +1,49 @@
+/** A consumer's cursor and ack floor, as clients see them. */
+import type { Sequence } from "../../protocol/units.ts";
+import type { Consumer, QueueGroup } from "./state.ts";
+
+/** A consumer sequence and a stream sequence up to which every delivery is acknowledged. */
+export interface AckFloor {
+  readonly number: number;
+  readonly sequence: Sequence;
+}
+
+/**
+ * An ack floor that cannot be derived from the pending messages, because it lies further below the lowest one than the
+ * message directly before it. It holds until `lowestPending` is no longer the lowest pending message.
+ */
+export interface PinnedAckFloor extends AckFloor {
+  readonly lowestPending: Sequence;
+}
+
+export type ConsumerPosition = Pick<Consumer, "config" | "delivered" | "numbers"> & {
+  readonly group: Pick<QueueGroup, "lastSent" | "members" | "placeholder">;
+  readonly ackFloor?: PinnedAckFloor | undefined;
+  readonly wasReset?: boolean;
+};
+
+/**
+ * The sequence after which the consumer's next new message lies. The stored cursor never passes the end of the stream, so
+ * a start sequence beyond the end applies here until the first delivery. Mirrors and sources start at the end instead.
+ */
+export function cursorOf({ config, delivered, group, wasReset }: ConsumerPosition): Sequence {
+  const waitsForStart = delivered === 0 && wasReset !== true && config.direct !== true && group.members.length < 2;
+  return waitsForStart ? Math.max(group.lastSent, (config.opt_start_seq ?? 0) - 1) : group.lastSent;
+}
+
+/** The number of pending messages of all members of the group. */
+export function countPending({ group: { members, placeholder } }: ConsumerPosition): number {
+  return members.reduce((sum, { pending }) => sum + pending.size, placeholder?.pending.size ?? 0);
+}
+
+export function ackFloorOf(consumer: ConsumerPosition): AckFloor {
+  const { group: { members, placeholder }, delivered, numbers, ackFloor } = consumer;
+  let lowest = Infinity;
+  for (const { pending } of placeholder === undefined ? members : [...members, placeholder]) {
+    for (const sequence of pending.keys()) if (sequence < lowest) lowest = sequence;
+  }
+  if (lowest === Infinity) return { number: delivered, sequence: cursorOf(consumer) };
+  if (ackFloor?.lowestPending === lowest) return ackFloor;
+  const number = numbers.get(lowest) ?? Math.max(1, delivered - countPending(consumer) + 1);
+  return { number: number - 1, sequence: lowest - 1 };
+}

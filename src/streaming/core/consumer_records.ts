@@ -1,0 +1,50 @@
+/** The metadata records in which a standalone server stores a consumer, beside the subscription record of its group. */
+import type { Sequence } from "../../protocol/units.ts";
+import type { Context } from "./context.ts";
+import type { Consumer, QueueGroup, Subscription } from "./state.ts";
+
+/** The key of the record that holds the name and configuration of a group's consumer. */
+export function consumerKey({ name }: Pick<QueueGroup, "name">): string {
+  return `consumer/${name}`;
+}
+
+/** The key of the record that holds a consumer sequence and the group's cursor at that delivery. */
+export function deliveredKey({ name }: Pick<QueueGroup, "name">): string {
+  return `delivered/${name}`;
+}
+
+/** The key of the record that holds the redelivery count of one message. */
+export function redeliveriesKey({ group, id }: Pick<Subscription, "group" | "id">, sequence: Sequence): string {
+  return group === undefined ? `repeated/${id}/${sequence}` : `redelivered/${group.name}/${sequence}`;
+}
+
+export function storeConsumer(context: Context, consumer: Consumer): void {
+  const { name, config, created, sub, group, lastOnlyUpTo } = consumer;
+  const more = lastOnlyUpTo === 0 ? {} : { lastOnlyUpTo };
+  const text = JSON.stringify({ name, config, created: String(created), ...more });
+  context.emit({ kind: "note", channel: sub.channel.name, key: consumerKey(group), text });
+  context.emit({ kind: "consumer changed", consumer });
+  storeDelivered(context, consumer);
+}
+
+export function storeDelivered(context: Context, consumer: Consumer): void {
+  const { delivered, sub, group } = consumer;
+  consumer.noted = { number: delivered, at: group.lastSent };
+  const text = `${delivered} ${group.lastSent}`;
+  context.emit({ kind: "note", channel: sub.channel.name, key: deliveredKey(group), text });
+}
+
+/**
+ * Recovery adds the distance that the cursor has moved to the stored consumer sequence. This function stores the sequence
+ * again if that sum would be wrong: after a redelivery, or when the cursor passed messages that the receivers did not get.
+ */
+export function keepDelivered(context: Context, consumer: Consumer): void {
+  const { delivered, group, noted } = consumer;
+  if (noted === undefined || noted.number + group.lastSent - noted.at !== delivered) storeDelivered(context, consumer);
+}
+
+/** Deletes the redelivery counts, which a later consumer of the same name must not inherit. */
+export function forgetCounts(context: Context, consumer: Consumer): void {
+  const counts = [...consumer.group.redeliveries.keys()].flatMap((sequence) => [sequence, 0]);
+  if (counts.length > 0) context.emit({ kind: "repeated", subscription: consumer.sub, counts });
+}

@@ -1,0 +1,107 @@
+/** What the parts of the machine work with: the state, whether this server leads, and where effects go. */
+import type { Publish } from "../../protocol/operations.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import type { Effect } from "./effects.ts";
+import type { StagedPublish } from "./staged_publish.ts";
+import { RecentPublishes } from "./recent_publishes.ts";
+import type { Channel, Consumer, State, Subscription } from "./state.ts";
+
+/** What a machine needs to know besides its state. Times in milliseconds. */
+export interface MachineSettings {
+  readonly heartbeatInterval: number;
+  readonly heartbeatTimeout: number;
+  /** A client that misses more heartbeats than this in a row is closed. */
+  readonly heartbeatFailCount: number;
+  /**
+   * Whether an earlier leader may have delivered messages of which no follower heard: then what was stored before this
+   * server began to lead goes out flagged as possibly redelivered. False when absent.
+   */
+  readonly flagUncertain?: boolean;
+  /**
+   * How long published messages are remembered, to acknowledge them again when this server begins to lead. 0 when
+   * absent.
+   */
+  readonly publishMemory?: number;
+  /**
+   * `false` on a standalone server. It has no Raft log, so it writes checkpoints, and no older peers, so the current rules apply
+   * to every stream. True when absent.
+   */
+  readonly clustered?: boolean;
+  /** Whether debug lines are logged. False when absent. */
+  readonly debugging?: boolean;
+}
+
+/** Messages that one call hands to one subscription or group at most. */
+export const DELIVERY_BATCH = 1024;
+
+export class Context {
+  readonly state: State;
+  readonly settings: MachineSettings;
+  leading = false;
+  /** Channels that may be created, by lower-cased name, and were not yet. */
+  readonly planned = new Map<string, string>();
+  readonly recentPublishes: RecentPublishes;
+  /** Of publishes with conditions that are about to be applied. */
+  readonly stagedPublishes = new Map<Publish, StagedPublish>();
+  /** Members of groups that have fresh acks. */
+  readonly withFreshAcks: Subscription[] = [];
+  #effects: Effect[] = [];
+  /** The last effect, if it is one whose list of sequences may still grow. */
+  #run:
+    | { readonly kind: "sent" | "acked"; readonly subscription: Subscription; readonly sequences: Sequence[] }
+    | undefined;
+
+  constructor(state: State, settings: MachineSettings) {
+    this.state = state;
+    this.settings = settings;
+    this.recentPublishes = new RecentPublishes(settings.publishMemory ?? 0);
+  }
+
+  emit(effect: Effect): void {
+    this.#run = undefined;
+    this.#effects.push(effect);
+  }
+
+  /** Emits that `sequence` is no longer pending. Consecutive calls for one subscription share an effect. */
+  acked(subscription: Subscription, sequence: Sequence): void {
+    this.#extendRun("acked", subscription, sequence);
+  }
+
+  /** Emits that `sequence` was sent. Consecutive calls for one subscription share an effect. */
+  sent(subscription: Subscription, sequence: Sequence): void {
+    this.#extendRun("sent", subscription, sequence);
+  }
+
+  #extendRun(kind: "sent" | "acked", subscription: Subscription, sequence: Sequence): void {
+    if (this.#run?.kind === kind && this.#run.subscription === subscription) this.#run.sequences.push(sequence);
+    else this.#effects.push(this.#run = { kind, subscription, sequences: [sequence] });
+  }
+
+  log(level: "notice" | "warn" | "error" | "debug", text: string): void {
+    this.emit({ kind: "log", level, text });
+  }
+
+  /** Logs a line that is put together only where debug lines are logged. */
+  debug(text: () => string): void {
+    if (this.settings.debugging === true) this.log("debug", text());
+  }
+
+  /** Asks for a delivery round on `channel`, unless one is asked for already. */
+  askMore(channel: Channel): void {
+    if (!this.leading || channel.moreAsked) return;
+    channel.moreAsked = true;
+    this.emit({ kind: "more", channel: channel.name });
+  }
+
+  /** Asks for a dispatch pass of `consumer`. */
+  askDispatch(consumer: Consumer): void {
+    if (this.leading) this.emit({ kind: "dispatch", consumer });
+  }
+
+  take(): Effect[] {
+    const effects = this.#effects;
+    this.#run = undefined;
+    if (effects.length > 0) this.#effects = [];
+    return effects;
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * The state of the machine, the effects that it returns, and the records and indexes that belong to that state.
+ * Knows clients, channels, streams, subscriptions and consumers as data.
+ * Must not know how operations change them.
+ */
+export {
+  type AckState,
+  ackStateKey,
+  applyStoredNumbers,
+  checkpointAckState,
+  type ClockReading,
+  storeAckState,
+  storedDeadlines,
+} from "./ack_state.ts";
+export { correctTime, isAhead, publishTime, timestampsOf } from "./channel_time.ts";
+export {
+  checkpoint,
+  checkpointIfDue,
+  CheckpointLog,
+  checkpointRemovals,
+  isSettled,
+  readCheckpoints,
+  restateAll,
+} from "./checkpoints.ts";
+export { ackFloorOf, countPending, cursorOf } from "./consumer_position.ts";
+export {
+  consumerKey,
+  deliveredKey,
+  forgetCounts,
+  keepDelivered,
+  redeliveriesKey,
+  storeConsumer,
+  storeDelivered,
+} from "./consumer_records.ts";
+export { Context, DELIVERY_BATCH, type MachineSettings } from "./context.ts";
+export {
+  isCounted,
+  isExhausted,
+  noteRedeliveries,
+  repeatsOf,
+  repeatsOfPending,
+  repeatWait,
+} from "./delivery_limits.ts";
+export { DispatchState } from "./dispatch_state.ts";
+export type { Effect, StreamEffect, WakeKey } from "./effects.ts";
+export { LegacyRemovals, type RecordedRemovals } from "./legacy_removals.ts";
+export type { KnownPublishes } from "./recent_publishes.ts";
+export {
+  consumerIndexOf,
+  consumersMatching,
+  countUndelivered,
+  dropSelection,
+  filtersOf,
+  firstUndelivered,
+  isForNone,
+  selectionOf,
+} from "./selection.ts";
+export type { StagedPublish } from "./staged_publish.ts";
+export {
+  type Channel,
+  type Client,
+  type Consumer,
+  emptyState,
+  type QueueGroup,
+  type State,
+  type Stream,
+  type StreamLimits,
+  type Subscription,
+} from "./state.ts";
+export { countUsage, reservedBytes, type StorageBytes } from "./stream_usage.ts";
+export {
+  ackWait,
+  armAtMost,
+  bringOnline,
+  durableKey,
+  FIRST_RETRY,
+  forgetLeadership,
+  isFull,
+  isShared,
+  isUnwanted,
+  noteDeadline,
+  ownerOf,
+  pendingInOrder,
+  queueRedelivery,
+  recordOf,
+  setDeadline,
+  sortDeadlines,
+  subscriptionOf,
+  takeOffline,
+  takeOver,
+} from "./subscription.ts";
+export { beginning, subscriptionLine } from "./subscription_line.ts";

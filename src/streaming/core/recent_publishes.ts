@@ -1,0 +1,172 @@
+/**
+ * The STAN publishes of the last seconds, whose acks a failed leader may not have sent. The next leader repeats them,
+ * and clients ignore acks that they do not wait for.
+ *
+ * Each node keeps them in reusable slabs, and allocates nothing per message.
+ */
+import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { copyBytes } from "../../protocol/bytes.ts";
+import type { Millis } from "../../protocol/units.ts";
+import { isStanPublish, PublishKeys } from "./publish_keys.ts";
+
+const SLAB_BYTES = 256 * 1024;
+const SLAB_MESSAGES = 4096;
+/** Beyond this many keys, a retried publish may be stored twice. */
+const KEYS_MAX = 1_000_000;
+/** Beyond this many slabs, 64 MiB, the oldest are dropped. */
+const SLABS_MAX = 256;
+/** A snapshot includes this many of the newest slabs: 2 MiB. */
+const SNAPSHOT_SLABS = 8;
+/**
+ * A paused or partitioned host may still forward old publishes until its routes time out, which takes several NATS
+ * pings that are minutes apart.
+ */
+const LATE_SPAN: Millis = 10 * 60_000;
+/** The number of slabs that are always kept, and the number of recent ones that are kept at a leader change. */
+const MIN_SLABS = 8, KEPT_SLABS = 64;
+
+interface Slab {
+  readonly bytes: Uint8Array;
+  readonly bounds: Int32Array;
+  count: number;
+  used: number;
+  /** The time at which the slab's newest message was applied. */
+  newest: Millis;
+  /** The slab is not reused before this time. */
+  keptUntil: Millis;
+}
+
+/** The recently applied STAN publishes. Publishes that are applied later are added. */
+export interface KnownPublishes {
+  readonly keys: Pick<PublishKeys, "has">;
+  /** The set includes everything applied after this time. */
+  readonly since: Millis;
+  /** No retry is expected after this time. */
+  readonly until: Millis;
+}
+
+export class RecentPublishes {
+  readonly #span: Millis;
+  readonly #slabs: Slab[] = [];
+  /** The apply time of the newest publish that was dropped. */
+  #forgotten: Millis = -Infinity;
+  /** The key set that was returned last, while it is still being extended. */
+  #told: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
+
+  /** `span` is how long publishes are remembered; 0 disables this. */
+  constructor(span: Millis) {
+    this.#span = span;
+  }
+
+  /** Remembers the guid, reply subject and client of each STAN publish. */
+  add({ count, bytes, bounds }: PackedMessages, now: Millis): void {
+    if (this.#span <= 0) return;
+    if (this.#told !== undefined) this.#tell({ count, bytes, bounds }, now);
+    let slab = this.#slabs[this.#slabs.length - 1];
+    for (let i = 0; i < count; i++) {
+      const from = i * MARKS;
+      const start = bounds[from + 1]!;
+      const size = bounds[from + 4]! - start;
+      if (size > SLAB_BYTES || !isStanPublish(bounds, from)) continue;
+      if (slab === undefined || slab.count === SLAB_MESSAGES || slab.used + size > SLAB_BYTES) {
+        slab = this.#nextSlab(now);
+      }
+      const to = slab.count++ * MARKS;
+      slab.bounds[to] = slab.used;
+      for (let mark = 1; mark < MARKS; mark++) slab.bounds[to + mark] = slab.used + bounds[from + mark]! - start;
+      slab.used = copyBytes(bytes, start, start + size, slab.bytes, slab.used);
+      slab.newest = now;
+    }
+  }
+
+  /** Whether nothing is remembered. */
+  isEmpty(now: Millis): boolean {
+    return this.#views(now).length === 0;
+  }
+
+  /** Returns copies of the remembered publishes, oldest first and without their message fields. */
+  all(now: Millis): PackedMessages[] {
+    return this.#views(now).map(({ count, bytes, bounds }) => ({
+      count,
+      bytes: bytes.slice(),
+      bounds: bounds.slice(),
+    }));
+  }
+
+  /** As {@link all}, valid until the next {@link add}. */
+  #views(now: Millis): PackedMessages[] {
+    return this.#slabs.filter((slab) => this.#isRecent(slab, now)).map(viewOf);
+  }
+
+  #isRecent({ count, newest }: Slab, now: Millis): boolean {
+    return count > 0 && newest >= now - this.#span;
+  }
+
+  /** A leader change is under way, so the recent publishes may be retried much later. */
+  keep(now: Millis): void {
+    const recent = this.#slabs.filter((slab) => this.#isRecent(slab, now));
+    for (const slab of recent.slice(-KEPT_SLABS)) slab.keptUntil = now + LATE_SPAN;
+  }
+
+  /** Returns the newest of {@link all} for a snapshot. The result is valid until the next {@link add}. */
+  newest(now: Millis): PackedMessages[] {
+    return this.#views(now).slice(-SNAPSHOT_SLABS);
+  }
+
+  /**
+   * Returns the keys that identify buffered, retried and delayed publishes as already stored. Publishes that are
+   * applied during the next {@link #span} are added.
+   */
+  known(now: Millis): KnownPublishes {
+    const keys = new PublishKeys();
+    for (const slab of this.#slabs) if (slab.newest >= now - LATE_SPAN) keys.add(viewOf(slab));
+    this.#told = { keys, until: now + this.#span };
+    return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + LATE_SPAN };
+  }
+
+  #tell(messages: PackedMessages, now: Millis): void {
+    const { keys, until } = this.#told!;
+    if (now > until || keys.size > KEYS_MAX) this.#told = undefined;
+    else keys.add(messages);
+  }
+
+  /** Frees the expired slabs, except for a few. */
+  maintain(now: Millis): void {
+    if (this.#told !== undefined && now > this.#told.until) this.#told = undefined;
+    for (let i = 0; i < this.#slabs.length && this.#slabs.length > MIN_SLABS;) {
+      const slab = this.#slabs[i]!;
+      if (!this.#isReusable(slab, now)) i++;
+      else {
+        this.#forgotten = Math.max(this.#forgotten, slab.newest);
+        this.#slabs.splice(i, 1);
+      }
+    }
+  }
+
+  #isReusable({ newest, keptUntil }: Slab, now: Millis): boolean {
+    return newest < now - this.#span && keptUntil < now;
+  }
+
+  /** Returns an empty slab, reusing an expired one if possible. */
+  #nextSlab(now: Millis): Slab {
+    const { length } = this.#slabs;
+    const isReusable = (slab: Slab) => this.#isReusable(slab, now);
+    const spare = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isReusable);
+    let slab: Slab;
+    if (spare >= 0) {
+      [slab] = this.#slabs.splice(spare, 1) as [Slab];
+      this.#forgotten = Math.max(this.#forgotten, slab.newest);
+      slab.count = slab.used = 0;
+      slab.keptUntil = -Infinity;
+    } else {
+      const bounds = new Int32Array(SLAB_MESSAGES * MARKS);
+      slab = { bytes: new Uint8Array(SLAB_BYTES), bounds, count: 0, used: 0, newest: now, keptUntil: -Infinity };
+    }
+    this.#slabs.push(slab);
+    return slab;
+  }
+}
+
+function viewOf({ count, bytes, used, bounds }: Slab): PackedMessages {
+  return { count, bytes: bytes.subarray(0, used), bounds: bounds.subarray(0, count * MARKS) };
+}

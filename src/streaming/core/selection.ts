@@ -1,0 +1,214 @@
+/** Which messages of an indexed stream belong to a consumer, according to its filters and its deliver policy. */
+import type { ConsumerConfig } from "../../protocol/jetstream/mod.ts";
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { hasWildcard, matches } from "../../protocol/subjects.ts";
+import { anyByteFilter, type ByteFilter } from "../../protocol/subject_filter.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { ConsumerIndex } from "./consumer_index.ts";
+import type { Channel, Consumer } from "./state.ts";
+import { type Subject, SubjectIndex } from "../contents/mod.ts";
+
+export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
+  return one === undefined ? several : [one];
+}
+
+/** Returns `undefined` if the stream has no index and all its messages belong to the consumer. */
+export function selectionOf(consumer: Consumer): Selection | undefined {
+  if (consumer.selection !== undefined) return consumer.selection;
+  const index = consumer.sub.channel.stream?.index;
+  if (index === undefined) return isForNone(consumer) ? NOTHING : undefined;
+  const filters = filtersOf(consumer.config);
+  const selection = consumer.selection = new Selection(index, filters, consumer.lastOnlyUpTo);
+  ConsumerIndex.of(index).add(consumer, selection, filters);
+  return selection;
+}
+
+/** Discards the selection of a consumer that was deleted or got other filters. */
+export function dropSelection(consumer: Consumer): void {
+  consumer.selection = undefined;
+  consumerIndexOf(consumer.sub.channel)?.delete(consumer);
+}
+
+/** Returns `undefined` if the channel is not an indexed stream, or if none of its consumers has had a selection yet. */
+export function consumerIndexOf({ stream }: Channel): ConsumerIndex | undefined {
+  return stream?.index === undefined ? undefined : ConsumerIndex.find(stream.index);
+}
+
+/** The consumers of an indexed stream whose filters match the subject. */
+export function consumersMatching(channel: Channel, subject: ByteRun): Consumer[] {
+  const indexed = ConsumerIndex.of(channel.stream!.index!);
+  if (indexed.size < channel.consumers.size) {
+    for (const consumer of channel.consumers.values()) {
+      selectionOf(consumer);
+    }
+  }
+  return indexed.matching(subject);
+}
+
+/** Whether the consumer's filters exclude the only subject of a channel-backed stream. */
+export function isForNone({ config, sub: { channel } }: Consumer): boolean {
+  if (config.filter_subject === undefined && config.filter_subjects === undefined) return false;
+  return channel.stream?.index === undefined && !filtersOf(config).some((filter) => matches(filter, channel.name));
+}
+
+/** The number of messages after `lastSent` for a subscription or its group, in a channel that begins at `first`. */
+export function countUndelivered(
+  channel: Channel,
+  lastSent: Sequence,
+  first: Sequence,
+  consumer: Consumer | undefined,
+): number {
+  const selection = consumer && selectionOf(consumer);
+  if (selection !== undefined) return selection.countAfter(lastSent);
+  return Math.max(0, channel.last - Math.max(lastSent + 1, first) + 1);
+}
+
+/** The first of those messages; `undefined` if there is none. */
+export function firstUndelivered(
+  channel: Channel,
+  lastSent: Sequence,
+  first: Sequence,
+  consumer: Consumer | undefined,
+): Sequence | undefined {
+  const selection = consumer && selectionOf(consumer);
+  if (selection !== undefined) return selection.after(lastSent, 1)[0];
+  const next = Math.max(lastSent + 1, first);
+  return next > channel.last ? undefined : next;
+}
+
+/** Up to this number of literal filters, a search follows each subject's chain of messages instead of scanning the stream. */
+const CHAINS_MAX = 32;
+
+/** A view of a subject index. Its owner reports every change of a matching subject. */
+export class Selection {
+  readonly #index: SubjectIndex;
+  /** Among the messages up to this sequence, only the last of each subject is selected. */
+  readonly #lastOnlyUpTo: Sequence;
+  readonly #filters: readonly string[];
+  readonly #isWanted: ByteFilter;
+  readonly #followsChains: boolean;
+  /** Invariant: `#countAfter` selected messages have a sequence above `#at`. */
+  #at: Sequence = 0;
+  #countAfter: number;
+  /** Invariant: no message in `(#gapFrom, #gapTo]` is selected. Scans skip this range. */
+  #gapFrom: Sequence = 0;
+  #gapTo: Sequence = 0;
+
+  constructor(index: SubjectIndex, filters: readonly string[], lastOnlyUpTo: Sequence) {
+    this.#index = index;
+    this.#lastOnlyUpTo = lastOnlyUpTo;
+    this.#filters = filters;
+    this.#isWanted = anyByteFilter(filters);
+    this.#followsChains = filters.length > 0 && filters.length <= CHAINS_MAX && !filters.some(hasWildcard);
+    this.#countAfter = this.#countAll();
+  }
+
+  /** Whether a filter matches the subject. */
+  wants(subject: ByteRun): boolean {
+    return this.#isWanted(subject);
+  }
+
+  /** Whether the message is selected, delivered or not. */
+  takes(sequence: Sequence, subject: Subject): boolean {
+    return this.#isWanted(subject.bytes) && this.#isCurrent(sequence);
+  }
+
+  /** The number of selected messages after `sequence`. The cost is the distance from the previous call's sequence. */
+  countAfter(sequence: Sequence): number {
+    if (sequence > this.#at && this.#countAfter > 0) {
+      this.#countAfter = sequence >= this.#index.last ? 0 : this.#countAfter - this.#count(this.#at, sequence);
+    } else if (sequence < this.#at) this.#countAfter += this.#count(sequence, this.#at);
+    this.#at = sequence;
+    return this.#countAfter;
+  }
+
+  /** At most `limit` selected messages after `sequence`, ascending. */
+  after(sequence: Sequence, limit: number): Sequence[] {
+    const found: Sequence[] = [];
+    const count = Math.min(limit, this.countAfter(sequence));
+    if (count <= 0) return found;
+    this.#visit(sequence, (each) => {
+      if (this.#isCurrent(each)) found.push(each);
+      return found.length < count;
+    });
+    if (found.length > 0) this.#setGap(sequence, found[0]! - 1);
+    return found;
+  }
+
+  /** A message with a matching subject was appended. */
+  added(sequence: Sequence): void {
+    // A rolled-back append frees its sequence for another subject.
+    if (this.#gapTo >= sequence) this.#gapTo = sequence - 1;
+    if (sequence <= this.#at) return;
+    if (this.#countAfter++ === 0) this.#setGap(this.#at, sequence - 1);
+  }
+
+  /** A message with a matching subject is about to be removed. */
+  removing(sequence: Sequence, subject: Subject): void {
+    if (!this.#isCurrent(sequence)) return;
+    if (sequence > this.#at) this.#countAfter--;
+    if (sequence > this.#lastOnlyUpTo) return;
+    // Its predecessor becomes the last message of the subject.
+    if (subject.lastUpTo(sequence - 1) > this.#at) this.#countAfter++;
+    this.#setGap(0, 0);
+  }
+
+  /** The index changed in a way that was not reported message by message. */
+  recount(): void {
+    this.#setGap(0, 0);
+    this.#countAfter = this.#count(this.#at, Infinity);
+  }
+
+  #setGap(from: Sequence, to: Sequence): void {
+    this.#gapFrom = from;
+    this.#gapTo = to;
+  }
+
+  /** The number of selected messages in `(after, to]`. */
+  #count(after: Sequence, to: Sequence): number {
+    let count = 0;
+    this.#visit(after, (sequence) => {
+      if (sequence <= to && this.#isCurrent(sequence)) count++;
+      return sequence < to;
+    }, to);
+    return count;
+  }
+
+  /** Counts from the subject table where possible, which is smaller than the stream. */
+  #countAll(): number {
+    if (this.#filters.length === 0 && this.#lastOnlyUpTo === 0) return this.#index.size;
+    let count = 0;
+    for (const subject of this.#index.subjectsOf(this.#filters)) {
+      if (this.#lastOnlyUpTo === 0) count += subject.count;
+      else if (subject.last <= this.#lastOnlyUpTo) count++;
+      else return this.#count(0, Infinity);
+    }
+    return count;
+  }
+
+  /** Visits the messages after `after` whose subjects match, in order, until `visitor` returns `false` or `to` is passed. */
+  #visit(after: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence = Infinity): void {
+    const index = this.#index;
+    const from = (after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1;
+    if (!this.#followsChains) {
+      index.visit(from, (sequence, subject) => sequence <= to && (!this.#isWanted(subject.bytes) || visitor(sequence)));
+      return;
+    }
+    const heads = Array.from(index.subjectsOf(this.#filters), (subject) => subject.firstFrom(from));
+    for (let next = heads.filter((sequence) => sequence > 0); next.length > 0;) {
+      const first = Math.min(...next);
+      if (!visitor(first)) return;
+      const successor = index.nextTo(first);
+      next = next.flatMap((each) => each !== first ? [each] : successor === 0 ? [] : [successor]);
+    }
+  }
+
+  /** Whether the deliver policy selects a message whose subject matches. */
+  #isCurrent(sequence: Sequence): boolean {
+    if (sequence > this.#lastOnlyUpTo) return true;
+    const next = this.#index.nextTo(sequence);
+    return next === 0 || next > this.#lastOnlyUpTo;
+  }
+}
+
+const NOTHING = new Selection(new SubjectIndex(), [], 0);

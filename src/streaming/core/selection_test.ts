@@ -1,0 +1,56 @@
+import fc from "fast-check";
+import assert from "node:assert/strict";
+import { rounds } from "../../../tests/support/series.ts";
+import { matches } from "../../protocol/subjects.ts";
+import { Selection } from "./selection.ts";
+import { SubjectIndex } from "../contents/subject_index.ts";
+
+const SUBJECTS = ["a", "a.b", "a.c", "b"];
+const FILTERS = [[], [">"], ["a"], ["a", "b"], ["a.*", "b"], ["a", "none"], ["none.>"]];
+
+Deno.test("a selection finds and counts the messages that a consumer wants, whatever comes and goes meanwhile", () => {
+  const step = fc.record({
+    kind: fc.constantFrom("add", "add", "add", "remove", "look", "look"),
+    subject: fc.constantFrom(...SUBJECTS),
+    place: fc.nat(100),
+  });
+  const world = fc.record({
+    filters: fc.constantFrom(...FILTERS),
+    begun: fc.array(fc.constantFrom(...SUBJECTS), { maxLength: 10 }),
+    isLastOnly: fc.boolean(),
+    steps: fc.array(step, { maxLength: 40 }),
+  });
+  fc.assert(
+    fc.property(world, ({ filters, begun, isLastOnly, steps }) => {
+      const index = new SubjectIndex();
+      let list = begun.map((subject, i) => ({ sequence: i + 1, subject }));
+      for (const { sequence, subject } of list) index.add(sequence, subject, 1);
+      const upTo = isLastOnly ? begun.length : 0;
+      const selection = new Selection(index, filters, upTo);
+      index.watchers.add({
+        added: (sequence, subject) => selection.wants(subject) && selection.added(sequence),
+        removing: (sequence, subject) => selection.wants(subject.bytes) && selection.removing(sequence, subject),
+        restored: () => selection.recount(),
+      });
+      let last = begun.length;
+      for (const { kind, subject, place } of steps) {
+        if (kind === "add") {
+          index.add(++last, subject, 1);
+          list.push({ sequence: last, subject });
+        } else if (kind === "remove") {
+          index.remove(place % (last + 1));
+          list = list.filter(({ sequence }) => sequence !== place % (last + 1));
+        }
+        const from = place % (last + 1);
+        const wanted = list.filter(({ sequence, subject }) =>
+          sequence > from && (filters.length === 0 || filters.some((filter) => matches(filter, subject))) &&
+          !(sequence <= upTo &&
+            list.some((other) => other.subject === subject && other.sequence > sequence && other.sequence <= upTo))
+        ).map(({ sequence }) => sequence);
+        assert.deepEqual(selection.after(from, 3), wanted.slice(0, 3));
+        if (kind === "look") assert.equal(selection.countAfter(from), wanted.length);
+      }
+    }),
+    { seed: 30, numRuns: rounds(500, 50_000) },
+  );
+});

@@ -1,0 +1,19 @@
+/** The result of staging a publish: what its conditions let through, and how to roll that back. */
+import type { PackedMessages } from "../../protocol/operations.ts";
+import type { Unstored } from "../../protocol/outcomes.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import type { Stream } from "./state.ts";
+
+export interface StagedPublish {
+  readonly stream: Stream;
+  /** What is to be stored. */
+  readonly stored: PackedMessages;
+  readonly unstored: readonly Unstored[];
+  /** Other streams from which messages were copied, by their keys. */
+  readonly origins?: readonly string[];
+  readonly previous?: readonly Sequence[];
+  /** In an indexed stream: its first message after this publish, or the next sequence. */
+  readonly firstLeft?: Sequence;
+  /** Rolls back the staged changes. */
+  undo(): void;
+}

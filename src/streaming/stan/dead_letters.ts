@@ -1,0 +1,92 @@
+/**
+ * Messages that were delivered as often as they may be. Where their channel has a dead-letter channel they stay pending until a
+ * copy is stored there: one operation does both, so that neither a crash nor a change of leader loses or doubles any.
+ */
+import type { Original } from "../../protocol/operations.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import { type Channel, type Context, isExhausted, repeatsOf, setDeadline, type Subscription } from "../core/mod.ts";
+import { forgetRedeliveries, release } from "./pending.ts";
+import { forgetDeleted } from "../streams/mod.ts";
+import { holderOf, learnSent } from "./queue_group.ts";
+
+/** When a message is looked at again that could not become a dead letter so far. Milliseconds. */
+const RETRY = 5_000;
+
+/** Ends a message that was delivered as often as it may be; `false`: it may be delivered once more. */
+export function endExhausted(context: Context, owner: Subscription, sequence: Sequence, now: Millis): boolean {
+  if (owner.unsent.has(sequence) || !isExhausted(owner, sequence)) return false;
+  const { channel } = owner;
+  const deliveries = deliveriesOf(owner, sequence);
+  if (channel.limits.deadLetter !== undefined && channel.limits.deadLetter !== channel.name) {
+    setDeadline(owner, sequence, now + RETRY);
+    context.emit({ kind: "dead letter", subscription: owner, sequence, deliveries });
+    return true;
+  }
+  tellExhausted(context, owner, sequence);
+  if (owner.group?.consumer === undefined) {
+    channel.givenUp++;
+    const end = `was delivered ${deliveries} times and not acknowledged: it will not come again`;
+    context.log("warn", `Message ${sequence} of channel "${channel.name}" ${end}`);
+  }
+  forgetRedeliveries(context, owner, sequence);
+  release(context, owner, sequence);
+  return true;
+}
+
+function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
+  return (repeatsOf(subscription).get(sequence) ?? 0) + 1;
+}
+
+function tellExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
+  const consumer = owner.group?.consumer;
+  if (consumer === undefined) return;
+  context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
+}
+
+/** Under which key a channel's store keeps that a copy is about to take a message's place. */
+export function copyKey({ subscriptionId, sequence }: Pick<Original, "subscriptionId" | "sequence">): string {
+  return `${COPY_PREFIX}${subscriptionId}/${sequence}`;
+}
+
+export const COPY_PREFIX = "copy/";
+
+/** A copy of the message has been stored: the original is done with. */
+export function settleOriginal(context: Context, original: Original): void {
+  const channel = context.state.channels.get(original.channel);
+  if (channel === undefined || channel.incarnation !== original.incarnation) return;
+  const { subscriptionId, sequence } = original;
+  if (subscriptionId === 0) {
+    channel.expiredBefore = Math.max(channel.expiredBefore, Math.min(sequence, channel.last) + 1);
+    forgetDeleted(context, channel, channel.expiredBefore);
+  } else {
+    channel.deadLetters++;
+    settleDelivery(context, channel, subscriptionId, sequence);
+  }
+  // Behind the ack: the store must not forget this first.
+  context.emit({ kind: "note", channel: channel.name, key: copyKey(original), text: undefined });
+}
+
+function settleDelivery(context: Context, channel: Channel, subscriptionId: number, sequence: Sequence): void {
+  const known = channel.subscriptions.get(subscriptionId);
+  const group = known?.group ?? [...channel.groups.values()].find((each) => each.formerIds.includes(subscriptionId));
+  if (!context.leading) learnDelivered(known, group, sequence);
+  const holder = known?.pending.has(sequence) === true ? known : group && holderOf(group, sequence);
+  const owner = holder ?? known;
+  if (owner === undefined) return;
+  if (context.leading && holder !== undefined) tellExhausted(context, holder, sequence);
+  forgetRedeliveries(context, owner, sequence);
+  if (holder !== undefined) release(context, holder, sequence);
+}
+
+/**
+ * A follower that has not heard of the delivery must not make it once more when it leads: what it has not heard of either
+ * counts as pending.
+ */
+function learnDelivered(known: Subscription | undefined, group: Subscription["group"], sequence: Sequence): void {
+  const position = group ?? known;
+  if (position === undefined || position.lastSent >= sequence) return;
+  const between = Array.from({ length: sequence - position.lastSent - 1 }, (_, i) => position.lastSent + 1 + i);
+  if (group !== undefined) return learnSent(group, known, [...between, sequence], [sequence]);
+  for (const each of between) known!.pending.set(each, 0);
+  known!.lastSent = sequence;
+}

@@ -1,0 +1,186 @@
+/**
+ * New messages: who gets which sequences now, and what acks free. The hot path: a plain subscription gets a run of
+ * messages in one effect, at the cost of one map entry each.
+ */
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import {
+  ackWait,
+  armAtMost,
+  type Channel,
+  type Consumer,
+  consumerIndexOf,
+  type Context,
+  DELIVERY_BATCH,
+  FIRST_RETRY,
+  isFull,
+  isShared,
+  keepDelivered,
+  noteDeadline,
+  type QueueGroup,
+  selectionOf,
+  type Subscription,
+} from "../core/mod.ts";
+import { askIfRoom, forgetRedeliveries, release, reportDone } from "./pending.ts";
+import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
+
+/** Gives out what can be given out on a channel: plain subscriptions and durables first, then groups. */
+export function deliver(context: Context, channel: Channel, now: Millis): void {
+  channel.moreAsked = false;
+  if (channel.stream?.index !== undefined) {
+    // An indexed stream has only JetStream consumers.
+    for (const consumer of consumerIndexOf(channel)?.takeArrivals(channel.last) ?? []) {
+      askDispatchIfWanted(context, consumer);
+    }
+    return;
+  }
+  if (!context.leading) return;
+  let more = false;
+  for (const subscription of channel.subscriptions.values()) {
+    if (subscription.group === undefined && deliverTo(context, channel, subscription, now)) more = true;
+  }
+  for (const group of channel.groups.values()) {
+    if (deliverToGroup(context, channel, group, now)) more = true;
+  }
+  if (more) context.askMore(channel);
+}
+
+/** Whether new messages may be sent to it as far as its client's readiness goes. */
+function isReady(subscription: Subscription): boolean {
+  return subscription.initialised && !subscription.onHold;
+}
+
+/**
+ * One round for one subscription; answers whether it could take more at once. What did not go out earlier leads the
+ * same effect, which stops at the first failure: so nothing newer overtakes it.
+ */
+function deliverTo(context: Context, channel: Channel, subscription: Subscription, now: Millis): boolean {
+  if (!isReady(subscription)) return false;
+  const retries = subscription.unsent.size > 0;
+  if (retries && now < subscription.retryAt) return false;
+  const { pending } = subscription;
+  const from = Math.max(subscription.lastSent + 1, channel.first);
+  const room = Math.min(subscription.maxInFlight - pending.size, DELIVERY_BATCH);
+  const to = Math.min(channel.last, from + room - 1);
+  if (to < from && !retries) return false;
+  const count = Math.max(to - from + 1, 0);
+  const sequences = new Array<Sequence>(count);
+  const deadline = now + ackWait(subscription);
+  for (let i = 0, sequence = from; i < count; i++, sequence++) {
+    sequences[i] = sequence;
+    pending.set(sequence, deadline);
+  }
+  if (count > 0) {
+    subscription.missed += from - subscription.lastSent - 1;
+    subscription.lastSent = to;
+  }
+  if (retries) {
+    send(context, subscription, sequences, takeUnsent(subscription, deadline).concat(sequences), deadline);
+    armAtMost(context, subscription, now + subscription.retryAfter);
+    return false;
+  }
+  send(context, subscription, sequences, sequences, deadline);
+  return to < channel.last && !isFull(subscription);
+}
+
+/** Takes back what did not go out, ascending; it is due as if sent now. */
+function takeUnsent(subscription: Subscription, deadline: Millis): Sequence[] {
+  const sequences = [...subscription.unsent].sort((a, b) => a - b);
+  subscription.unsent.clear();
+  for (const sequence of sequences) subscription.pending.set(sequence, deadline);
+  return sequences;
+}
+
+/** Emits what one subscription gets for the first time, all in `pending` already. `fresh`: those not noted so far. */
+function send(
+  context: Context,
+  subscription: Subscription,
+  fresh: readonly Sequence[],
+  sequences: readonly Sequence[],
+  deadline: Millis,
+): void {
+  noteDeadline(subscription, deadline);
+  if (fresh.length > 0) context.emit({ kind: "sent", subscription, sequences: fresh });
+  emitFirst(context, subscription, sequences);
+  armAtMost(context, subscription, deadline);
+}
+
+/** First deliveries; flagged as far as an earlier leader may have made them. */
+function emitFirst(context: Context, subscription: Subscription, sequences: readonly Sequence[]): void {
+  const { uncertainUpTo } = subscription;
+  if (uncertainUpTo === 0 || sequences[0]! > uncertainUpTo) {
+    context.emit({ kind: "deliver", subscription, sequences });
+    return;
+  }
+  const certain = sequences.findIndex((sequence) => sequence > uncertainUpTo);
+  const flagged = certain < 0 ? sequences : sequences.slice(0, certain);
+  const counts = new Array<number>(flagged.length).fill(1);
+  context.emit({ kind: "deliver", subscription, sequences: flagged, counts });
+  if (certain >= 0) context.emit({ kind: "deliver", subscription, sequences: sequences.slice(certain) });
+}
+
+/** One round for a group: each message goes to the member whose turn it is, and each member gets one effect. */
+function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, now: Millis): boolean {
+  const { consumer } = group;
+  if (consumer !== undefined && !isShared(consumer)) {
+    if (group.lastSent < channel.last) askDispatchIfWanted(context, consumer);
+    return false;
+  }
+  if (group.onHold || (consumer !== undefined && consumer.dispatch.quota > 0)) return false;
+  const from = Math.max(group.lastSent + 1, channel.first);
+  const to = Math.min(channel.last, from + DELIVERY_BATCH - 1);
+  const shares = new Map<Subscription, Sequence[]>();
+  let sequence = from;
+  let floor = 0;
+  for (let turn = from; turn <= to; turn++) {
+    const member = chooseForNew(group, floor);
+    if (member === undefined) break;
+    if (!member.suspect) floor = loadOf(member);
+    // JetStream receivers are not assigned a message: they take theirs from the cursor, after the members.
+    if (member.consumer !== undefined) {
+      member.consumer.dispatch.quota++;
+      continue;
+    }
+    member.pending.set(sequence, now + ackWait(member));
+    const share = shares.get(member);
+    if (share === undefined) shares.set(member, [sequence++]);
+    else share.push(sequence++);
+  }
+  if (sequence > from) {
+    group.missed += from - group.lastSent - 1;
+    group.lastSent = sequence - 1;
+    if (consumer !== undefined) keepDelivered(context, consumer);
+  }
+  for (const [member, sequences] of shares) {
+    member.lastSent = sequences[sequences.length - 1]!;
+    send(context, member, sequences, sequences, now + ackWait(member));
+  }
+  if (consumer !== undefined && consumer.dispatch.quota > 0) context.askDispatch(consumer);
+  return sequence > to && to < channel.last;
+}
+
+/** An overflow group is always asked: a new message can be the one that admits a waiting request. */
+function askDispatchIfWanted(context: Context, consumer: Consumer): void {
+  if (!isFull(consumer.sub) || consumer.config.priority_policy === "overflow") context.askDispatch(consumer);
+}
+
+/** An ack arrived for `subscription`: it frees the message from whichever member of its group holds it. */
+export function acknowledge(context: Context, subscription: Subscription, sequence: Sequence): void {
+  const { group } = subscription;
+  let holder: Subscription | undefined = subscription;
+  if (!subscription.pending.has(sequence) && group !== undefined) holder = holderOf(group, sequence);
+  subscription.retryAfter = FIRST_RETRY;
+  if (holder === undefined) {
+    if (isExhaustedWork(subscription, sequence)) reportDone(context, subscription, sequence);
+    return askIfRoom(context, subscription);
+  }
+  forgetRedeliveries(context, holder, sequence);
+  release(context, holder, sequence);
+  reportDone(context, holder, sequence);
+}
+
+/** Whether this consumer left the message in its work queue after `max_deliver`. A late ack still completes it. */
+function isExhaustedWork({ channel: { stream }, consumer }: Subscription, sequence: Sequence): boolean {
+  if (consumer === undefined || stream!.config.retention !== "workqueue" || !stream!.spared.has(sequence)) return false;
+  const subject = stream!.index!.subjectAt(sequence);
+  return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
+}

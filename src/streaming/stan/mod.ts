@@ -1,0 +1,61 @@
+/**
+ * STAN clients, subscriptions and queue groups: admission, delivery, acks and redelivery.
+ * Knows a JetStream consumer as one member of a queue group.
+ * Must not know how a consumer dispatches.
+ */
+export {
+  admitChannelRemoval,
+  admitEviction,
+  admitPurge,
+  durableRestoration,
+  findSeen,
+  refusalToStart,
+  removalToJetStream,
+  repositioning,
+  type SeenChannel,
+  shapeOf,
+  subscriptionRemoval,
+  type SubscriptionShape,
+} from "./administration.ts";
+export {
+  admitClose,
+  admitConnect,
+  admitPing,
+  admitSubscribe,
+  admitUnsubscribe,
+  type SubscribeContext,
+} from "./admission.ts";
+export { type Backlog, backlogsOf, namesOf } from "./backlog.ts";
+export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
+export { COPY_PREFIX, copyKey, settleOriginal } from "./dead_letters.ts";
+export { acknowledge, deliver } from "./delivery.ts";
+export { type Destination, inboxOf, movedTo } from "./moved.ts";
+export { forgetRedeliveries, release, reportDone } from "./pending.ts";
+export { holderOf, learnFormerAcknowledged, learnSent, newGroup, REASSIGNED, storeRecord } from "./queue_group.ts";
+export {
+  countUp,
+  missing,
+  offerQueued,
+  overdue,
+  redeliver,
+  redeliverAll,
+  sentLate,
+  undelivered,
+} from "./redelivery.ts";
+export { durableOf, sharedDurable, shareDurable } from "./shared_durables.ts";
+export { askedStart, startOf, startTime } from "./start_position.ts";
+export {
+  type Condition,
+  type ConditionName,
+  conditionNameOf,
+  conditionOf,
+  type ConditionPage,
+  conditionPage,
+  CONDITIONS,
+  conditionText,
+  isStalled,
+  type Leader,
+  nextFor,
+  undeliveredTo,
+} from "./subscription_condition.ts";
+export { positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";

@@ -1,0 +1,44 @@
+/** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed room allows. */
+import type { Sequence } from "../../protocol/units.ts";
+import { type Context, isCounted, isFull, isShared, repeatsOf, type Subscription } from "../core/mod.ts";
+import { removesAcked } from "../streams/mod.ts";
+
+/** Drops the redelivery count of a message. */
+export function forgetRedeliveries(context: Context, subscription: Subscription, sequence: Sequence): void {
+  if (!repeatsOf(subscription).delete(sequence) || !isCounted(subscription)) return;
+  const { group } = subscription;
+  context.emit({ kind: "repeated", subscription: group?.consumer?.sub ?? subscription, counts: [sequence, 0] });
+}
+
+/** The message was acknowledged, has left the stream, or has moved to another member. */
+export function release(context: Context, subscription: Subscription, sequence: Sequence): void {
+  const { pending, consumer } = subscription;
+  const wasFull = isFull(subscription);
+  if (!pending.delete(sequence)) return askIfRoom(context, subscription);
+  if (subscription.unsent.size > 0) subscription.unsent.delete(sequence);
+  if (consumer !== undefined) {
+    consumer.numbers.delete(sequence);
+    consumer.dispatch.redeliveryQueue.delete(sequence);
+  }
+  context.acked(subscription, sequence);
+  const isCompared = subscription.group !== undefined && (consumer === undefined || isShared(consumer));
+  if (isCompared && subscription.freshAcks++ === 0) context.withFreshAcks.push(subscription);
+  if (!wasFull) return;
+  askIfRoom(context, subscription);
+  // Even without further messages: the pass ends the no-wait pulls that `max_ack_pending` has kept waiting.
+  if (consumer !== undefined) context.askDispatch(consumer);
+}
+
+/** Tells work-queue and interest retention that a message was acknowledged. A direct consumer only reads. */
+export function reportDone(context: Context, { channel, consumer }: Subscription, sequence: Sequence): void {
+  if (removesAcked(channel) && consumer?.config.direct !== true) context.emit({ kind: "done with", channel, sequence });
+}
+
+/** Asks for a delivery round if the subscription has room and its channel has messages after its position. */
+export function askIfRoom(context: Context, subscription: Subscription): void {
+  if (isFull(subscription)) return;
+  const { group, channel, consumer } = subscription;
+  if (Math.max((group ?? subscription).lastSent + 1, channel.first) > channel.last) return;
+  if (consumer === undefined || isShared(consumer)) context.askMore(channel);
+  else context.askDispatch(consumer);
+}

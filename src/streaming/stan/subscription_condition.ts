@@ -1,0 +1,256 @@
+/**
+ * Explains why a subscription receives no more messages at the moment. Every subscription is in exactly one condition, which
+ * the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
+ */
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import { type Destination, movedTo } from "./moved.ts";
+import { countUndelivered, filtersOf, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
+
+export const CONDITIONS = [
+  /** It has acknowledged all there is. */
+  "idle",
+  /** There are messages for it that go out next; a follower has not heard of them yet. */
+  "delivering",
+  /** It has been sent all there is, and has not acknowledged all. */
+  "waiting_for_acks",
+  /** As before, and some went out more than once: its acks come late or not at all. */
+  "redelivery_due",
+  /** It has as many unacknowledged messages as it may: nothing new comes before an ack. */
+  "full",
+  /** Messages could not be read, or published to its inbox; they are tried again. */
+  "send_failed",
+  /** Its client does not answer heartbeats. */
+  "client_silent",
+  /** It, or a member of its group that came back, has not heard yet that it is subscribed. */
+  "starting",
+  /** A consumer has undelivered or overdue messages, but no pull request or push subscriber to take them. */
+  "unasked",
+  /** A durable whose client is away. */
+  "offline",
+  /** No server leads: nothing is sent at all. */
+  "leader_changing",
+] as const;
+
+export type ConditionName = typeof CONDITIONS[number];
+
+export interface Condition {
+  readonly name: ConditionName;
+  /** Messages that it, or its group, has not been sent yet. */
+  readonly undelivered: number;
+  /** Sent to it and not acknowledged. */
+  readonly unacknowledged: number;
+  /** Messages that were removed from the channel before delivery. Only the leader counts them. */
+  readonly missed: number;
+  /** The oldest unacknowledged messages, ascending. */
+  readonly oldest: readonly Sequence[];
+  /** Where it has moved to; absent: nowhere. */
+  readonly moved?: Destination;
+  /** When the next of its messages is sent again (monotonic); absent where nothing is, or only the leader knows. */
+  readonly nextAttempt?: Millis;
+}
+
+/** Who leads, as far as the server that is asked knows. */
+export type Leader = "here" | "elsewhere" | "unknown";
+
+/** So many of the oldest messages are named. */
+const OLDEST_MAX = 5;
+
+/** The condition of a subscription whose channel's first message is `first`. */
+export function conditionOf(subscription: Subscription, first: Sequence, leader: Leader): Condition {
+  const { pending } = subscription;
+  const undelivered = undeliveredTo(subscription, first);
+  const name = nameOf(subscription, undelivered, leader);
+  const nextAttempt = leader === "here" ? nextAttemptOf(subscription, name) : undefined;
+  const moved = movedTo(subscription);
+  return {
+    name,
+    undelivered,
+    unacknowledged: pending.size,
+    missed: leader === "here" ? missedBy(subscription, first) : 0,
+    oldest: oldestOf(pending.keys()),
+    ...(nextAttempt === undefined ? {} : { nextAttempt }),
+    ...(moved === undefined ? {} : { moved }),
+  };
+}
+
+/** Its name alone, without looking at each message. */
+export function conditionNameOf(subscription: Subscription, first: Sequence, leader: Leader): ConditionName {
+  return nameOf(subscription, undeliveredTo(subscription, first), leader);
+}
+
+const STALLED: ReadonlySet<ConditionName> = new Set(
+  ["leader_changing", "send_failed", "client_silent", "full", "redelivery_due"] as const,
+);
+
+/**
+ * Whether the subscription needs an operator's attention. A live worker also has no pull request while it processes a
+ * batch, so `unasked` counts only after an ack wait has expired.
+ */
+export function isStalled({ consumer }: Subscription, name: ConditionName): boolean {
+  return STALLED.has(name) ||
+    (name === "unasked" && consumer !== undefined && consumer.dispatch.redeliveryQueue.size > 0);
+}
+
+/** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
+function missedBy(subscription: Subscription, first: Sequence): number {
+  if (movedTo(subscription) !== undefined) return 0;
+  const { channel, group } = subscription;
+  const { lastSent, missed } = group ?? subscription;
+  const consumer = group?.consumer;
+  const wantsAll = consumer === undefined ||
+    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
+  return missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0);
+}
+
+/** Messages that it, or its group, has not been sent yet; none where it has moved. */
+export function undeliveredTo(subscription: Subscription, first: Sequence): number {
+  if (movedTo(subscription) !== undefined) return 0;
+  const { channel, group, lastSent } = subscription;
+  return countUndelivered(channel, group?.lastSent ?? lastSent, first, group?.consumer);
+}
+
+/** The first of them; `undefined`: there is none. */
+export function nextFor(subscription: Subscription, first: Sequence): Sequence | undefined {
+  if (movedTo(subscription) !== undefined) return undefined;
+  const { channel, group, lastSent } = subscription;
+  return firstUndelivered(channel, group?.lastSent ?? lastSent, first, group?.consumer);
+}
+
+/** The checks are ordered from the root cause to its symptoms. */
+function nameOf(subscription: Subscription, undelivered: number, leader: Leader): ConditionName {
+  const { group, pending, maxInFlight } = subscription;
+  if (subscription.offline) return "offline";
+  if (leader === "unknown") return "leader_changing";
+  if (leader === "here") {
+    if (subscription.suspect) return "client_silent";
+    if (!subscription.initialised || subscription.onHold || group?.onHold === true) return "starting";
+    if (subscription.unsent.size > 0) return "send_failed";
+  }
+  if (pending.size >= maxInFlight) return "full";
+  const hasOverdue = (subscription.consumer?.dispatch.redeliveryQueue.size ?? 0) > 0;
+  if (leader === "here" && isUnwanted(subscription) && (undelivered > 0 || hasOverdue)) return "unasked";
+  if (undelivered > 0) return "delivering";
+  if (pending.size === 0) return "idle";
+  return wasRepeated(subscription) ? "redelivery_due" : "waiting_for_acks";
+}
+
+function wasRepeated({ group, pending, redeliveries }: Subscription): boolean {
+  for (const sequence of (group?.redeliveries ?? redeliveries).keys()) if (pending.has(sequence)) return true;
+  return false;
+}
+
+/** Nothing is sent again to a client that is away, silent or not told yet; a group has others for a silent one. */
+function nextAttemptOf(subscription: Subscription, name: ConditionName): Millis | undefined {
+  const { group, pending, unsent } = subscription;
+  if (name === "offline" || !subscription.initialised || (name === "client_silent" && group === undefined)) return;
+  let next = Infinity;
+  for (const [sequence, deadline] of pending) {
+    const at = group === undefined && unsent.has(sequence) ? subscription.retryAt : deadline;
+    if (at < next) next = at;
+  }
+  if (next === Infinity) return undefined;
+  // What was due while the client was silent waits for the next wake-up.
+  const { wakeAt } = subscription;
+  return group === undefined && wakeAt !== Infinity && wakeAt > next ? wakeAt : next;
+}
+
+function oldestOf(sequences: Iterable<Sequence>): Sequence[] {
+  const oldest: Sequence[] = [];
+  for (const sequence of sequences) {
+    if (oldest.length === OLDEST_MAX && sequence > oldest[OLDEST_MAX - 1]!) continue;
+    let place = oldest.length;
+    while (place > 0 && oldest[place - 1]! > sequence) place--;
+    oldest.splice(place, 0, sequence);
+    if (oldest.length > OLDEST_MAX) oldest.pop();
+  }
+  return oldest;
+}
+
+/** The condition as pages and commands show it in JSON. */
+export interface ConditionPage {
+  readonly state: ConditionName;
+  readonly reason: string;
+  readonly undelivered: number;
+  /** Messages removed before delivery; absent when there are none. */
+  readonly missed?: number;
+  readonly oldest_unacked: readonly Sequence[];
+  /** Seconds. */
+  readonly redelivery_in?: number;
+}
+
+export function conditionPage(condition: Condition, now: Millis): ConditionPage {
+  const { name, undelivered, missed, oldest, nextAttempt } = condition;
+  const wait = nextAttempt === undefined ? undefined : Math.max(0, Math.round(nextAttempt - now) / 1_000);
+  return {
+    state: name,
+    reason: conditionText(condition, now),
+    undelivered,
+    ...(missed === 0 ? {} : { missed }),
+    oldest_unacked: oldest,
+    ...(wait === undefined ? {} : { redelivery_in: wait }),
+  };
+}
+
+/** Describes the condition in one sentence. */
+export function conditionText(condition: Condition, now: Millis): string {
+  const { missed } = condition;
+  const loss = missed === 0 ? "" : `; ${messages(missed)} removed by limits or a purge before delivery`;
+  return reasonText(condition, now) + loss;
+}
+
+function reasonText(condition: Condition, now: Millis): string {
+  const { name, undelivered, unacknowledged } = condition;
+  switch (name) {
+    case "idle":
+      return "no messages are pending";
+    case "delivering":
+      return `delivering ${messages(undelivered)}`;
+    case "waiting_for_acks":
+      return ackPendingText(condition, now);
+    case "redelivery_due":
+      return `${ackPendingText(condition, now)}; some were redelivered`;
+    case "full":
+      return `the in-flight limit is reached: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
+    case "send_failed":
+      return `messages could not be read or published to the inbox${redeliveryText(condition, now)}`;
+    case "client_silent":
+      return `the client does not answer heartbeats: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
+    case "starting":
+      return `delivery of ${messages(undelivered + unacknowledged)} waits until the subscription is confirmed`;
+    case "unasked": {
+      const pending = unacknowledged === 0 ? "" : `; ${unacknowledgedText(condition)}`;
+      return `no client is requesting messages${pending}${undeliveredText(undelivered)}`;
+    }
+    case "offline":
+      if (condition.moved !== undefined) {
+        return `it has moved to JetStream: consumer ${condition.moved.consumer} of stream ${condition.moved.stream}`;
+      }
+      return `the client is offline; ${messages(undelivered + unacknowledged)} pending`;
+    case "leader_changing":
+      return "the cluster has no leader, so delivery is paused";
+  }
+}
+
+function ackPendingText(condition: Condition, now: Millis): string {
+  if (condition.unacknowledged === 0) return "no acks are pending";
+  return unacknowledgedText(condition) + redeliveryText(condition, now);
+}
+
+function unacknowledgedText({ unacknowledged, oldest }: Condition): string {
+  const more = unacknowledged > oldest.length ? ", …" : "";
+  return `${messages(unacknowledged)} unacknowledged (${oldest.join(", ")}${more})`;
+}
+
+function redeliveryText({ nextAttempt }: Condition, now: Millis): string {
+  if (nextAttempt === undefined) return "";
+  const seconds = Math.ceil((nextAttempt - now) / 1_000);
+  return seconds <= 0 ? ", redelivery is due" : `, redelivery in ${seconds} s`;
+}
+
+function undeliveredText(undelivered: number): string {
+  return undelivered === 0 ? "" : `; ${messages(undelivered)} undelivered`;
+}
+
+function messages(count: number): string {
+  return count === 1 ? "1 message" : `${count} messages`;
+}

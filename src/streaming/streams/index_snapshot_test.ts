@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { IndexSnapshot, IndexWriting, restoreIndex } from "./index_snapshot.ts";
+import { SubjectIndex } from "../contents/subject_index.ts";
+
+const COUNT = 35_000;
+
+function listed(index: SubjectIndex): string[] {
+  const found: string[] = [];
+  index.visit(0, (sequence, { name }, size) => found.push(`${sequence} ${name} ${size}`) > 0);
+  return found;
+}
+
+Deno.test("an index is written as it was, whatever comes, goes and comes back between the steps", () => {
+  const chance = new SeededRandom(7);
+  const index = new SubjectIndex();
+  let last = 0;
+  const add = () => index.add(++last, `a.${chance.below(3_000)}`, last % 100);
+  while (last < COUNT) add();
+  for (let i = 0; i < 5_000; i++) index.remove(1 + chance.below(COUNT));
+  const before = listed(index);
+  const whole = new IndexWriting(index);
+  while (whole.step());
+  const expected = IndexSnapshot.encode(whole.snapshot);
+  const writing = new IndexWriting(index);
+  let steps = 0;
+  do {
+    steps++;
+    for (let i = 0; i < 10_000; i++) {
+      const sequence = 1 + chance.below(last);
+      const removed = index.remove(sequence);
+      if (removed !== undefined && chance.below(4) === 0) index.putBack(sequence, removed.name, removed.size);
+      if (chance.below(3) === 0) index.add(++last, `b.${chance.below(9_000)}`, 5);
+    }
+  } while (writing.step());
+  assert.ok(steps > 3);
+  assert.deepEqual(IndexSnapshot.encode(writing.snapshot), expected);
+  const restored = new SubjectIndex();
+  restoreIndex(restored, IndexSnapshot.decode(expected));
+  assert.deepEqual(listed(restored), before);
+});

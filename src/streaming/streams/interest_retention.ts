@@ -1,0 +1,117 @@
+/**
+ * Work-queue and interest retention. A work queue keeps a message until one consumer has acknowledged it, and an interest stream
+ * until all matching consumers have. Only the leader tracks acks, so it proposes the removals.
+ */
+import type { SettleMessages } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
+import { refused } from "../../protocol/outcomes.ts";
+import { Text } from "../../protocol/errors.ts";
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import {
+  type Channel,
+  type Consumer,
+  consumersMatching,
+  type Context,
+  cursorOf,
+  selectionOf,
+  type Stream,
+  type StreamLimits,
+} from "../core/mod.ts";
+import { type Arrival, isStrict, type Removed, take, trim } from "./retention.ts";
+import type { Subject } from "../contents/mod.ts";
+
+/** Whether the stream has work-queue or interest retention. */
+export function removesAcked({ stream }: Channel): boolean {
+  return stream?.index !== undefined && stream.config.retention !== "limits";
+}
+
+/** Whether the stream retains a new message on this subject. */
+export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
+  if (channel.stream!.config.retention !== "interest") return true;
+  return consumersMatching(channel, subject).some(({ config }) => config.direct !== true);
+}
+
+const NO_LIMITS: StreamLimits = { max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1, discard: "old" };
+
+/**
+ * Adds a message to an indexed stream and applies its retention. A message that no consumer is interested in only takes a
+ * sequence, and its rollup applies. `removed` collects the removed messages, for a rollback.
+ */
+export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arrival, removed?: Removed[]): void {
+  const stream = channel.stream!;
+  const index = stream.index!;
+  const isWanted = isOfInterest(channel, arrival.subject);
+  take(index, isWanted || !isStrict(stream) ? stream.config : NO_LIMITS, sequence, arrival, removed);
+  if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
+  const gone = isWanted ? undefined : index.remove(sequence);
+  if (gone !== undefined) removed?.push({ sequence, ...gone });
+}
+
+/** Returns the messages among `candidates`, or among all, that retention no longer keeps, in ascending order. */
+export function findRemovable(channel: Channel, candidates?: Iterable<Sequence>): Sequence[] {
+  const { index } = channel.stream!;
+  const gone: Sequence[] = [];
+  if (candidates === undefined) {
+    index!.visit(0, (sequence, subject) => {
+      if (!isNeeded(channel, sequence, subject)) gone.push(sequence);
+      return true;
+    });
+    return gone;
+  }
+  for (const sequence of candidates) {
+    const subject = index!.subjectAt(sequence);
+    if (subject !== undefined && !isNeeded(channel, sequence, subject)) gone.push(sequence);
+  }
+  return gone.sort((a, b) => a - b);
+}
+
+function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
+  const { stream } = channel;
+  if (stream!.spared.has(sequence)) return true;
+  const takers = consumersMatching(channel, subject.bytes).filter((each) =>
+    each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)
+  );
+  if (stream!.config.retention === "workqueue") {
+    // A consumer has not processed the messages before its start.
+    return !takers.some((each) => sequence >= (each.config.opt_start_seq ?? 0) && isDoneBy(each, sequence));
+  }
+  return !takers.every((each) => isDoneBy(each, sequence));
+}
+
+function isDoneBy(consumer: Consumer, sequence: Sequence): boolean {
+  return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence);
+}
+
+/** Removes acknowledged or expired messages, and marks those that reached `max_deliver` as retained. */
+export function removeAcked(context: Context, operation: SettleMessages): Outcome {
+  const channel = context.state.channels.get(operation.channel);
+  const { index, spared } = channel?.stream ?? {};
+  if (index === undefined || channel!.incarnation !== operation.incarnation) return refused(Text.unknownChannel);
+  for (const sequence of sequencesIn(operation.removed)) {
+    index.remove(sequence);
+    index.ending.delete(sequence);
+    spared!.delete(sequence);
+  }
+  for (const sequence of sequencesIn(operation.spared)) spared!.add(sequence);
+  const { expiredBefore } = channel!;
+  trim(context, channel!);
+  if (channel!.expiredBefore > expiredBefore || operation.spared.length > 0) {
+    for (const sequence of spared!) if (sequence < channel!.expiredBefore) spared!.delete(sequence);
+  }
+  if (operation.spared.length > 0) storeExhausted(context, channel!);
+  return { kind: "done" };
+}
+
+/** The key of the metadata record that lists the retained messages. */
+const EXHAUSTED_KEY = "spared";
+
+function storeExhausted(context: Context, { name, stream }: Channel): void {
+  context.emit({ kind: "note", channel: name, key: EXHAUSTED_KEY, text: [...stream!.spared].join(" ") });
+}
+
+/** Restores the retained messages from a channel's metadata records. */
+export function restoreExhausted(stream: Stream, notes: ReadonlyMap<string, string>): void {
+  for (const word of (notes.get(EXHAUSTED_KEY) ?? "").split(" ")) if (word !== "") stream.spared.add(Number(word));
+}

@@ -1,0 +1,32 @@
+/**
+ * Channels and streams: creation, publishes, retention, purges and deletions.
+ * Knows which messages a stream keeps, and which consumers are interested in them.
+ * Must not know how messages are delivered.
+ */
+export {
+  addChannel,
+  channelLimits,
+  createChannel,
+  deleteChannel,
+  expire,
+  idled,
+  keepChannel,
+  newChannel,
+  planChannel,
+  publish,
+  refusalToCreate,
+  setLimits,
+  startIdling,
+  stopIdling,
+} from "./channel.ts";
+export { IndexWriting, removedRanges } from "./index_snapshot.ts";
+export { findRemovable, removeAcked, removesAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
+export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
+export { copyMark, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
+export { conditionsOfCopy, stage, unstage } from "./publish_conditions.ts";
+export { purge } from "./purge.ts";
+export { type Arrival, goneAt, isStrict, limit, sizeOf, take, trim } from "./retention.ts";
+export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
+export { restoreStreamFrom, StreamSnapshot, streamSnapshot } from "./stream_snapshot.ts";
+export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";
+export { needsIndex, refusalToCapture, restoreStream, setStream, streamNote, upgradeStream } from "./streams.ts";

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/message_headers.ts";
+import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
+import type { Outcome } from "../../protocol/outcomes.ts";
+
+const encoder = new TextEncoder();
+
+/** One message for each list of header lines. */
+function messagesOf(headers: readonly (readonly string[])[]): PackedMessages {
+  const bytes = new Uint8Array(10_000);
+  const bounds = new Int32Array(headers.length * MARKS);
+  let at = 0;
+  headers.forEach((lines, i) => {
+    const block = lines.length === 0 ? "" : `NATS/1.0\r\n${lines.map((line) => `${line}\r\n`).join("")}\r\n`;
+    const payload = encoder.encode(`${block}data`);
+    bounds[i * MARKS] = at;
+    at = writeHeadersAndData(bytes, at, payload, 0, block.length, payload.length);
+    assert.ok(at - bounds[i * MARKS]! <= payload.length + HEADERS_OVERHEAD);
+    bounds.fill(at, i * MARKS + 1, (i + 1) * MARKS);
+  });
+  return { count: headers.length, bytes, bounds };
+}
+
+function publish(driver: MachineDriver, ...headers: (readonly string[])[]): Outcome {
+  const messages = messagesOf(headers);
+  const operation: Publish = { kind: "publish", channel: "foo", time: driver.wall, messages, conditional: true };
+  driver.machine.stage(operation, driver.channel().last);
+  return driver.machine.apply(operation, 1, driver.now);
+}
+
+function streaming(): MachineDriver {
+  const driver = new MachineDriver();
+  driver.stream({ duplicate_window: 1_000_000_000 });
+  return driver;
+}
+
+/** What became of the messages that were not stored, by their places. */
+function unstored(outcome: Outcome): unknown[] {
+  assert.ok(outcome.kind === "published");
+  return outcome.unstored!.map(({ index, why }) => [index, "duplicateOf" in why ? why.duplicateOf : why.description]);
+}
+
+Deno.test("a message of a known id is stored once, also within one batch, until the window is over", () => {
+  const driver = streaming();
+  assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: a"], ["Nats-Msg-Id: b"], ["Nats-Msg-Id: a"])), [[2, 1]]);
+  assert.deepEqual(unstored(publish(driver, [], ["Nats-Msg-Id: b"], ["Nats-Msg-Id: c"])), [[1, 2]]);
+  assert.equal(driver.channel().last, 4);
+  driver.now += 1_100;
+  assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: a"])), []);
+});
+
+Deno.test("expectations are held against the end of the stream as each message finds it", () => {
+  const driver = streaming();
+  const last = (sequence: number) => [`Nats-Expected-Last-Sequence: ${sequence}`];
+  assert.deepEqual(unstored(publish(driver, last(0), last(1), last(1), last(2))), [[2, "wrong last sequence: 2"]]);
+  const ids = [["Nats-Msg-Id: x"], ["Nats-Expected-Last-Msg-Id: y"], ["Nats-Expected-Last-Msg-Id: x"]];
+  assert.deepEqual(unstored(publish(driver, ...ids)), [[1, "wrong last msg ID: x"]]);
+  driver.publish(1);
+  assert.deepEqual(unstored(publish(driver, ["Nats-Expected-Last-Msg-Id: x"])), [[0, "wrong last msg ID: "]]);
+  const stream = (name: string) => [`Nats-Expected-Stream: ${name}`];
+  assert.deepEqual(unstored(publish(driver, stream("foo"), stream("bar"))), [[1, "expected stream does not match"]]);
+});
+
+Deno.test("what the store did not take is judged again as if for the first time", () => {
+  const driver = streaming();
+  const messages = messagesOf([["Nats-Msg-Id: a"]]);
+  const operation: Publish = { kind: "publish", channel: "foo", time: driver.wall, messages, conditional: true };
+  assert.equal(driver.machine.stage(operation, 0).count, 1);
+  driver.machine.unstage(operation);
+  assert.equal(driver.machine.stage(operation, 0).count, 1);
+});
+
+Deno.test("ids are known to whoever takes over the state", () => {
+  const driver = streaming();
+  publish(driver, ["Nats-Msg-Id: a"], ["Nats-Msg-Id: b"]);
+  const snapshot = driver.machine.snapshot();
+  driver.replaceMachine().restore(snapshot, 0);
+  assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: b"], ["Nats-Expected-Last-Msg-Id: b"])), [[0, 2]]);
+  assert.deepEqual(driver.machine.state.streams.get("foo"), driver.channel());
+});

@@ -1,0 +1,137 @@
+/** Retention by limits: which messages a stream keeps when a message arrives or its limits change. */
+import { readTtl, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { ByteRun } from "../../protocol/bytes.ts";
+import type { MessageParts } from "../../protocol/message_headers.ts";
+import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { Channel, Context, Stream, StreamLimits } from "../core/mod.ts";
+import type { RemovedMessage, StreamContents, SubjectMessages } from "../contents/mod.ts";
+
+/** A message that is about to be added to a stream. */
+export interface Arrival {
+  readonly subject: ByteRun;
+  readonly size: number;
+  /** `all`: it replaces all earlier messages; `sub`: those of its subject. */
+  readonly rollup?: string | undefined;
+  /** When its TTL ends (wall time). */
+  readonly goneAt?: Millis | undefined;
+}
+
+const NEVER: Millis = Number.MAX_SAFE_INTEGER;
+
+/** Returns when the TTL of a message published at `time` ends; `undefined` when it has none. */
+export function goneAt(ttl: string | undefined, time: Millis): Millis | undefined {
+  const lifetime = ttl === undefined ? undefined : readTtl(ttl);
+  return lifetime === undefined ? undefined : Math.min(time + lifetime, NEVER);
+}
+
+export interface Removed extends RemovedMessage {
+  readonly sequence: Sequence;
+}
+
+/** The bytes that nats-server counts for a message besides its subject, headers and data. */
+const FILE_OVERHEAD = 30;
+const FILE_HEADERS_OVERHEAD = 4;
+const MEMORY_OVERHEAD = 16;
+
+/** Returns what a message counts in a stream's bytes. */
+export function sizeOf(
+  { subjectStart, subjectEnd, headersStart, headersEnd, dataStart, dataEnd }: MessageParts,
+  sizing: Stream["sizing"] = "file",
+): number {
+  const headers = headersEnd - headersStart;
+  const content = subjectEnd - subjectStart + headers + dataEnd - dataStart;
+  if (sizing === "memory") return content + MEMORY_OVERHEAD;
+  return content + FILE_OVERHEAD + (headers === 0 ? 0 : FILE_HEADERS_OVERHEAD);
+}
+
+/** Whether every node applies the rules of {@link STRICT_STREAMS_VERSION} to the stream. */
+export function isStrict({ version }: Stream): boolean {
+  return version >= STRICT_STREAMS_VERSION;
+}
+
+/** Returns why a stream with `discard: new` refuses the message; `undefined` when it takes it. */
+export function lackOfRoom(stream: Stream, { subject: name, size, rollup }: Arrival): string | undefined {
+  const { contents, config } = stream;
+  if (config.discard !== "new") return undefined;
+  const { max_msgs: maxMessages, max_bytes: maxBytes, max_msgs_per_subject: maxPerSubject } = config;
+  const subject = contents.subject(name);
+  const isSubjectFull = subject !== undefined && maxPerSubject > 0 && subject.count >= maxPerSubject;
+  const replacesSubject = rollup !== undefined && isStrict(stream);
+  if (isSubjectFull && config.discard_new_per_subject === true && !replacesSubject) {
+    return "maximum messages per subject exceeded";
+  }
+  if (maxMessages > 0 && contents.size >= maxMessages && !isSubjectFull) return "maximum messages exceeded";
+  if (maxBytes <= 0 || contents.bytes + size <= maxBytes) return undefined;
+  // A message on a full subject replaces that subject's oldest one.
+  const freed = isSubjectFull ? contents.sizeAt(subject.first) : 0;
+  const fits = isStrict(stream) ? freed >= size : contents.bytes - freed + size <= maxBytes;
+  return fits ? undefined : "maximum bytes exceeded";
+}
+
+/** Adds a message and removes those that it replaces or pushes over a limit. `removed` collects these, for a rollback. */
+export function take(
+  contents: StreamContents,
+  limits: StreamLimits,
+  sequence: Sequence,
+  { subject: name, size, rollup }: Arrival,
+  removed?: Removed[],
+): void {
+  const subject = contents.add(sequence, name, size);
+  if (rollup === "all") { while (contents.size > 1) remove(contents, contents.first, removed); }
+  limitSubject(contents, rollup === "sub" ? 1 : limits.max_msgs_per_subject, subject, removed);
+  if (limits.discard === "old") limitStream(contents, limits, removed);
+}
+
+/** Enforces limits on the messages that are there. A stream with `discard: new` keeps those above its totals. */
+export function limit(contents: StreamContents, limits: StreamLimits): void {
+  const { max_msgs_per_subject: maxPerSubject } = limits;
+  if (maxPerSubject > 0 && contents.size - contents.subjectCount >= maxPerSubject) {
+    for (const subject of contents.subjects()) limitSubject(contents, maxPerSubject, subject);
+  }
+  if (limits.discard === "old") limitStream(contents, limits);
+}
+
+function limitSubject(contents: StreamContents, most: number, subject: SubjectMessages, removed?: Removed[]): void {
+  if (most <= 0 || subject.count <= most) return;
+  if (removed === undefined && contents.subjectCount === 1) removeOldest(contents, subject.count - most);
+  else while (subject.count > most) remove(contents, subject.first, removed);
+}
+
+function limitStream(contents: StreamContents, limits: StreamLimits, removed?: Removed[]): void {
+  const { max_msgs: maxMessages, max_bytes: maxBytes } = limits;
+  if (removed === undefined && maxMessages > 0) removeOldest(contents, contents.size - maxMessages);
+  while ((maxMessages > 0 && contents.size > maxMessages) || (maxBytes > 0 && contents.bytes > maxBytes)) {
+    remove(contents, contents.first, removed);
+  }
+}
+
+/** Removes `count` messages in bulk. Each step covers at most as many sequences as there are messages left to remove. */
+function removeOldest(contents: StreamContents, count: number): void {
+  for (const size = contents.size - count; contents.size > size;) {
+    contents.removeBefore(contents.first + contents.size - size);
+  }
+}
+
+function remove(contents: StreamContents, sequence: Sequence, removed: Removed[] | undefined): void {
+  const { name, size } = contents.remove(sequence)!;
+  removed?.push({ sequence, name, size });
+}
+
+/** Lets the store evict everything before the stream's first message. `durably`: also across a restart. */
+export function trim(context: Context, channel: Channel, durably = false): void {
+  const { name, last, stream } = channel;
+  if (stream === undefined) return;
+  const first = stream.contents.first || last + 1;
+  if (stream.index !== undefined) trimTo(context, channel, first, durably);
+  // `expiredBefore` is replicated, and the first sequence of a channel-backed stream is not.
+  else context.emit({ kind: "trim", channel: name, first, ordered: durably });
+}
+
+/** As {@link trim} for an indexed stream, whose index may already include publishes that are yet to be applied. */
+export function trimTo(context: Context, channel: Channel, first: Sequence, durably = false): void {
+  if (channel.stream?.index?.isComplete !== true) return;
+  if (first < channel.expiredBefore || (first === channel.expiredBefore && !durably)) return;
+  channel.expiredBefore = first;
+  context.emit({ kind: "trim", channel: channel.name, first, ordered: durably });
+}

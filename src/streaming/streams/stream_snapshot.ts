@@ -1,0 +1,79 @@
+/** What makes a channel a stream, as it stands in a snapshot. */
+import { type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
+import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { IndexSnapshot, restoreIndex } from "./index_snapshot.ts";
+import type { MessageIds } from "../contents/mod.ts";
+import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
+import { restoreStream, streamNote } from "./streams.ts";
+
+const LINE_END = "\r\n";
+
+/** One behind the other, as no id has a line end: the ids of a stream's messages, with their sequences and times. */
+export const IdsSnapshot = message({
+  ids: string(1),
+  sequences: packed(2),
+  times: packed(3),
+  newest: string(4),
+  newestSequence: uint64(5),
+});
+
+export const StreamSnapshot = message({
+  note: string(1),
+  ids: repeated(2, IdsSnapshot),
+  /** Runs of sequences under which nothing is any more. */
+  deletions: packed(3),
+  /** One at most. */
+  indexes: repeated(4, IndexSnapshot),
+  spared: packed(5),
+  /** As JSON: pairs of an origin's key and a sequence. */
+  origins: string(6),
+});
+
+/** Without its index, which takes its time: see `index_snapshot.ts`. */
+export function streamSnapshot(stream: Stream): Message<typeof StreamSnapshot> {
+  return {
+    note: streamNote(stream),
+    ids: [idsSnapshot(stream.ids)],
+    deletions: runsOf(stream.deletions.sorted),
+    indexes: [],
+    spared: [...stream.spared],
+    origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
+  };
+}
+
+export function idsSnapshot(ids: MessageIds): Message<typeof IdsSnapshot> {
+  const stored = [...ids];
+  return {
+    ids: stored.map(({ id }) => id).join(LINE_END),
+    sequences: stored.map(({ sequence }) => sequence),
+    times: stored.map(({ time }) => time),
+    newest: ids.newest.id,
+    newestSequence: ids.newest.sequence,
+  };
+}
+
+export function restoreIds(into: MessageIds, snapshot: Message<typeof IdsSnapshot>): void {
+  const { ids, sequences, times, newest: id, newestSequence: sequence } = snapshot;
+  const texts = sequences.length === 0 ? [] : ids.split(LINE_END);
+  texts.forEach((id, i) => into.add({ id, sequence: sequences[i]!, time: times[i]! }));
+  into.newest = { id, sequence };
+}
+
+/** `first`: the first message in the store of the node that wrote the snapshot. */
+export function restoreStreamFrom(
+  state: State,
+  channel: Channel,
+  snapshot: Message<typeof StreamSnapshot>,
+  first: Sequence,
+): void {
+  const stream = restoreStream(state, channel, snapshot.note);
+  for (const ids of snapshot.ids) restoreIds(stream.ids, ids);
+  for (const sequence of sequencesIn(snapshot.deletions)) stream.deletions.add(sequence);
+  for (const sequence of snapshot.spared) stream.spared.add(sequence);
+  const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
+  for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
+  for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);
+  if (stream.index === undefined) stream.contents.removeBefore(first);
+  countUsage(state, stream);
+}

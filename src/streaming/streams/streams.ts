@@ -1,0 +1,201 @@
+/** Creating and updating streams, and their metadata record. */
+import {
+  ApiErrors,
+  channelOf,
+  isChannel,
+  STREAM_CHANNEL_PREFIX,
+  STREAM_KEY,
+  type StreamConfig,
+} from "../../protocol/jetstream/mod.ts";
+import { JETSTREAM_VERSION, type SetStream, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
+import { Text } from "../../protocol/errors.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
+import type { Millis, Nanos } from "../../protocol/units.ts";
+import { limitChannel } from "./channel.ts";
+import { ChannelContents, DeletedSequences, MessageIds, SubjectIndex } from "../contents/mod.ts";
+import { type Channel, CheckpointLog, type Context, type State, type Stream } from "../core/mod.ts";
+import { isStrict, limit, trim } from "./retention.ts";
+
+export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
+  const { state, settings } = context;
+  const channel = state.channels.get(operation.channel);
+  if (channel === undefined) return refused(Text.channelBeingDeleted);
+  const previous = channel.stream?.config;
+  const config = operation.config === "" ? previous : JSON.parse(operation.config) as StreamConfig;
+  if (config === undefined) return refused(ApiErrors.streamNotFound.description);
+  const proposed = settings.clustered === false ? STRICT_STREAMS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  const version = Math.max(proposed, channel.stream?.version ?? 0);
+  const refusal = refusalToSet(state, channel, config, version);
+  if (refusal !== undefined) return refusal;
+  if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
+  else {
+    if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
+    for (const subject of previous!.subjects) state.subjects.delete(subject);
+    channel.stream.config = config;
+    channel.stream.version = version;
+  }
+  register(state, channel);
+  limitChannel(context, channel, now);
+  context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
+  enforceLimits(context, channel);
+  context.emit({ kind: "stream changed", channel: channel.name });
+  return { kind: "done" };
+}
+
+function enforceLimits(context: Context, channel: Channel): void {
+  const stream = channel.stream!;
+  // Nodes of earlier releases trim a sealed index, and the index is replicated.
+  if (stream.config.sealed && (isStrict(stream) || stream.index === undefined)) return;
+  limit(stream.contents, stream.config);
+  trim(context, channel);
+}
+
+/** Whether an update turns a channel-backed stream into an indexed one. */
+export function needsIndex({ name, stream }: Channel, config: StreamConfig, version: number): boolean {
+  if (stream === undefined || stream.index !== undefined) return false;
+  // Sealing sets `discard: new`, which has no effect on a stream that takes no messages.
+  const isSealed = config.sealed && version >= STRICT_STREAMS_VERSION;
+  return channelOf(isSealed ? { ...config, discard: "old" } : config) !== name;
+}
+
+/** Nodes of a cluster take the first sequence and an average size from the operation, because their own may differ. */
+function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: SetStream): void {
+  const { name, last } = channel;
+  const stream = channel.stream!;
+  const { contents, deletions } = stream;
+  const index = new SubjectIndex(seedOf(stream.created));
+  const subject = { bytes: new TextEncoder().encode(name), start: 0, end: 0 };
+  subject.end = subject.bytes.length;
+  const isStandalone = context.settings.clustered === false;
+  for (
+    let each = isStandalone ? contents.first || last + 1 : Math.max(1, first || channel.expiredBefore);
+    each <= last;
+    each++
+  ) {
+    if (!deletions.has(each)) index.add(each, subject, isStandalone ? contents.sizeAt(each) : size);
+  }
+  channel.stream = { ...stream, index, contents: index };
+  for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer changed", consumer });
+}
+
+function refusalToSet(state: State, channel: Channel, config: StreamConfig, version: number): Refusal | undefined {
+  const owner = state.streams.get(config.name);
+  if (owner !== undefined && owner !== channel) return refused(ApiErrors.streamExists.description);
+  const present = channel.stream?.config;
+  if (present !== undefined && present.name !== config.name) return refused(ApiErrors.subjectOverlap.description);
+  // Without their index it is not known which of the channel's messages were removed.
+  if (
+    present === undefined && isIndexed(channel, config, version) && channel.last >= Math.max(channel.expiredBefore, 1)
+  ) {
+    return refused(`the channel "${channel.name}" holds messages of an earlier stream: remove it first`);
+  }
+  if (
+    needsIndex(channel, config, version) && channel.subscriptions.values().some((each) => each.consumer === undefined)
+  ) {
+    return refused(`streaming clients are subscribed to the channel "${channel.name}": it can have no more subjects`);
+  }
+  return refusalToCapture(state, config, channel.name);
+}
+
+/** Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel. */
+export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
+  const { name, subjects } = config;
+  if (
+    subjects.some((subject) => state.subjects.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
+  ) {
+    return refused(ApiErrors.subjectOverlap.description);
+  }
+  if (state.channels.size === state.streams.size) return undefined;
+  const captured = SubjectMap.of(subjects, true);
+  for (const { name: channel, stream } of state.channels.values()) {
+    if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
+    const subject = captured.findCovering(channel)?.pattern;
+    if (subject !== undefined) {
+      return refused(`"${subject}" takes in the channel "${channel}" of streaming clients: name other subjects`);
+    }
+  }
+  return undefined;
+}
+
+/** Whether a new stream in this channel is an indexed one. */
+function isIndexed({ name }: Channel, config: StreamConfig, version: number): boolean {
+  return !isChannel(config) || (version >= STRICT_STREAMS_VERSION && channelOf(config) !== name);
+}
+
+function createStream(channel: Channel, config: StreamConfig, created: Nanos, version: number): Stream {
+  const sizing = version >= STRICT_STREAMS_VERSION ? config.storage : "file";
+  return newStream(channel, { config, created, version, sizing }, isIndexed(channel, config, version));
+}
+
+function newStream(
+  { name, expiredBefore, last }: Channel,
+  recorded: Pick<Stream, "config" | "created" | "version" | "sizing">,
+  hasIndex: boolean,
+): Stream {
+  const deletions = new DeletedSequences();
+  const index = hasIndex ? new SubjectIndex(seedOf(recorded.created)) : undefined;
+  return {
+    ...recorded,
+    contents: index ?? new ChannelContents(name, deletions, expiredBefore, last),
+    index,
+    deletions,
+    ids: new MessageIds(),
+    spared: new Set(),
+    origins: new Map(),
+    staged: 0,
+    countedBytes: 0,
+    checkpoints: new CheckpointLog(),
+    recorded: undefined,
+  };
+}
+
+/** The hash seed of the subject table. Only clients that may read the stream's info know its creation time. */
+function seedOf(created: Nanos): number {
+  return Number(created % 0xffffffffn);
+}
+
+function register(state: State, channel: Channel): void {
+  const { name, subjects } = channel.stream!.config;
+  state.streams.set(name, channel);
+  for (const subject of subjects) state.subjects.set(subject, name);
+}
+
+/** The stream's metadata record, in a store or a snapshot. */
+interface StreamRecord {
+  readonly config: StreamConfig;
+  readonly created: string;
+  /** It is an indexed stream. */
+  readonly apart?: boolean;
+  readonly version?: number;
+  readonly sizing?: Stream["sizing"];
+}
+
+export function streamNote({ config, created, index, version, sizing }: Stream): string {
+  const record: StreamRecord = {
+    config,
+    created: String(created),
+    // A sealed channel-backed stream has a configuration that would otherwise imply an index.
+    ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
+    ...(version === JETSTREAM_VERSION ? {} : { version }),
+    ...(sizing === "file" ? {} : { sizing }),
+  };
+  return JSON.stringify(record);
+}
+
+/** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
+export function restoreStream(state: State, channel: Channel, note: string): Stream {
+  const { config, created, apart = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = JSON.parse(
+    note,
+  ) as StreamRecord;
+  channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, apart);
+  register(state, channel);
+  return channel.stream;
+}
+
+/** A standalone server has recovered the stream. It has no older peers, so the current rules apply from now on. */
+export function upgradeStream(context: Context, { name, stream }: Channel): void {
+  if (context.settings.clustered !== false || isStrict(stream!)) return;
+  stream!.version = STRICT_STREAMS_VERSION;
+  context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream!) });
+}
