@@ -74,7 +74,7 @@ function creationProblem({ sealed, mirror, mirror_direct: isDirect }: StreamConf
 
 /** Interest retention would delete the messages that no consumer's filter matches, although nobody has read them. */
 function retentionProblem({ retention }: StreamConfig, channel: Channel | undefined): ApiError | undefined {
-  if (retention !== "interest" || channel === undefined || channel.stream!.config.retention === "interest") return;
+  if (retention !== "interest" || channel === undefined || channel.stream!.config.retention !== "limits") return;
   const filters = [...channel.consumers.values()].filter(({ config }) => config.direct !== true)
     .flatMap(({ config }) => filtersOf(config).length === 0 ? [">"] : filtersOf(config));
   if (filters.includes(">")) return;
