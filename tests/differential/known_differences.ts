@@ -13,29 +13,11 @@ export interface KnownDifference {
 /** Faults of this server. Remove an entry together with its cause. */
 const OPEN: readonly KnownDifference[] = [
   {
-    name: "a stream with one literal subject ignores Nats-Expected-Last-Subject-Sequence-Subject",
-    diverges: true,
-    matches: (sighting) => {
-      const { step, path, oracle } = sighting;
-      const message = step.kind === "publish" ? step.messages[Number(path.split(".")[2])] : undefined;
-      return publishReplies(sighting).length > 0 && String(at(oracle, "stream.config.subjects")) === message?.subject &&
-        "Nats-Expected-Last-Subject-Sequence-Subject" in message.fields;
-    },
-  },
-  {
     name: "an interest stream keeps a message that is acknowledged after it reached max_deliver",
     diverges: true,
     matches: (sighting) =>
       sighting.path === "stream.state.messages" && !isGreater(sighting) && sighting.step.kind === "ack" &&
       at(sighting.oracle, "stream.config.retention") === "interest" && mayHaveExhausted(sighting),
-  },
-  {
-    name: "num_redelivered is not reported as 0 after max_deliver is updated to 1",
-    matches: (sighting) => {
-      const consumer = consumerField(sighting);
-      return consumer?.field === "num_redelivered" && at(consumer.oracle, "config.max_deliver") === 1 &&
-        !isGreater(sighting);
-    },
   },
   {
     name: "in a cluster, a publish to a subject that an update has just removed can time out instead of getting a 503",

@@ -41,7 +41,7 @@ export function consumerInfo(
     delivered: { consumer_seq: delivered, stream_seq: cursor, ...activeAt(sentAt) },
     ack_floor: { consumer_seq: floor.number, stream_seq: floor.sequence, ...activeAt(ackedAt) },
     num_ack_pending: countPending(consumer),
-    num_redelivered: group.redeliveries.size,
+    num_redelivered: config.max_deliver === 1 ? 0 : group.redeliveries.size,
     num_waiting: waiting,
     num_pending: own === undefined ? messagesAfter(channel, messages, cursor) : pendingAfter(own, messages, cursor),
     ...(isBound === true ? { push_bound: true } : {}),

@@ -14,6 +14,7 @@ import {
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
 import type { Unstored } from "../../protocol/outcomes.ts";
+import { matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, StagedPublish, Stream } from "../core/mod.ts";
 import { type Copied, copiedAt } from "./mirror_positions.ts";
@@ -175,7 +176,10 @@ class Staging {
       stream: config.name,
       last,
       lastOfSubject: () => {
-        if (arrival === undefined) return this.#lastOfChannel();
+        if (arrival === undefined) {
+          const isOther = expectedSubject !== undefined && !matches(expectedSubject, this.#channel.name);
+          return isOther && isStrict(this.#stream) ? 0 : this.#lastOfChannel();
+        }
         if (expectedSubject !== undefined) return index!.lastOf(expectedSubject);
         return index!.subject(arrival.subject)?.last ?? 0;
       },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { HEADERS_OVERHEAD, writeHeadersAndData } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages, type Publish } from "../../protocol/operations.ts";
+import { MARKS, type PackedMessages, type Publish, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 
 const encoder = new TextEncoder();
@@ -78,4 +78,19 @@ Deno.test("ids are known to whoever takes over the state", () => {
   driver.replaceMachine().restore(snapshot, 0);
   assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: b"], ["Nats-Expected-Last-Msg-Id: b"])), [[0, 2]]);
   assert.deepEqual(driver.machine.state.streams.get("foo"), driver.channel());
+});
+
+Deno.test("a stream on one literal subject has no last sequence for any other subject", () => {
+  const driver = new MachineDriver();
+  driver.stream();
+  driver.channel().stream!.version = STRICT_STREAMS_VERSION;
+  publish(driver, []);
+  const expecting = (subject: string, sequence: number) => [
+    `Nats-Expected-Last-Subject-Sequence-Subject: ${subject}`,
+    `Nats-Expected-Last-Subject-Sequence: ${sequence}`,
+  ];
+  publish(driver, expecting("bar", 1));
+  assert.equal(driver.channel().last, 1);
+  publish(driver, expecting("bar", 0), expecting("*", 2));
+  assert.equal(driver.channel().last, 3);
 });
