@@ -1,4 +1,4 @@
-/** What the JetStream API tells about all streams together. */
+/** The account info request of the JetStream API: totals over all streams. */
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import type { Api, ApiOperations } from "./api.ts";
 import type { StreamDependencies } from "./streams.ts";
@@ -14,7 +14,7 @@ const UNLIMITED = {
   max_bytes_required: false,
 };
 
-/** `api`: counts the requests. */
+/** `api` returns the request counters. */
 export function accountOperations(
   { machine, recorder, domain }: StreamDependencies,
   api: () => Pick<Api, "total" | "errors">,

@@ -19,8 +19,8 @@ const ZERO = 0x30;
 /** The tokens after the prefix, in the default and in the scoped form. */
 const TOKENS = 7;
 const SCOPED_TOKENS = 10;
-/** Room for the five numbers and their dots. */
-const NUMBERS_ROOM = 5 * 21;
+/** The buffer space for the five numbers and their dots. */
+const NUMBERS_BYTES = 5 * 21;
 
 export const ALL_ACKS = `${PREFIX}>`;
 
@@ -53,7 +53,9 @@ export class AckSubjectWriter {
 
   /** The result is valid until the next call. */
   write(prefix: Uint8Array, { deliveries, sequence, number, timestamp, pending }: AckNumbers): Uint8Array {
-    if (this.#buffer.length < prefix.length + NUMBERS_ROOM) this.#buffer = new Uint8Array(prefix.length + NUMBERS_ROOM);
+    if (this.#buffer.length < prefix.length + NUMBERS_BYTES) {
+      this.#buffer = new Uint8Array(prefix.length + NUMBERS_BYTES);
+    }
     const into = this.#buffer;
     into.set(prefix);
     let at = writeDecimal(deliveries, into, prefix.length);

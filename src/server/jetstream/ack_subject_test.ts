@@ -34,7 +34,7 @@ Deno.test("a subject with a missing, an extra or a malformed token is not an ack
   }
 });
 
-Deno.test("any whole number is written as text", () => {
+Deno.test("writeDecimal() formats any non-negative integer", () => {
   fc.assert(fc.property(fc.maxSafeNat(), (value) => {
     const into = new Uint8Array(20);
     assert.equal(decoder.decode(into.subarray(0, writeDecimal(value, into, 0))), String(value));

@@ -24,7 +24,7 @@ export class AckSubscriptions {
     this.updateAll();
   }
 
-  /** The channel has become a stream, or has ceased to be one. */
+  /** Called when the channel has become a stream, or has ceased to be one. */
   update(channel: string): void {
     const stream = this.#state.channels.get(channel)?.stream?.config.name;
     const present = this.#byChannel.get(channel);

@@ -53,14 +53,16 @@ export class Acks {
     });
   }
 
-  /** This server leads. It replays the buffered acks, which the previous leader may not have reported. */
+  /**
+   * Called when this server becomes leader. Replays the buffered acks, which the previous leader may not have reported.
+   */
   open(): void {
     this.listen();
     this.#isLeading = true;
     this.#held.release(this.#parts.clock.now(), (message, at) => this.#replay(message, at));
   }
 
-  /** Another server leads. */
+  /** Called when this server stops leading. */
   yield(): void {
     this.#isLeading = false;
     this.#consumers.clear();
@@ -100,7 +102,7 @@ export class Acks {
     const consumer = this.#consumerOf(message.buffer);
     const reply = replyTo(message);
     if (consumer === undefined || consumer.config.ack_policy === "none") {
-      // As if nobody listened, unless another server's consumer may be meant.
+      // Reply "no responders", unless the ack may be meant for another server's consumer.
       const isOurs = !this.#mayBeForeign && !this.#isHeardAfar(message);
       if (reply === undefined || !isOurs) return;
       const subject = decoder.decode(message.buffer.subarray(message.subjectStart, message.subjectEnd));
@@ -128,7 +130,10 @@ export class Acks {
     return this.#parts.domain !== "" && !this.#subject.isScoped;
   }
 
-  /** In doubt an ack counts as foreign: that costs a redelivery, whereas a wrong ack can lose a message. */
+  /**
+   * An ack that cannot be attributed counts as foreign: that costs a redelivery, whereas a wrong ack can lose a
+   * message.
+   */
   #isForeign(consumer: Consumer, message: Inbound): boolean {
     if (!this.#mayBeForeign) return false;
     const timestamp = this.#parts.services.sentTimestamp(consumer, this.#subject.sequence);

@@ -130,7 +130,7 @@ export class Api {
     );
   }
 
-  /** This server leads: it handles the buffered requests and all further ones. */
+  /** Called when this server becomes leader. Handles the buffered requests and all further ones. */
   open(): void {
     this.listen();
     this.#isLeading = true;
@@ -139,7 +139,7 @@ export class Api {
     for (const pull of pulls) pull.operation.lasting!.resume(pull);
   }
 
-  /** Another server leads: requests are only buffered. */
+  /** Called when this server stops leading. Requests are then only buffered. */
   yield(): void {
     this.#isLeading = false;
   }

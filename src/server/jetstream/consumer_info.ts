@@ -1,4 +1,4 @@
-/** What the JetStream API tells about consumers. */
+/** Builds the consumer info of the JetStream API. */
 import type { MessageLog } from "../../ports/store.ts";
 import { shownConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos } from "../../protocol/units.ts";
@@ -10,13 +10,13 @@ import { apiTime } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 
 export interface ConsumerUse {
-  /** Requests that wait. */
+  /** The number of waiting pull requests. */
   readonly waiting: number;
-  /** Whether somebody listens on its own subject; `undefined`: it has none. */
+  /** Whether the deliver subject has a subscriber; `undefined` for a pull consumer. */
   readonly isBound: boolean | undefined;
-  /** The client that gets all messages. */
+  /** The pinned client of the priority group. */
   readonly pin?: Pin | undefined;
-  /** When it last got a message, and when one was last acknowledged, as far as the server knows that leads. */
+  /** The times of the last delivery and the last ack, as far as the current leader knows them. */
   readonly sentAt?: Nanos | undefined;
   readonly ackedAt?: Nanos | undefined;
 }
@@ -26,7 +26,7 @@ export function consumerInfo(
   consumer: ShownConsumer,
   messages: MessageLog,
   { waiting, isBound, pin, sentAt, ackedAt }: ConsumerUse,
-  /** As `clusterInfo` tells it. */
+  /** The result of `clusterInfo`. */
   cluster: object,
 ): object {
   const { name, config, created, delivered, group } = consumer;

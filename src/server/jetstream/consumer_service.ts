@@ -89,7 +89,7 @@ export class ConsumerService {
     const isCutShort = sequences.length === limit && limit > 0;
     if (!isLater(end)) return this.#endPass(end, pass.bytes, isCutShort);
     this.#isBusy = true;
-    // Whatever was asked for during the read has not been served.
+    // Requests that arrived during the read have not been served yet.
     void end.then((result) => this.#endPass(result, pass.bytes, sequences.length > 0));
   }
 
@@ -164,7 +164,7 @@ export class ConsumerService {
     this.#arm(now);
   }
 
-  /** The bus does not report that a subscriber has gone, so the service looks several times per threshold. */
+  /** The bus does not report that a subscriber has gone, so the service polls several times per threshold. */
   #activityCheckAt(now: Millis): Millis {
     const threshold = this.#inactiveThreshold;
     if (threshold === Infinity) return Infinity;

@@ -123,7 +123,7 @@ export class ConsumerServices {
     this.#serviceOf(consumer).ackedAt = this.#parts.clock.now();
   }
 
-  /** The consumer is new or updated, or a client has made room for messages. */
+  /** The consumer is new or updated, or a client can take more messages. */
   changed(consumer: Consumer): void {
     this.used(consumer);
     this.dispatch(consumer);

@@ -1,4 +1,4 @@
-/** Requests of the JetStream API about consumers. */
+/** The consumer requests of the JetStream API. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import {
   type ApiError,
@@ -107,12 +107,12 @@ function keyOf(stream: string, consumer: string): string {
   return `${stream}.${consumer}`;
 }
 
-/** The consumer of that name, or a durable group that is shown so. */
+/** Returns the consumer of that name, or the STAN durable that is listed under it. */
 export function findConsumer(channel: StreamChannel, name: string): ShownConsumer | undefined {
   return channel.consumers.get(name) ?? sharedGroups(channel).get(name);
 }
 
-/** By name. */
+/** Returns the consumers and the STAN durables, sorted by name. */
 export function consumersOf(channel: StreamChannel): ShownConsumer[] {
   return [...channel.consumers.values(), ...sharedGroups(channel).values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
@@ -128,7 +128,7 @@ function infoOf(parts: ConsumerDependencies, channel: StreamChannel, shown: Show
 }
 
 interface Asked {
-  /** As the subject says; empty where it does not. */
+  /** The name in the request's subject; empty if it has none. */
   readonly name: string;
   readonly action: string;
   readonly config: ConsumerConfig;
@@ -241,7 +241,7 @@ function asBegun({ begunAt: lastSent, ...consumer }: Consumer): ShownConsumer {
   return { ...consumer, group, delivered: 0, numbers: new Map() };
 }
 
-/** The consumer itself: a durable group that is shown as one becomes one. */
+/** Returns the consumer. A STAN durable that is only listed as a consumer is converted into one first. */
 export async function adopt(
   parts: ConsumerDependencies,
   channel: StreamChannel,
@@ -301,7 +301,7 @@ async function startOf(parts: ConsumerDependencies, channel: StreamChannel, conf
   }
 }
 
-/** Nothing is delivered until a time; one that has passed ends a pause. */
+/** Pauses deliveries until `pause_until`. A time in the past resumes them. */
 async function pause(
   parts: ConsumerDependencies,
   channel: StreamChannel,

@@ -1,4 +1,4 @@
-/** The figures of a stream's state, and how many of its messages follow a position. */
+/** The counters of a stream's state, and how many of its messages follow a position. */
 import type { MessageLog } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type Channel, type Consumer, selectionOf } from "../../streaming/mod.ts";

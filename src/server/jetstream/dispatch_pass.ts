@@ -5,9 +5,9 @@ import { type Consumer, type Machine, priorDeliveries } from "../../streaming/mo
 import type { MessageReader, Outbound } from "../replica/mod.ts";
 
 export type PassEnd =
-  /** Every message of the pass was sent or had gone. */
+  /** Every message of the pass was sent or had been removed. */
   | { readonly kind: "complete" }
-  /** The pass used up its bytes, the consumer changed, or the lease ran out: another pass is due. */
+  /** The pass used up its bytes, the consumer changed, or the lease expired: another pass is due. */
   | { readonly kind: "interrupted" }
   /** No receiver takes the next message. */
   | { readonly kind: "refused" }
@@ -75,7 +75,7 @@ export class DispatchPass {
     }
   }
 
-  /** Passes over the messages of the run below `sequence`, which the store lacks. Returns whether the pass may go on. */
+  /** Skips the messages of the run below `sequence`, which the store lacks. Returns whether the pass may continue. */
   #skipTo(sequence: Sequence, runEnd: number): boolean {
     if (this.#end !== undefined) return false;
     if (!this.#isCurrent()) {
@@ -99,7 +99,7 @@ export class DispatchPass {
     return true;
   }
 
-  /** Anything can happen during an asynchronous read. */
+  /** The lease, the consumer and the stream can all change during an asynchronous read. */
   #isCurrent(): boolean {
     const { machine, outbound } = this.#dependencies;
     const { name, dispatch, config, sub: { channel } } = this.#consumer;

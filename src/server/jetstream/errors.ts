@@ -10,7 +10,7 @@ export function errorOf({ text }: Refusal, other: (text: string) => ApiError): A
   return known.get(text) ?? other(text);
 }
 
-/** Refuses every JetStream operation while a member has no JetStream: it would stop at the entry. */
+/** Refuses every JetStream operation while a member's release has no JetStream: it would stop at the log entry. */
 export function refusalByAge({ outdatedMembers: [node] = [] }: Journal): ApiError | undefined {
   if (node === undefined) return undefined;
   const description = `node ${JSON.stringify(node)} is of an older release, which has no JetStream: replace it first`;

@@ -26,7 +26,7 @@ export class FlowWindow {
     return true;
   }
 
-  /** A request is sent. */
+  /** Records that a request was sent. */
   ask(): void {
     this.#requested = this.#inFlight;
   }

@@ -3,7 +3,7 @@ import { FlowWindow } from "./flow_window.ts";
 
 const MEGABYTE = 1024 * 1024;
 
-Deno.test("a window asks when it is half full, closes when it is full, and opens wider with the answer", () => {
+Deno.test("a window sends a request when half full, stalls when full, and grows with the reply", () => {
   const window = new FlowWindow();
   assert.ok(!window.sent(MEGABYTE));
   assert.ok(window.sent(1), "half of two megabytes");

@@ -1,20 +1,20 @@
-/** What clients said about their messages in the last moments, while another server led: when this one does it counts once more. */
+/** Buffers the acks that a follower received recently, so that it can replay them when it becomes leader. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-/** Clients wait for five seconds as they come for an answer that takes its time. */
+/** Clients wait five seconds by default, and the reply takes time too. */
 const AGE_MAX: Millis = 4_000;
 const SLAB_BYTES = 64 * 1024;
 const SLABS_MAX = 256;
-/** Of each message: where subject, reply and payload begin and end, and when it came. */
+/** The numbers per message: the start and end of its subject, reply subject and payload, and its arrival time. */
 const MARKS = 7;
 
-/** Messages one behind the other. */
+/** A buffer of consecutive messages. */
 interface Slab {
   readonly bytes: Uint8Array;
   readonly marks: number[];
   used: number;
-  /** When its newest message came. */
+  /** The arrival time of the newest message. */
   newest: Millis;
 }
 
@@ -39,7 +39,7 @@ export class HeldAcks {
     slab.newest = now;
   }
 
-  /** Hands over what was kept, in the order of its arrival, and forgets it. */
+  /** Passes the buffered acks to `take` in arrival order, and clears the buffer. */
   release(now: Millis, take: (message: Inbound, at: Millis) => void): void {
     const slabs = this.#slabs;
     this.clear();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { HeldAcks } from "./held_acks.ts";
 
-/** A message as a bus hands it over: within a buffer of others. */
+/** A message as the bus delivers it: inside a buffer with other messages. */
 function inbound(subject: string, reply: string, payload: string): Inbound {
   const buffer = new TextEncoder().encode(`before ${subject} ${reply} ${payload} after`);
   const replyStart = 8 + subject.length;
@@ -23,13 +23,13 @@ function released(acks: HeldAcks, now: number): string[] {
   return texts;
 }
 
-Deno.test("acks are handed over once, in order and whole, and old ones are forgotten", () => {
+Deno.test("acks are released once, in order and intact, and old ones are dropped", () => {
   const acks = new HeldAcks();
   acks.keep(inbound("a.1", "in", "+ACK"), 1);
   acks.keep(inbound("a.2", "", ""), 2);
   assert.deepEqual(released(acks, 3), ["a.1,in,+ACK,1", "a.2,,,2"]);
   assert.deepEqual(released(acks, 3), []);
-  // More than one piece of memory holds.
+  // These messages exceed one slab.
   for (let i = 0; i < 10_000; i++) acks.keep(inbound(`a.${i}`, "in", "+ACK"), i);
   const left = released(acks, 10_000);
   assert.equal(left.at(-1), "a.9999,in,+ACK,9999");

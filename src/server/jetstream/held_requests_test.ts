@@ -15,7 +15,7 @@ function times(requests: readonly HeldRequest[]): number[] {
   return requests.map(({ at }) => at);
 }
 
-Deno.test("what nobody has answered for three seconds is overdue once, and is not carried out later", () => {
+Deno.test("a request without a reply for three seconds is overdue once, and is not executed later", () => {
   const requests = new HeldRequests();
   for (const each of [held(repeatable, 1_000), held(once, 2_000), held(repeatable, 3_000)]) requests.keep(each);
   assert.deepEqual(times(requests.overdue(3_999)), []);
@@ -25,7 +25,7 @@ Deno.test("what nobody has answered for three seconds is overdue once, and is no
   assert.deepEqual(times(requests.take(5_000).others), [3_000]);
 });
 
-Deno.test("what only this server has heard is carried out however late, but messages are not sent in vain", () => {
+Deno.test("a request that only this server received is executed however late, but pull requests expire", () => {
   const requests = new HeldRequests();
   const lasting = { position: () => 0, resume: () => {} };
   requests.keepOnly(held(once, 1_000));

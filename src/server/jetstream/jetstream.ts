@@ -35,11 +35,11 @@ export interface JetStreamDependencies
   readonly reader: MessageReader;
   readonly nuid: Nuid;
   readonly log: Log;
-  /** Of the NATS servers that form one; empty: they have none. */
+  /** The name of the NATS cluster; empty if it has none. */
   readonly clusterName: string;
-  /** Whether other servers lead at times. */
+  /** Whether this server is a node of a Raft cluster. */
   readonly clustered: boolean;
-  /** Keeps what is published to streams while another server leads; absent alone. */
+  /** Buffers a publish to a stream while another server leads; absent on a standalone server. */
   readonly keep: ((message: Inbound, take: TakeLate) => void) | undefined;
 }
 
@@ -93,12 +93,12 @@ export class JetStream {
     parts.publisher.answerPlain(this.#publishes);
   }
 
-  /** Resolves when clients are heard: by this server, or by whoever leads. */
+  /** Resolves once this server receives client requests, as leader or as follower. */
   get ready(): Promise<void> {
     return this.#ready.promise;
   }
 
-  /** In a cluster: hears what clients say from now on, also while another server leads. */
+  /** In a cluster, subscribes to publishes, requests and acks. A follower buffers them. */
   listen(): void {
     this.#publishes.followAll();
     this.#api.listen();
@@ -106,26 +106,26 @@ export class JetStream {
     this.#ready.resolve();
   }
 
-  /** The state is now another node's. */
+  /** Called after a snapshot has replaced the state. */
   restored(): void {
     this.#acks.streamsChanged();
     this.#publishes.followAll();
   }
 
-  /** `true`: another node hears for this one what is published to streams, until `false`. */
+  /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
   spare(spared: boolean): void {
     this.#publishes.spare(spared);
   }
 
-  /** This server begins to lead. */
+  /** Called when this server becomes leader. */
   lead(): void {
     for (const { consumers } of this.#parts.machine.state.streams.values()) {
       for (const consumer of consumers.values()) this.#services.changed(consumer);
     }
     this.#acks.open();
-    this.#flow ??= this.#parts.bus.subscribe(FLOW_SUBJECTS, (message) => this.#hearFlow(message));
+    this.#flow ??= this.#parts.bus.subscribe(FLOW_SUBJECTS, (message) => this.#receiveFlowReply(message));
     if (this.#parts.clustered) this.#serve();
-    else void this.#recall();
+    else void this.#rebuildAndServe();
   }
 
   #serve(): void {
@@ -136,8 +136,8 @@ export class JetStream {
     void this.#times.watch();
   }
 
-  /** Takes in messages and requests once it is known what the streams hold. */
-  async #recall(): Promise<void> {
+  /** Rebuilds the streams' indexes from the store, and then starts to serve publishes and requests. */
+  async #rebuildAndServe(): Promise<void> {
     const { outbound, log } = this.#parts;
     this.#api.listen();
     await rebuildStreams(this.#common, (stream, { message }) => {
@@ -148,7 +148,7 @@ export class JetStream {
     this.#ready.resolve();
   }
 
-  /** It does not lead any more. */
+  /** Called when this server stops leading. */
   follow(): void {
     // A standalone server stops leading only when it shuts down.
     if (!this.#parts.clustered) {
@@ -165,7 +165,7 @@ export class JetStream {
     this.#settled.close();
   }
 
-  /** Before the store is closed. */
+  /** Must be called before the store is closed. */
   stop(): void {
     this.follow();
     this.#ready.resolve();
@@ -183,7 +183,7 @@ export class JetStream {
     const { outbound } = this.#parts;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
-    return jetStreamPage({ ...this.#common, useOf, api: this.#api, account }, wish);
+    return jetStreamPage({ ...this.#common, useOf, api: this.#api, account }, options);
   }
 
   /** For the status page. */
@@ -220,8 +220,8 @@ export class JetStream {
   }
 
   /**
-   * Gives back the room of messages that streams of many subjects have replaced or removed, and answers clients where nobody
-   * leads. Called about once a second.
+   * Called about once a second. A standalone server checkpoints the consumers' ack states; a follower without a leader
+   * rejects overdue requests.
    */
   maintain(): void {
     const { clustered, outbound, journal } = this.#parts;
@@ -238,7 +238,6 @@ export class JetStream {
     outbound.perform(machine.takeEffects());
   }
 
-  /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */
   /** An update to interest retention makes the messages that every consumer has acknowledged removable. */
   #retentionChanged(name: string): void {
     const channel = this.#parts.machine.state.channels.get(name);
@@ -247,7 +246,8 @@ export class JetStream {
     }
   }
 
-  #hearFlow({ buffer, subjectStart, subjectEnd, headersStart, payloadStart }: Inbound): void {
+  /** A reply on `$JS.FC.<stream>.<consumer>.<id>`. The consumer compares the whole subject with its open request. */
+  #receiveFlowReply({ buffer, subjectStart, subjectEnd, headersStart, payloadStart }: Inbound): void {
     const subject = new TextDecoder().decode(buffer.subarray(subjectStart, subjectEnd));
     const [, , stream = "", name = ""] = subject.split(".");
     const consumer = this.#parts.machine.state.streams.get(stream)?.consumers.get(name);
@@ -257,7 +257,7 @@ export class JetStream {
     }
   }
 
-  /** Nobody has used it for as long as it allows. */
+  /** Deletes a consumer that has been inactive for its `inactive_threshold`. */
   async #remove(consumer: Consumer): Promise<void> {
     try {
       await removeInactive(this.#common, consumer);

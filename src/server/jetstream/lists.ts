@@ -1,4 +1,4 @@
-/** Lists of the JetStream API come in pages. */
+/** Pagination for the lists of the JetStream API. */
 import { type ApiRequest, fieldsOf } from "./api.ts";
 
 export interface ListPage<T> {
@@ -8,7 +8,7 @@ export interface ListPage<T> {
   readonly limit: number;
 }
 
-/** The page that a request asks for by its `offset`. */
+/** Returns the page that starts at the request's `offset`. */
 export function pageOf<T>(request: ApiRequest, all: readonly T[], limit: number): ListPage<T> {
   const offset = Math.max(0, Math.min(fieldsOf(request).whole("offset") ?? 0, all.length));
   return { items: all.slice(offset, offset + limit), total: all.length, offset, limit };

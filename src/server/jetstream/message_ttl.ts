@@ -15,9 +15,9 @@ import { readStored } from "./stored_copy.ts";
 import type { StreamDependencies } from "./streams.ts";
 
 /** The longest time between two rounds. */
-const LOOK_INTERVAL: Millis = 500;
+const ROUND_INTERVAL_MAX: Millis = 500;
 /** The shortest time between two rounds. */
-const ROUND_INTERVAL: Millis = 20;
+const ROUND_INTERVAL_MIN: Millis = 20;
 /** One round removes this many messages of a stream at most, and leaves this many markers. */
 const AT_ONCE = 20_000;
 const MARKERS_AT_ONCE = 1_000;
@@ -36,8 +36,8 @@ export class MessageExpirer {
   /** Runs rounds while this server leads. */
   async watch(): Promise<void> {
     const { machine, timers, clock, outbound, journal } = this.#parts;
-    let next = clock.now() + LOOK_INTERVAL;
-    // A leader whose clock is wrong would remove what has time left.
+    let next = clock.now() + ROUND_INTERVAL_MAX;
+    // A leader with a wrong clock would expire messages early.
     if (outbound.leading && journal.mayServe && journal.clocksAgree !== false) {
       await this.#raiseVersions();
       for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
@@ -48,7 +48,7 @@ export class MessageExpirer {
       }
     }
     if (!outbound.leading) return;
-    timers.set("jetstream/time", Math.max(next, clock.now() + ROUND_INTERVAL), () => void this.watch());
+    timers.set("jetstream/time", Math.max(next, clock.now() + ROUND_INTERVAL_MIN), () => void this.watch());
   }
 
   /** Once every member has announced a newer operations version, its rules apply to the existing streams too. */
@@ -84,7 +84,7 @@ export class MessageExpirer {
     }
   }
 
-  /** Ascending. */
+  /** Returns the expired sequences in ascending order. */
   async #dueIn({ name, stream }: Channel, wall: Nanos): Promise<readonly Sequence[]> {
     const { index, config } = stream!;
     if (index?.isComplete !== true) return [];

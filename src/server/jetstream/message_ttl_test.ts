@@ -6,7 +6,7 @@ import { SubjectIndex } from "../../streaming/contents/subject_index.ts";
 import { Timers } from "../replica/mod.ts";
 import { MessageExpirer } from "./message_ttl.ts";
 
-/** A stream with one message that stays for a second, and one that stays. */
+/** A stream with one message that has a TTL of one second, and one without a TTL. */
 function watched() {
   const clock = new VirtualClock();
   const index = new SubjectIndex();
@@ -34,7 +34,7 @@ function watched() {
   return { clock, journal, commits, times, begun: clock.now() };
 }
 
-Deno.test("a message goes when its time is up, and not half a second later", async () => {
+Deno.test("a message expires at its TTL, not half a second later", async () => {
   const { clock, commits, times, begun } = watched();
   await times.watch();
   await clock.advance(3_000);
@@ -50,7 +50,7 @@ Deno.test("a message goes when its time is up, and not half a second later", asy
   }]);
 });
 
-Deno.test("a leader whose clock is not that of the others removes nothing", async () => {
+Deno.test("a leader with a skewed clock expires nothing", async () => {
   const { clock, journal, commits, times } = watched();
   journal.clocksAgree = false;
   await times.watch();

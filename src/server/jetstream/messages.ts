@@ -1,4 +1,4 @@
-/** Requests of the JetStream API for single messages. */
+/** The requests of the JetStream API that get or delete single messages. */
 import { Buffer } from "node:buffer";
 import { ApiErrors, messageNotDeleted, sequenceNotFound } from "../../protocol/jetstream/mod.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";

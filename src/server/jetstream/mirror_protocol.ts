@@ -153,7 +153,7 @@ export interface Status {
   readonly flowSubject: string | undefined;
 }
 
-/** The server publishes to a flow subject on the origin's word, so it accepts no other kind of subject. */
+/** The origin chooses the subject that this server publishes to, so only flow control subjects are accepted. */
 const FLOW_SUBJECT = /^(_GR_\.[^.]+\.[^.]+\.)?\$JS\.FC\./;
 
 export function statusIn(headers: string, reply: string): Status {

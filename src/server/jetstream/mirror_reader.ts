@@ -84,9 +84,9 @@ export class MirrorReader {
   #epoch = 0;
   #retryAfter = RETRY_FIRST;
   #lastPosition: Sequence = 0;
-  /** When the origin was last heard from; `undefined` if never. */
+  /** The time of the last contact with the origin; `undefined` before the first. */
   heardAt: Millis | undefined;
-  /** Matching messages that the origin had not delivered yet when it was last heard from. */
+  /** The matching messages that the origin had not delivered yet at the last contact. */
   pending = 0;
   /** Why nothing is being read. */
   error: ApiError | undefined;
@@ -154,7 +154,10 @@ export class MirrorReader {
     });
   }
 
-  /** Stops for good and deletes the durable consumer, which would make the origin retain messages. `stop` cancels it. */
+  /**
+   * Stops permanently and deletes the durable consumer, which would make the origin retain messages. `stop` cancels the
+   * deletion.
+   */
   remove(done: () => void): void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
     this.stop();

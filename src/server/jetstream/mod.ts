@@ -1,5 +1,5 @@
 /**
- * JetStream's dialect: requests become operations like those of STAN clients, and a channel is a stream. Loaded where wanted.
+ * The JetStream API, loaded on demand. Requests become operations like those of STAN clients; a stream is a channel.
  * Knows the ports, the protocol, the streaming machine, and the rooms that requests pass.
  * Must not know configuration, nor how NATS brings messages under other subjects.
  */

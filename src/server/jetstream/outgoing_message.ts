@@ -81,10 +81,11 @@ export class OutgoingMessage {
   }
 
   /**
-   * Sends the message, with one more header line unless `header` is empty. Returns `false` if nobody listens on `inbox`.
+   * Sends the message, with one more header line unless `header` is empty. Returns `false` if `inbox` has no
+   * subscriber.
    *
-   * A listener's connection can refuse one particular message, for example a leaf node with a lower `max_payload`. That
-   * counts as sent and lost in transit, so that the message does not block the consumer.
+   * A subscriber's connection can refuse one particular message, for example a leaf node with a lower `max_payload`.
+   * That counts as sent and lost in transit, so that the message does not block the consumer.
    */
   sendTo(inbox: Uint8Array, header = ""): boolean {
     const { payload, start, data, end } = header === ""

@@ -14,7 +14,7 @@ export interface SourceState {
 }
 
 export interface StreamInspector {
-  /** The figures that `STREAM.INFO` reports. */
+  /** The counters that `STREAM.INFO` reports. */
   contents(channel: Channel): { first: number; count: number; bytes: number; subjects: number };
   /** The mirror or the sources. Only the leader knows their lag. */
   sources(channel: Channel): readonly SourceState[];

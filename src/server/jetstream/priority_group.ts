@@ -1,30 +1,30 @@
-/** Whose turn it is among the clients of a consumer that prefers some of them. */
+/** Priority groups: chooses which pull request of a consumer gets the next message. */
 import { MILLISECOND, type Priorities } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import type { PullRequest } from "./pull_requests.ts";
 
-/** How much there is to do. */
+/** The consumer's backlog. */
 export interface Load {
-  /** Messages that nobody has been given. */
+  /** Messages that wait for delivery or redelivery. */
   readonly waiting: number;
-  /** Messages that somebody has, and has not acknowledged. */
+  /** Messages that are delivered and not acknowledged. */
   readonly unacknowledged: number;
 }
 
-/** The client that gets all messages. */
+/** The pinned client, which gets all messages. */
 export interface Pin {
   readonly id: string;
   readonly since: Nanos;
 }
 
-/** A client was pinned, or is not any more. */
+/** A client was pinned or unpinned. */
 export type PinChange = { readonly pinned_id: string } | { readonly reason: "admin" | "timeout" };
 
 export class PriorityGroup {
   readonly #priorities: () => Priorities;
   readonly #changed: (change: PinChange) => void;
   #pin: Pin | undefined;
-  /** When the pinned client has been silent for too long. */
+  /** When the pin expires unless the pinned client is active again. */
   until: Millis = Infinity;
 
   constructor(priorities: () => Priorities, changed: (change: PinChange) => void) {
@@ -58,10 +58,10 @@ export class PriorityGroup {
     return (minPending > 0 && waiting >= minPending) || (minAckPending > 0 && unacknowledged >= minAckPending);
   }
 
-  /** How many messages the requests may have together. */
+  /** Returns how many messages the requests may receive in total. */
   wanted(requests: readonly PullRequest[], load: Load): number {
     const admitted = requests.filter((request) => this.admits(request, load));
-    // Whoever gets the first one gets them all.
+    // The request that gets the first message is pinned, and gets the rest too.
     if (this.isPinning && this.#pin === undefined) return admitted[0]?.left ?? 0;
     return admitted.reduce((sum, { left, priorityOptions }) => {
       const isByWaiting = priorityOptions!.minPending > 0 &&
@@ -70,7 +70,7 @@ export class PriorityGroup {
     }, 0);
   }
 
-  /** Who gets the next message; `undefined`: nobody. */
+  /** Returns the request that gets the next message, if any is eligible. */
   choose(requests: readonly PullRequest[], load: Load): PullRequest | undefined {
     const hasNumbers = this.#priorities().priority_policy === "prioritized";
     let chosen: PullRequest | undefined;
@@ -84,7 +84,7 @@ export class PriorityGroup {
     return chosen;
   }
 
-  /** It got a message, and with it this id, where one client gets them all. */
+  /** Records a delivery. Under `pinned_client` it renews the pin, or pins the request's client with `id`. */
   served(request: PullRequest, id: string, since: Nanos, now: Millis): void {
     if (!this.isPinning) return;
     if (this.#pin === undefined) {
@@ -92,10 +92,10 @@ export class PriorityGroup {
       request.priorityOptions = { ...request.priorityOptions!, id };
       this.#changed({ pinned_id: id });
     }
-    this.#prolong(now);
+    this.#renewPin(now);
   }
 
-  /** No client gets all messages any more; answers the id of the one that did. */
+  /** Removes the pin, and returns its id. */
   unpin(reason: "admin" | "timeout"): string | undefined {
     const id = this.#pin?.id;
     this.#pin = undefined;
@@ -104,12 +104,12 @@ export class PriorityGroup {
     return id;
   }
 
-  /** Whether one client gets all messages. */
+  /** Whether the priority policy is `pinned_client`. */
   get isPinning(): boolean {
     return this.#priorities().priority_policy === "pinned_client";
   }
 
-  #prolong(now: Millis): void {
+  #renewPin(now: Millis): void {
     this.until = now + (this.#priorities().priority_timeout ?? 0) / MILLISECOND;
   }
 }

@@ -17,7 +17,7 @@ function preferring(priorities: Priorities) {
   return { priorityGroup, ask, told };
 }
 
-Deno.test("a request names the group, and asks for nothing that another policy would give", () => {
+Deno.test("a pull request must name the group, and must not use the options of another policy", () => {
   const refusals = (priorities: Priorities, ...wishes: object[]) => wishes.map(preferring(priorities).ask);
   const bad = (reason: string) => `400 Bad Request - ${reason}`;
   assert.deepEqual(refusals({ priority_policy: "overflow" }, { group: "" }, { group: "h" }, { id: "x" }), [

@@ -65,7 +65,7 @@ export class StreamPublishes implements PlainReplies {
     this.#parts = parts;
   }
 
-  /** Brings the subscriptions in line with the channel's stream, which may be new, changed or gone. */
+  /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
   follow(channel: string): void {
     const { machine, bus, publisher, clock } = this.#parts;
     const { config, index } = machine.state.channels.get(channel)?.stream ?? {};

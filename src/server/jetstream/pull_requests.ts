@@ -45,7 +45,7 @@ export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits,
   }
 }
 
-/** Times are nanoseconds, 0 stands for "none". */
+/** Times are in nanoseconds; 0 means none. */
 interface Asked {
   readonly batch: number;
   readonly bytes: number;
@@ -104,7 +104,7 @@ function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait
 }
 
 export class PullRequests {
-  /** In the order of their turns. */
+  /** In round-robin order. */
   #waiting: PullRequest[] = [];
   #left = 0;
 
@@ -127,7 +127,7 @@ export class PullRequests {
     return this.#waiting[0];
   }
 
-  /** In the order of their turns. */
+  /** In round-robin order. */
   get all(): readonly PullRequest[] {
     return this.#waiting;
   }

@@ -31,7 +31,7 @@ Deno.test("a request is empty, a number or an object", () => {
   });
 });
 
-Deno.test("a request beyond the consumer's limits, or beyond understanding, is refused with its status", () => {
+Deno.test("a request that exceeds the consumer's limits or is malformed is refused with its status", () => {
   const limits = { max_batch: 2, max_expires: SECOND, max_bytes: 10 };
   const refused: [object | string, string][] = [
     [{ batch: 3 }, "409 Exceeded MaxRequestBatch of 2"],
@@ -44,7 +44,7 @@ Deno.test("a request beyond the consumer's limits, or beyond understanding, is r
   assert.match(asked("{") as string, /^400 Bad Request - /);
 });
 
-Deno.test("requests take turns message by message, and end when they have all", () => {
+Deno.test("requests are served round-robin, and end when their batch is complete", () => {
   const waiting = queue({ batch: 1 }, { batch: 2 });
   const [first, second] = [waiting.next, (waiting.served(1, 0), waiting.next)];
   assert.notEqual(first, second);
@@ -54,7 +54,7 @@ Deno.test("requests take turns message by message, and end when they have all", 
   assert.deepEqual([waiting.count, waiting.left, waiting.next], [0, 0, undefined]);
 });
 
-Deno.test("a request ends when its bytes are used up, whatever it still asks for", () => {
+Deno.test("a request ends when its bytes are used up, even if its batch is incomplete", () => {
   const waiting = queue({ batch: 5, max_bytes: 30 });
   waiting.served(10, 0);
   assert.deepEqual([waiting.count, waiting.left], [1, 4]);
@@ -62,7 +62,7 @@ Deno.test("a request ends when its bytes are used up, whatever it still asks for
   assert.deepEqual([waiting.count, waiting.left], [0, 0]);
 });
 
-Deno.test("those whose time is up are taken out, and quiet ones are told so once in a while", () => {
+Deno.test("expired requests are removed, and idle ones get periodic heartbeats", () => {
   const waiting = queue({ batch: 1, expires: SECOND }, { batch: 2, expires: 4 * SECOND, idle_heartbeat: SECOND });
   assert.equal(waiting.wakeAt, 2_000);
   assert.equal(waiting.takeOver(({ until }) => until <= 2_000).length, 1);

@@ -1,4 +1,4 @@
-/** Requests for messages of a consumer. */
+/** The pull and unpin requests of the JetStream API. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { Consumer } from "../../streaming/mod.ts";
@@ -52,8 +52,8 @@ function consumerOf({ machine }: PullOperationDependencies, request: ApiRequest)
 }
 
 /**
- * Goes on with a request that an earlier leader heard. How much that one sent is not known where the consumer has moved since:
- * then the request ends, and its client asks anew.
+ * Resumes a pull request that an earlier leader received. If the consumer has advanced since, it is unknown how much of
+ * a batch was sent, so the request ends and the client pulls again.
  */
 function resume(parts: PullOperationDependencies, { request, at, position }: HeldPull): void {
   const { bus, services, clock } = parts;

@@ -7,7 +7,7 @@ export interface Receivers {
   readonly demand: number;
   /** The subject that the last message was sent to. */
   readonly lastSubject: Uint8Array | undefined;
-  /** Sends the message to one receiver that has room for it. Returns `false` if there is none. */
+  /** Sends the message to one receiver that can take it. Returns `false` if there is none. */
   send(message: OutgoingMessage, now: Millis): boolean;
   /** A dispatch pass has ended. `isDrained`: no message waits for a receiver. */
   passEnded(isDrained: boolean, now: Millis): void;

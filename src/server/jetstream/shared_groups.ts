@@ -1,4 +1,4 @@
-/** Durables of STAN clients, single and in groups, as JetStream clients see them: as consumers, under names that these take. */
+/** Presents STAN durables and durable queue groups to JetStream clients as consumers, under valid consumer names. */
 import { type ConsumerConfig, MILLISECOND, Names, SECOND } from "../../protocol/jetstream/mod.ts";
 import {
   ackWait,
@@ -10,15 +10,17 @@ import {
   type Subscription,
 } from "../../streaming/mod.ts";
 
-/** A group, or what a durable of a single client is the only member of as soon as a JetStream client uses it. */
+/** A queue group, or the group of one that a plain durable becomes when a JetStream client first uses it. */
 export type SharedGroup = Pick<QueueGroup, "name" | "lastSent" | "members" | "placeholder" | "redeliveries">;
 
-/** What is told of a consumer: also of a durable that becomes one when a JetStream client uses it. */
+/**
+ * The fields that consumer info reports, for a consumer or for a STAN durable that no JetStream client has used yet.
+ */
 export interface ShownConsumer extends Pick<Consumer, "name" | "config" | "created" | "delivered" | "numbers"> {
   readonly group: SharedGroup;
 }
 
-/** By name: those that have no consumer yet. */
+/** Returns the durables and durable groups that have no consumer yet, by consumer name. */
 export function sharedGroups({ groups, durables, consumers, stream }: Channel): ReadonlyMap<string, ShownConsumer> {
   const shared = [
     ...[...groups.values()].filter((group) => group.consumer === undefined && isDurable(group) && isHere(group)).map(
@@ -39,12 +41,12 @@ export function sharedGroups({ groups, durables, consumers, stream }: Channel): 
   }));
 }
 
-/** As stored, `<durable>:<group>`. */
+/** A durable group is stored as `<durable>:<group>`. */
 function isDurable({ name }: QueueGroup): boolean {
   return name.indexOf(":") > 0;
 }
 
-/** Whether it has not moved to another server's JetStream. */
+/** Returns `false` if the group was migrated to another server's JetStream. */
 function isHere({ placeholder }: QueueGroup): boolean {
   return placeholder === undefined || movedTo(placeholder) === undefined;
 }
@@ -54,14 +56,14 @@ function groupOfOne(durable: Subscription): SharedGroup {
   return { name: sharedDurable(durable), lastSent, members: [durable], placeholder: undefined, redeliveries };
 }
 
-/** A group that is named as its durable is what members of a consumer of that name share: it is called as both are. */
+/** The group `<name>:<name>` is the one that a consumer `<name>` uses, so it is listed as `<name>` if that is free. */
 function textOf(name: string, consumers: Channel["consumers"]): string {
   const mark = name.indexOf(":");
   const durable = name.slice(0, mark);
   return durable === name.slice(mark + 1) && !consumers.has(durable) ? durable : name;
 }
 
-/** What it is like as a consumer. */
+/** Returns the equivalent consumer configuration. */
 function configOf(name: string, { members, placeholder }: SharedGroup): ConsumerConfig {
   const member = members[0] ?? placeholder;
   return {

@@ -1,10 +1,10 @@
-/** Messages without data by which JetStream clients hear how their requests stand. */
+/** Status messages: header-only messages that tell JetStream clients the state of their requests. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Consumer } from "../../streaming/mod.ts";
 
 const NONE = new Uint8Array(0);
 
-/** Sends a status line, e.g. `404 No Messages`, with these headers; `reply`: where it is answered. */
+/** Sends a status line, e.g. `404 No Messages`, with these headers and the reply subject `reply`. */
 export function sendStatus(
   bus: MessageBus,
   inbox: Uint8Array,
@@ -22,7 +22,7 @@ export function sendNoResponders(bus: MessageBus, inbox: Uint8Array, subject: st
   sendStatus(bus, inbox, "503", subject === undefined ? {} : { "Nats-Subject": subject });
 }
 
-/** What clients compare with what they have got. */
+/** Returns the headers of an idle heartbeat, by which clients detect missed deliveries. */
 export function heartbeatOf({ delivered, group }: Consumer): Readonly<Record<string, number>> {
   return { "Nats-Last-Consumer": delivered, "Nats-Last-Stream": group.lastSent };
 }

@@ -1,11 +1,11 @@
-/** Single messages, read back for clients that name them. */
+/** Reads single messages from the store. */
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import { type Channel, isLeft } from "../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
 
-/** What messages are read through, and which there are. */
+/** Access to the channels' message logs. */
 export interface MessageStores {
   readonly reader: MessageReader;
   readonly recorder: Recorder;
@@ -19,7 +19,7 @@ export interface StoredCopy {
   readonly data: Uint8Array;
 }
 
-/** The first message that is left from `from` on, up to `to`; what cannot be read is passed over. */
+/** Returns the first remaining message from `from` to `to`. Unreadable messages are skipped. */
 export async function readStored(
   { reader, recorder }: MessageStores,
   { name, stream }: Channel,
@@ -54,7 +54,7 @@ function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: numb
   };
 }
 
-/** A time as the JetStream API puts it, to the nanosecond; Go's zero time for 0. */
+/** Formats a time as RFC 3339 with nanoseconds, as the JetStream API does. 0 becomes Go's zero time. */
 export function apiTime(time: Nanos): string {
   if (time === 0n) return "0001-01-01T00:00:00Z";
   const seconds = new Date(Math.floor(millisFromNanos(time) / 1_000) * 1_000).toISOString().slice(0, 19);

@@ -23,7 +23,7 @@ export interface AdmissionDependencies {
   readonly clusterName: string;
 }
 
-/** How long a request waits for the nodes of a new cluster to get their votes. Clients wait 5 s by default. */
+/** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
 const VOTERS_TIMEOUT: Millis = 3_000;
 const VOTERS_POLL_INTERVAL: Millis = 50;
 

@@ -1,4 +1,4 @@
-/** What the JetStream API tells about streams. */
+/** Builds the stream info of the JetStream API. */
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -10,20 +10,20 @@ import { apiTime, type MessageStores, readStored } from "./stored_copy.ts";
 /** A channel that is a stream. */
 export type StreamChannel = Channel & { readonly stream: NonNullable<Channel["stream"]> };
 
-/** What is told besides. */
+/** The optional parts of stream info. */
 export interface InfoDetails {
   readonly deleted?: boolean;
-  /** Which subjects are counted one by one; absent: none. */
+  /** Selects the subjects whose message counts are listed; absent for none. */
   readonly subjects?: string;
-  /** So many of these are passed over. */
+  /** The number of matching subjects to skip. */
   readonly offset?: number;
-  /** What all subjects of one answer may take, in bytes. */
+  /** The byte budget for the subjects of one reply. */
   readonly room?: number;
 }
 
-/** Subjects that one answer counts. */
+/** The maximum number of subjects in one reply. */
 const SUBJECTS_MAX = 100_000;
-/** What a subject's count takes besides its name. */
+/** The bytes that a subject's entry takes in addition to its name. */
 const COUNT_SIZE = 15;
 
 export async function streamInfo(
@@ -47,7 +47,7 @@ export async function streamInfo(
     state: {
       messages: count,
       bytes,
-      // As nats-server says it of a stream that never had a message.
+      // nats-server reports 0 for a stream that never had a message.
       first_seq: channel.last === 0 ? 0 : first,
       first_ts: apiTime(oldest?.time ?? 0n),
       last_seq: channel.last,
@@ -64,12 +64,12 @@ export async function streamInfo(
   };
 }
 
-/** How many messages each subject has that matches. */
+/** Returns the message count of each matching subject. */
 function countsOf({ stream }: StreamChannel, pattern: string): [string, number][] {
   return Array.from(stream.contents.subjects(pattern), ({ name, count }) => [name, count]);
 }
 
-/** Deleted sequences that one answer names. */
+/** The maximum number of deleted sequences in one reply. */
 const DELETED_MAX = 100_000;
 
 function deletedOf({ stream: { index, deletions }, last }: StreamChannel, first: Sequence): Sequence[] {
@@ -90,7 +90,7 @@ function lastTime({ last, lastTimestamp }: Channel): Nanos {
   return last === 0 ? 0n : lastTimestamp;
 }
 
-/** Who holds it; nothing where a server is alone. `name`: that of the NATS servers' cluster. */
+/** Returns the leader and the replicas; empty on a standalone server. `name` is the name of the NATS cluster. */
 export function clusterInfo(cluster: ClusterPage | undefined, name: string): object {
   if (cluster === undefined) return {};
   const { leader, members, last_index: last } = cluster;
@@ -99,7 +99,7 @@ export function clusterInfo(cluster: ClusterPage | undefined, name: string): obj
     peer: id,
     current: match >= last,
     ...(silent > 0 ? { offline: true } : {}),
-    // Nothing stands for one that was never seen.
+    // 0 would mean that the replica was never seen.
     active: Math.max(1, silent * 1_000_000_000),
     ...(match < last ? { lag: last - match } : {}),
   }));

@@ -59,7 +59,7 @@ function purgedPrefix({ last, stream: { contents, deletions } }: StreamChannel, 
   return { first, count: contents.size - countFrom(first) };
 }
 
-/** Whether one operation would stall the server. Removing everything is quick at any size. */
+/** Whether a single operation would stall the server. Removing everything is fast at any size. */
 function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before, keep }: PurgeRequest): boolean {
   if (contents.size <= REMOVED_AT_ONCE || (filter === ">" && keep === 0 && (before === 0 || before > last))) {
     return false;

@@ -23,7 +23,7 @@ export async function rebuildStreams(
 ): Promise<void> {
   for (const { name, stream } of [...parts.machine.state.streams.values()]) {
     try {
-      await recall(parts, name);
+      await rebuildStream(parts, name);
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
       failed(stream!.config.name, error);
@@ -62,7 +62,7 @@ async function recall(parts: StreamDependencies, name: string): Promise<void> {
   while (next <= last) {
     next = await parts.reader.read(name, next, last, BYTES_AT_ONCE, take);
     await pauses.pause();
-    // The server stops, or the stream has gone.
+    // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
   }
   if (replay === undefined) return;

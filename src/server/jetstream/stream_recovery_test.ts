@@ -4,7 +4,7 @@ import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
 import { Machine, recoverState } from "../../streaming/mod.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
 
-Deno.test("a stream that cannot be read does not keep others from being known", async () => {
+Deno.test("an unreadable stream does not keep the others from being rebuilt", async () => {
   const stored = ["a", "b"].map((name) => {
     const config = readStreamConfig({ name, subjects: [`${name}.>`] }, { replicas: 1 });
     const notes = new Map([["stream", JSON.stringify({ config, created: "0", apart: true })]]);

@@ -28,7 +28,7 @@ export async function findSummary({ stream }: Channel, messages: MessageLog): Pr
   return !isOutdated && await timeAt(messages, summary.last) === summary.time ? summary : undefined;
 }
 
-/** When a message was stored; `undefined`: there is none. */
+/** Returns a message's timestamp, or `undefined` if the message does not exist. */
 async function timeAt(messages: MessageLog, sequence: Sequence): Promise<Nanos | undefined> {
   let time: Nanos | undefined;
   const parts = new MessageParts();
@@ -43,7 +43,7 @@ async function timeAt(messages: MessageLog, sequence: Sequence): Promise<Nanos |
   return time;
 }
 
-/** Whether a start has read so much that the next one should not have to, however this run ends. */
+/** Whether startup has read so much that a summary should be saved at once, in case this run ends in a crash. */
 export function isWorthKeeping({ bytes, first, last }: MessageLog, from: Sequence): boolean {
   return bytes * (last - from + 1) / (last - first + 1) >= 8 * LEAST_BYTES;
 }

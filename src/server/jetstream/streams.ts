@@ -230,7 +230,7 @@ async function update(parts: StreamDependencies & RetentionDependencies, request
   if (refusal !== undefined) return refusal;
   parts.advisories.stream(config.name, "modify");
   if (config.retention !== previousRetention) await parts.removeAcknowledged();
-  return answerWithInfo(parts, request);
+  return replyWithInfo(parts, request);
 }
 
 /** Commits the configuration. Returns why it was refused. */
