@@ -1,4 +1,4 @@
-/** What an operator's request says, read value by value. */
+/** Parses and validates the fields of an admin command. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 
@@ -8,12 +8,12 @@ export class BadAdminRequest extends Error {
 }
 
 const LINE_END = 0x0a;
-/** Sequences that one list of runs may stand for. */
+/** The maximum number of sequences that a list of runs may expand to. */
 const RUNS_MAX = 10_000_000;
 
 export class AdminRequest {
   readonly #values: Readonly<Record<string, unknown>>;
-  /** What follows on the object. */
+  /** The binary data after the JSON object. */
   readonly bytes: Uint8Array;
 
   constructor(values: Readonly<Record<string, unknown>>, bytes: Uint8Array = new Uint8Array(0)) {
@@ -44,7 +44,7 @@ export class AdminRequest {
     return value;
   }
 
-  /** A text that holds JSON, parsed. */
+  /** Parses a string field that holds JSON. */
   json(name: string): unknown {
     const text = this.text(name);
     try {
@@ -68,14 +68,14 @@ export class AdminRequest {
     return value;
   }
 
-  /** At least `least`. */
+  /** Returns an integer of at least `least`. */
   whole(name: string, least = 0): number {
     const value = this.#values[name];
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= least) return value;
     throw new BadAdminRequest(`"${name}" is missing, or no whole number from ${least} on`);
   }
 
-  /** Some whole numbers from 1 on. */
+  /** Returns a non-empty list of positive integers. */
   numbers(name: string): readonly number[] {
     const value = this.#values[name];
     const isList = Array.isArray(value) && value.length > 0 &&
@@ -84,7 +84,7 @@ export class AdminRequest {
     return value;
   }
 
-  /** Ascending whole numbers from 1 on, of which the first and the last one of each run are given. */
+  /** Expands a list of ascending runs, each given by its first and last number, into positive integers. */
   runs(name: string): readonly number[] {
     const ends = this.#values[name];
     const fault = new BadAdminRequest(`"${name}" is missing, or no list of the ends of ascending runs`);

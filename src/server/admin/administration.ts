@@ -1,6 +1,6 @@
 /**
- * Takes operators' requests in and answers them. One that cannot be agreed upon here gets no answer: who asks does so
- * again, and the server that leads then has it done.
+ * Receives admin commands and replies to them. A command that cannot be committed here gets no reply: the caller
+ * retries, and the server that leads by then executes it.
  */
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -24,14 +24,14 @@ import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 export interface AdministrationDependencies extends AdminDependencies {
   readonly log: Log;
   readonly serverId: string;
-  /** Whether other servers take over when this one cannot agree. */
+  /** Whether another server can take over when this one cannot commit. */
   readonly clustered: boolean;
   readonly maxPayload: () => number;
 }
 
-/** What an answer's part may take besides its items. */
+/** The bytes that are reserved for the fields of a reply part other than its items. */
 const HEAD_BYTES = 1024;
-/** No part is larger, whatever NATS takes. */
+/** The maximum size of a reply part, even if `max_payload` is larger. */
 const PART_BYTES = 256 * 1024;
 const encoder = new TextEncoder();
 
@@ -62,7 +62,7 @@ export class Administration {
     // Without a lease another server may lead, which knows better.
     this.#parts.outbound.replyWhenLeased(() => {
       try {
-        this.#answer(reply, result);
+        this.#reply(reply, result);
       } catch (error) {
         this.#answer(reply, this.#bug(command, error));
       }
@@ -92,29 +92,29 @@ export class Administration {
     return { kind: "refused", text: `this order failed in server ${this.#parts.serverId}: its log says more` };
   }
 
-  #answer(reply: Uint8Array | undefined, result: Exclude<Result, { kind: "elsewhere" }>): void {
-    if (result.kind === "list") return this.#answerList(reply, result);
-    if (result.kind === "bytes") return this.#answerBytes(reply, result.what, result.bytes);
+  #reply(reply: Uint8Array | undefined, result: Exclude<Result, { kind: "elsewhere" }>): void {
+    if (result.kind === "list") return this.#replyWithList(reply, result);
+    if (result.kind === "bytes") return this.#replyWithBytes(reply, result.what, result.bytes);
     if (result.kind === "refused") return this.#send(reply, { error: result.text });
     this.#send(reply, result.kind === "gone" ? { gone: true } : result.what ?? {});
   }
 
-  get #room(): number {
+  get #partSize(): number {
     return Math.max(1, Math.min(PART_BYTES, this.#parts.maxPayload() - HEAD_BYTES));
   }
 
-  #answerBytes(reply: Uint8Array | undefined, what: object, bytes: Uint8Array): void {
-    const room = this.#room;
+  #replyWithBytes(reply: Uint8Array | undefined, what: object, bytes: Uint8Array): void {
+    const partSize = this.#partSize;
     let part = 0;
     let at = 0;
-    for (; at + room < bytes.length; at += room) {
-      this.#send(reply, { ...what, part: part++, more: true }, bytes.subarray(at, at + room));
+    for (; at + partSize < bytes.length; at += partSize) {
+      this.#send(reply, { ...what, part: part++, more: true }, bytes.subarray(at, at + partSize));
     }
     this.#send(reply, { ...what, part }, bytes.subarray(at));
   }
 
-  /** What does not fit into one part goes on in the next. With partitioning it says who has which channels. */
-  #answerList(reply: Uint8Array | undefined, { name, items }: Extract<Result, { kind: "list" }>): void {
+  /** Splits the list into as many parts as needed. With partitioning, the reply also lists each server's channels. */
+  #replyWithList(reply: Uint8Array | undefined, { name, items }: Extract<Result, { kind: "list" }>): void {
     const { partitions } = this.#parts;
     const lists: Record<string, readonly object[]> = { [name]: items };
     if (partitions !== undefined) lists["servers"] = partitions.servers.flatMap(rowsOf);
@@ -128,20 +128,20 @@ export class Administration {
       return this.#send(reply, { error });
     }
     const empty = () => Object.fromEntries(Object.keys(lists).map((list) => [list, [] as object[]]));
-    const room = this.#room;
-    let gathered = empty();
+    const partSize = this.#partSize;
+    let batch = empty();
     let size = 0;
     let part = 0;
     for (const { list, item, length } of rows) {
-      if (size + length > room && size > 0) {
-        this.#send(reply, { ...gathered, part: part++, more: true });
-        gathered = empty();
+      if (size + length > partSize && size > 0) {
+        this.#send(reply, { ...batch, part: part++, more: true });
+        batch = empty();
         size = 0;
       }
-      gathered[list]!.push(item);
+      batch[list]!.push(item);
       size += length;
     }
-    this.#send(reply, { ...gathered, part });
+    this.#send(reply, { ...batch, part });
   }
 
   #send(reply: Uint8Array | undefined, what: object, bytes?: Uint8Array): void {
@@ -156,7 +156,7 @@ export class Administration {
   }
 }
 
-/** A row for each channel: the list can be cut anywhere. */
+/** Returns one row per channel, so that the list can be split anywhere. */
 function rowsOf(server: ChannelServer): readonly ChannelServer[] {
   const { channels } = server;
   return channels.length === 0 ? [server] : channels.map((channel) => ({ ...server, channels: [channel] }));

@@ -26,14 +26,14 @@ async function answerTo(
   return { answer: JSON.parse(answers[0]!), log };
 }
 
-Deno.test("an order that is named like a member of every object is none", async () => {
+Deno.test("a command named like an Object.prototype member is unknown", async () => {
   for (const name of ["valueOf", "toString", "constructor", "hasOwnProperty", "__proto__", ""]) {
     const { answer } = await answerTo(name, {});
     assert.deepEqual(answer, { server: "S", part: 0, error: `there is no order ${JSON.stringify(name)}` });
   }
 });
 
-Deno.test("an order that fails for a reason that nobody thought of is refused, and logged with its place", async () => {
+Deno.test("a command that throws unexpectedly is refused, and logged with its stack", async () => {
   const broken = {
     get channels(): never {
       throw new TypeError("not thought of");

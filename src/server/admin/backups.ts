@@ -1,7 +1,7 @@
 /**
- * Orders by which the command `backup` copies channels while they are in use: first where everything stands at one moment,
- * then the messages up to there, piece by piece; `channel messages` reads these as well. Nothing is remembered between
- * two orders, so that any leader goes on with it.
+ * The admin commands with which `backup` copies live channels: first a consistent snapshot of their state, then the
+ * messages up to that point, in chunks. `channel messages` reads the same way. The commands are stateless, so any
+ * leader can continue a backup.
  */
 import { COPIED_HEAD, type CopiedChannel, type CopiedSubscription } from "../../protocol/administration.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
@@ -14,7 +14,7 @@ import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
-/** Messages that are handed out at a time, and read in one turn. */
+/** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;
 
 export function backupCommands(parts: AdminDependencies): AdminHandlers {
@@ -27,7 +27,7 @@ export function backupCommands(parts: AdminDependencies): AdminHandlers {
       return Promise.resolve({ kind: "list", name: "items", items });
     },
     "backup.read": (request) => read(parts, request),
-    // The same for who may look at messages, and may not copy everything.
+    // The same read under another name, so that permissions can allow viewing messages without allowing backups.
     "channel.messages": (request) => request.has("view") ? browse(parts, request) : read(parts, request),
   };
 }
@@ -51,7 +51,7 @@ function subscriptionCopies({ subscriptions, groups }: Channel): CopiedSubscript
   return [...plain.map((each) => [each]), ...members].filter(({ length }) => length > 0).map(subscriptionCopy);
 }
 
-/** Of one subscription, or of all members of a group. */
+/** Describes one subscription, or all members of a group as one. */
 export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscription {
   const [one] = members as [Subscription];
   const { queueGroup, durableName, maxInFlight, ackWaitInSecs } = shapeOf(one);
@@ -73,9 +73,9 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
 }
 
 /**
- * The first messages of a range that are still there without a gap between them, each in stored form behind its length:
- * `first` to `next` - 1; there may be none. Of what is missing before, that below `begins` was removed; the rest is lost.
- * `busy`: for how many milliseconds it kept others waiting.
+ * Returns the first contiguous run of stored messages in a range, `first` to `next` - 1, each in stored form with a
+ * length prefix. The run may be empty. Missing messages below `begins` were removed; other missing ones are lost.
+ * `busy` is the time that the read took, in milliseconds.
  */
 async function read(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
@@ -85,7 +85,7 @@ async function read(parts: AdminDependencies, request: AdminRequest): Promise<Re
   const row = new Row();
   const begun = parts.clock.now();
   const reading = parts.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
-    // A stream of many subjects may have lost it since, and its place stays.
+    // A message that an indexed stream has removed is returned empty, so that it keeps its sequence.
     const isLeft = channel.stream?.index === undefined || channel.stream.index.subjectAt(sequence) !== undefined;
     return row.add(sequence, buffer, start, isLeft ? end : start);
   });
@@ -99,7 +99,7 @@ async function read(parts: AdminDependencies, request: AdminRequest): Promise<Re
   return { kind: "bytes", what: { first, next, begins: firstOf(parts, channel), busy }, bytes: row.bytes };
 }
 
-/** Messages without a gap between them, each behind its length. */
+/** A contiguous run of length-prefixed messages. */
 class Row {
   first: Sequence = 0;
   next: Sequence = 0;
@@ -110,7 +110,7 @@ class Row {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /** `false`: there is a gap before this one. */
+  /** Returns `false`, and adds nothing, if a gap precedes the message. */
   add(sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean {
     if (this.#length === 0) this.first = sequence;
     else if (sequence !== this.next) return false;
@@ -119,7 +119,7 @@ class Row {
     this.#length += COPIED_HEAD + size;
     if (this.#length > this.#buffer.length) this.#grow();
     const into = this.#buffer;
-    // By hand: a view for each message would take as long as copying it.
+    // Creating a DataView for each message would take as long as copying the message.
     into[at] = size;
     into[at + 1] = size >> 8;
     into[at + 2] = size >> 16;

@@ -16,7 +16,7 @@ import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import type { Result } from "./handlers.ts";
 
-/** The per-row figures of a page must fit into the 1 KiB that is reserved for a reply's head. */
+/** The per-row numbers of a page must fit into the 1 KiB that is reserved for a reply's head. */
 const ROWS = 25;
 const PAYLOAD_MAX = 32 * 1024;
 const HEADERS_MAX = 8 * 1024;

@@ -1,4 +1,4 @@
-/** Orders about channels. */
+/** The admin commands for channels. */
 import type { ChannelView } from "../../protocol/administration.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
@@ -9,7 +9,7 @@ import { commit } from "../requests/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-/** How often a channel's removal is tried while messages are published to it. */
+/** The attempts to delete a channel while messages are published to it. */
 const REMOVAL_TRIES = 5;
 const NANOS = 1_000_000_000;
 
@@ -42,7 +42,7 @@ export function channelCommands(parts: AdminDependencies): AdminHandlers {
   };
 }
 
-/** The channel that a request means; otherwise what to answer. */
+/** Returns the channel that the request names, or the result to reply with if it is not here. */
 export function findChannel(
   { machine, partitions }: AdminDependencies,
   request: AdminRequest,
@@ -86,7 +86,7 @@ function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView 
   };
 }
 
-/** The first message that is not older than so many seconds, or than a time. */
+/** Finds the first message that is not older than the request's `age` in seconds, or than its `time`. */
 async function sequenceAt(
   { recorder, clock }: AdminDependencies,
   { name }: Channel,

@@ -1,4 +1,4 @@
-/** Orders about clients. */
+/** The admin commands for clients. */
 import type { ClientView } from "../../protocol/administration.ts";
 import { admitEviction, type Client } from "../../streaming/mod.ts";
 import type { AdminHandlers } from "./handlers.ts";

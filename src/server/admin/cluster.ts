@@ -1,10 +1,10 @@
-/** Orders about the nodes of a cluster. */
+/** The admin commands for cluster membership and leadership. */
 import type { MemberChange } from "../../ports/journal.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
-const ALONE: Result = { kind: "refused", text: "this server is alone: it belongs to no cluster" };
+const STANDALONE: Result = { kind: "refused", text: "this server is alone: it belongs to no cluster" };
 
 export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
   const change = (what: MemberChange) => async (request: AdminRequest): Promise<Result> => {
@@ -14,15 +14,15 @@ export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
   };
   const describe = (): Result => {
     const cluster = journal.describe?.();
-    return cluster === undefined ? ALONE : { kind: "done", what: { cluster } };
+    return cluster === undefined ? STANDALONE : { kind: "done", what: { cluster } };
   };
   return {
     "cluster.info": () => Promise.resolve(describe()),
     "cluster.add": change("adding"),
     "cluster.remove": change("removing"),
     "cluster.transfer": async (request) => {
-      if (journal.handOver === undefined) return ALONE;
-      // It has been handed over by the one that led when this was ordered.
+      if (journal.handOver === undefined) return STANDALONE;
+      // The node that led when the command was issued has already transferred leadership.
       if (request.text("from") !== journal.nodeId) return describe();
       const to = request.has("to") ? request.text("to") : undefined;
       const member = journal.describe?.().members.find(({ id }) => id === to);
@@ -30,7 +30,7 @@ export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
         return { kind: "refused", text: `the cluster has no node ${JSON.stringify(to)} that could lead` };
       }
       await journal.handOver(to);
-      // Where this is heard this node leads still: the leader that comes instead answers when it is asked again.
+      // This reply is sent only if this node still leads. Otherwise the new leader replies to the caller's retry.
       return { kind: "refused", text: "nobody took over: the other nodes are down, or not up to date" };
     },
   };

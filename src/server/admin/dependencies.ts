@@ -1,4 +1,4 @@
-/** What operators' orders work with. */
+/** The dependencies of the admin commands. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { ChannelServer } from "../../protocol/administration.ts";
@@ -17,7 +17,7 @@ export interface AdminDependencies {
   readonly outbound: Outbound;
   readonly clock: Clock;
   readonly nuid: Nuid;
-  /** With partitioning: which channels are this server's, and who has others. */
+  /** Set with partitioning: this server's channels, and the servers that own the others. */
   readonly partitions: { owns(channel: string): boolean; readonly servers: readonly ChannelServer[] } | undefined;
 }
 

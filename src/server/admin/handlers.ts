@@ -3,7 +3,7 @@ import type { AdminCommand } from "../../protocol/administration.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
-/** What comes of an order: a list, or what to say; `elsewhere`: another server has what it is about, and answers. */
+/** The result of a command. `elsewhere` sends no reply, e.g. because another server owns the channel and replies. */
 export type Result =
   | { readonly kind: "list"; readonly name: string; readonly items: readonly object[] }
   | { readonly kind: "done"; readonly what?: object }

@@ -1,4 +1,4 @@
-/** The order by which dead letters go back to the channels they came from: oldest first, a few at a time. */
+/** The admin command that requeues dead letters to their original channels, oldest first and in batches. */
 import { readLetter, requeuedHeaders } from "../../protocol/letter_headers.ts";
 import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
@@ -12,7 +12,7 @@ import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 
-/** Put back with one order at most. */
+/** The limits of one batch. */
 const AT_ONCE = 64;
 const BYTES_AT_ONCE = 256 * 1024;
 
@@ -28,7 +28,7 @@ export function deadLetterCommands(parts: AdminDependencies): AdminHandlers {
   };
 }
 
-/** A letter as it will be in the channel that it came from. */
+/** A dead letter in the form in which it is published to its original channel. */
 interface Returning {
   readonly to: string;
   readonly sequence: Sequence;
@@ -60,8 +60,8 @@ async function requeue(parts: AdminDependencies, request: AdminRequest): Promise
 }
 
 /**
- * The oldest letters, as far as they came from one channel: a store writes those of one channel in their order, so that a crash
- * leaves the beginning of them.
+ * Returns the oldest dead letters, up to the first from a different channel. A store writes one channel's messages in
+ * order, so a crash leaves a prefix of the batch.
  */
 async function lettersOf(
   parts: AdminDependencies,

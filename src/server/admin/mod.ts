@@ -1,5 +1,5 @@
 /**
- * What operators order over NATS: looks it up, or has it agreed upon like any client's request. Loaded with the first order.
+ * Admin commands over NATS: they read the state, or commit operations like any client request. Loaded on first use.
  * Knows the ports, the protocol, the streaming machine, and the rooms that requests pass.
  * Must not know who asks: NATS lets through whom its permissions allow.
  */

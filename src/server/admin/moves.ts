@@ -1,4 +1,4 @@
-/** Orders by which durables and durable groups leave for JetStream, and come back. Each can be given again. */
+/** The admin commands that migrate durables and durable groups to JetStream and back. Each is safe to repeat. */
 import { isRefusal } from "../../protocol/outcomes.ts";
 import {
   type Channel,
@@ -17,7 +17,7 @@ import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { placeDurable } from "./restorations.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-/** How often it is tried while clients of the durable come. */
+/** The attempts to migrate a durable while its clients reconnect. */
 const TRIES = 5;
 const NAME = /^[^\s.*>]+$/;
 
@@ -42,7 +42,7 @@ async function move(parts: AdminDependencies, request: AdminRequest): Promise<Re
     if (isAt(members, consumer)) return { kind: "done", what: { subscription: subscriptionCopy(members) } };
     if (tries === TRIES) return refusal;
     const outcomes = await commit(parts, removalToJetStream(state, members, consumer, newInbox(parts)));
-    // A client that was admitted before comes behind that.
+    // Wait for subscribe requests that were admitted earlier but are committed after the move.
     await settle(parts, channel);
     refusal = outcomes.find(isRefusal) ?? BUSY;
   }
@@ -84,7 +84,7 @@ async function bringBack(parts: AdminDependencies, request: AdminRequest): Promi
     return { kind: "refused", text };
   }
   const pending = request.runs("pending").filter((each) => each >= channel.expiredBefore && each <= lastSent);
-  // Should this server fail before the others know the rest, it gets too much rather than too little.
+  // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;
   const operations = repositioning(state, members[0]!, start, newInbox(parts));
   return await placeDurable(parts, channel, operations, { lastSent, pending });

@@ -4,7 +4,7 @@ import { moveCommands } from "./moves.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { AdminRequest } from "./admin_request.ts";
 
-/** What becomes of the order while the durable's client comes back so often, or the channel is removed. */
+/** Returns the result of a move during which the client reconnects repeatedly, or the channel is deleted. */
 async function moved(returns: number, isRemoved = false) {
   const channel = { name: "foo", incarnation: 1, last: 3, expiredBefore: 0, subscriptions: new Map() };
   const durable = {
@@ -43,7 +43,7 @@ async function moved(returns: number, isRemoved = false) {
   return await moveCommands(parts as unknown as AdminDependencies)["sub.move"]!(new AdminRequest(request));
 }
 
-Deno.test("a durable has moved, at the last try too", async () => {
+Deno.test("a move that succeeds at the last attempt is reported as done", async () => {
   for (const returns of [0, 1, 4]) assert.equal((await moved(returns)).kind, "done", `after ${returns}`);
   assert.deepEqual(await moved(5), { kind: "refused", text: "its clients come back at once: stop them first" });
 });

@@ -25,7 +25,7 @@ import { commit, settle } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-/** Leaves room for 2^52 messages before sequences stop being exact. */
+/** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
 
 export function restoreCommands(parts: AdminDependencies): AdminHandlers {
@@ -43,9 +43,9 @@ export function restoreCommands(parts: AdminDependencies): AdminHandlers {
       }
     };
   return {
-    "restore.channel": alone((request) => create(parts, request)),
-    "restore.messages": alone((request) => append(parts, request)),
-    "restore.durable": alone((request) => subscribe(parts, request)),
+    "restore.channel": exclusive((request) => create(parts, request)),
+    "restore.messages": exclusive((request) => append(parts, request)),
+    "restore.durable": exclusive((request) => subscribe(parts, request)),
   };
 }
 

@@ -11,7 +11,7 @@ Deno.test("a channel leaves whole numbers for the messages to come", async () =>
   assert.deepEqual(answer, { kind: "refused", text: "no channel's messages are numbered up to 9007199254740991" });
 });
 
-Deno.test("lost messages that are there already were restored by the same order before", async () => {
+Deno.test("a repeated restore command recognises the lost messages that it already restored", async () => {
   const channel = { name: "foo", incarnation: 1, last: 5, lastTimestamp: 1_000n };
   const parts = { machine: { state: { channels: new Map([["foo", channel]]) } } } as unknown as AdminDependencies;
   const twoLost = new Uint8Array(8);

@@ -1,4 +1,4 @@
-/** Orders about subscriptions. */
+/** The admin commands for subscriptions. */
 import type { SubscriptionView } from "../../protocol/administration.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome, refused } from "../../protocol/outcomes.ts";
@@ -20,7 +20,7 @@ import { commit } from "../requests/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
-/** How often an order is tried while the client of the subscription comes or goes. */
+/** The attempts of a command while the subscription's client connects or disconnects. */
 const TRIES = 3;
 
 export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
@@ -72,7 +72,7 @@ function isConsumerSub({ consumer }: Subscription): boolean {
   return consumer !== undefined;
 }
 
-/** By its number, by the name of a durable, or by that of a group with or without the durable's. */
+/** Matches the subscription's id, its durable name, or its group's name with or without the durable prefix. */
 function isNamed({ id, durableName, group }: Subscription, name: string): boolean {
   if (String(id) === name || (durableName !== "" && durableName === name)) return true;
   return group !== undefined && (group.name === name || group.name.endsWith(`:${name}`));
@@ -107,7 +107,7 @@ function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscripti
   };
 }
 
-/** Has the subscriptions changed that the order names by their numbers, as far as they are there. */
+/** Commits a change to those subscriptions in the request's `ids` that still exist. */
 async function change(
   parts: AdminDependencies,
   request: AdminRequest,
@@ -127,7 +127,7 @@ async function change(
   return { kind: "refused", text: "its client came or went at this moment: look again" };
 }
 
-/** A client that was connected for a moment may have come by itself. */
+/** A temporary connect or disconnect may be refused, because the real client may have connected meanwhile. */
 function isHandled({ kind }: Operation, outcome: Outcome): boolean {
   return kind === "connect" || kind === "disconnect" || !isRefusal(outcome);
 }
