@@ -1,4 +1,4 @@
-/** Finds another stand-alone server of the same cluster id before this one serves. */
+/** Detects another standalone server with the same cluster id before this one starts to serve. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
@@ -8,13 +8,13 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-const ANSWER_TIMEOUT: Millis = 250;
+const REPLY_TIMEOUT: Millis = 250;
 
-/** Rejects with StartFailed when another server answers for this cluster id. */
+/** Rejects with StartFailed if another server replies for this cluster id. */
 export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, nuid: Nuid): Promise<void> {
   const { clusterId } = info;
   const probe = ConnectRequest.encode({ clientId: clusterId, heartbeatInbox: `_INBOX.${nuid.next()}` });
-  const answer = await bus.request(info.discovery, probe, ANSWER_TIMEOUT);
+  const answer = await bus.request(info.discovery, probe, REPLY_TIMEOUT);
   if (answer.kind === "disconnected") {
     throw new StartFailed("request error detecting another server instance: nats: connection closed");
   }
@@ -26,15 +26,15 @@ export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, n
     throw new StartFailed(`unmarshall error while detecting another server instance: ${(error as Error).message}`);
   }
   if (response.error === "") {
-    await bus.request(response.closeRequests, CloseRequest.encode({ clientId: clusterId }), ANSWER_TIMEOUT);
+    await bus.request(response.closeRequests, CloseRequest.encode({ clientId: clusterId }), REPLY_TIMEOUT);
   }
   throw new StartFailed(`discovered another streaming server with cluster ID "${clusterId}"`);
 }
 
-/** How long the other side of a new connection may take to say what is wanted there. */
-const INTRODUCTION: Millis = 2_000;
+/** How long the peer of a new connection may take to announce its subscriptions. */
+const INTEREST_DELAY: Millis = 2_000;
 
-/** Warns when another server of this cluster id comes to be reached: clients' messages then go to both. */
+/** Warns when another server with this cluster id becomes reachable, because both then receive clients' messages. */
 export function watchForDuplicateServer(
   bus: MessageBus,
   { discovery, clusterId }: ServerInfo,
@@ -49,7 +49,7 @@ export function watchForDuplicateServer(
         'publish here: give one of the two another "id"',
     );
   };
-  const lookSoon = () => void clock.wakeAt(clock.now() + INTRODUCTION, look);
+  const lookSoon = () => void clock.wakeAt(clock.now() + INTEREST_DELAY, look);
   lookSoon();
   bus.onTopology?.(lookSoon);
 }

@@ -1,4 +1,4 @@
-/** Another server of the same cluster id, in virtual time. */
+/** Tests the detection of another server with the same cluster id, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -14,7 +14,7 @@ class World {
   readonly bus = this.net.connect("starting");
   readonly asked: string[] = [];
 
-  /** Something that answers connect requests with these bytes, after a while. */
+  /** Replies to connect requests with these bytes, after a delay. */
   answer(payload: Uint8Array, after = 0): void {
     const bus = this.net.connect("other");
     bus.subscribe("_STAN.discover.cid", (message) => {
@@ -29,7 +29,7 @@ class World {
     });
   }
 
-  /** What the detection comes to, and how long it takes. */
+  /** Returns the result of the detection and its duration. */
   async detect(): Promise<string> {
     const begin = this.clock.now();
     let outcome: string | undefined;
@@ -44,43 +44,43 @@ class World {
 
 const found = 'StartFailed: discovered another streaming server with cluster ID "cid"';
 
-Deno.test("nobody is there", async () => {
+Deno.test("the start continues when there is no responder", async () => {
   assert.equal(await new World().detect(), "nobody after 0 ms");
 });
 
-Deno.test("somebody listens and does not answer", async () => {
+Deno.test("the start continues when a subscriber does not reply", async () => {
   const world = new World();
   world.net.connect("deaf").subscribe("_STAN.discover.cid", () => {});
   assert.equal(await world.detect(), "nobody after 250 ms");
 });
 
-Deno.test("another server that registers the probe is asked to forget it again", async () => {
+Deno.test("another server that registers the probe is asked to close it", async () => {
   const world = new World();
   world.answer(ConnectResponse.encode({ closeRequests: "closing" }), 20);
   assert.equal(await world.detect(), `${found} after 20 ms`);
   assert.deepEqual(world.asked, ["cid", "close cid"]);
 });
 
-Deno.test("another server that refuses the probe is one as well", async () => {
+Deno.test("another server that refuses the probe is detected too", async () => {
   const world = new World();
   world.answer(ConnectResponse.encode({ error: "stan: clientID already registered" }));
   assert.equal(await world.detect(), `${found} after 0 ms`);
   assert.deepEqual(world.asked, ["cid"]);
 });
 
-Deno.test("an answer after the wait is too late", async () => {
+Deno.test("a reply after the timeout is ignored", async () => {
   const world = new World();
   world.answer(ConnectResponse.encode({ closeRequests: "closing" }), 251);
   assert.equal(await world.detect(), "nobody after 250 ms");
 });
 
-Deno.test("an answer that is none is told", async () => {
+Deno.test("a malformed reply fails the start", async () => {
   const world = new World();
   world.answer(Uint8Array.of(0x0a, 0xff));
   assert.match(await world.detect(), /^StartFailed: unmarshall error while detecting another server instance: /);
 });
 
-Deno.test("without a connection nothing can be said", async () => {
+Deno.test("the detection fails without a connection", async () => {
   const world = new World();
   world.bus.disconnect();
   assert.match(await world.detect(), /^StartFailed: request error detecting another server instance: /);

@@ -1,6 +1,6 @@
 /**
- * Fault tolerant mode: of several servers on one store, the one that holds the store's lock is active; the others wait
- * until its heartbeats cease and then try the lock.
+ * Fault-tolerance mode: several servers share one store, and the one that holds its lock is active. The standbys try to
+ * take the lock when its heartbeats stop.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -17,7 +17,7 @@ import { StoreOwnership } from "./store_ownership.ts";
 const HEARTBEAT_INTERVAL: Millis = 1000;
 const HEARTBEAT_TIMEOUT: Millis = 1250;
 const INTERVAL_SPREAD = 0.1;
-/** Between two lines about a lock that cannot be had: doubling from the first to the second. */
+/** The interval between log lines about an unavailable lock doubles from the minimum to the maximum. */
 const PRINT_INTERVAL_MIN: Millis = 1000;
 const PRINT_INTERVAL_MAX: Millis = 60_000;
 
@@ -31,7 +31,7 @@ export interface FaultToleranceDependencies {
   readonly random: Random;
   readonly log: Log;
   readonly nuid: Nuid;
-  /** This server must not go on: another one has been active for longer, or has taken the store. */
+  /** This server must stop: another one has been active for longer, or has taken the store. */
   readonly onConflict: (reason: string) => void;
 }
 
@@ -67,14 +67,14 @@ export class FaultTolerance {
     return this.#activation !== undefined && !this.#stopped;
   }
 
-  /** Throws StoreFailed when another server has taken the store: to be called before anything is written. */
+  /** Throws StoreFailed if another server has taken the store. Must be called before every write. */
   fence(): void {
     this.#ownership.check();
   }
 
   /**
-   * Waits as a standby until this server holds the store's lock; `false` when it was stopped meanwhile. Rejects with
-   * StartFailed when it must not become active: another group is, or the store is not the group's.
+   * Waits as a standby until this server holds the store's lock. Returns `false` if it was stopped meanwhile. Rejects
+   * with StartFailed if another group is active, or the store is not the group's.
    */
   async becomeActive(): Promise<boolean> {
     const { bus, log, clock } = this.#parts;
@@ -127,7 +127,7 @@ export class FaultTolerance {
     return false;
   }
 
-  /** A line that would repeat every second appears ever more rarely. */
+  /** Logs with exponential backoff a line that would otherwise repeat every second. */
   #print(text: string): void {
     const now = this.#parts.clock.now();
     if (now < this.#nextPrint) return;
@@ -136,7 +136,7 @@ export class FaultTolerance {
     this.#printWait = Math.min(2 * this.#printWait, PRINT_INTERVAL_MAX);
   }
 
-  /** Says that this server is active, now and once an interval. */
+  /** Publishes a heartbeat now and after every interval. */
   async #beat(): Promise<void> {
     const { bus, log, clock, serverId } = this.#parts;
     if (this.#stopped || !await this.#stillOwns() || this.#stopped) return;
@@ -147,7 +147,7 @@ export class FaultTolerance {
     this.#cancel = clock.wakeAt(clock.now() + this.#interval, () => this.#beat());
   }
 
-  /** A store that cannot be asked at the moment is not another server's either. */
+  /** A store that is temporarily unavailable does not count as taken by another server. */
   async #stillOwns(): Promise<boolean> {
     try {
       this.fence();
@@ -186,13 +186,13 @@ export class FaultTolerance {
     this.#wake?.();
   }
 
-  /** Two servers are active: the later one gives up; at the same moment, the one with the greater id. */
+  /** Resolves a conflict of two active servers: the one that became active later stops, or on a tie the greater id. */
   async #resolve(other: string, activation: Nanos): Promise<void> {
     const { log, onConflict, serverId, store } = this.#parts;
     const own = this.#activation!;
     const text = `ft: serverID "${other}" claims to be active`;
     if (store.confirmLock !== undefined) {
-      // The server that has the lock stays, whichever was first.
+      // The holder of the lock stays active, whichever server was first.
       if (await this.#stillOwns()) log.error(text);
       return;
     }

@@ -1,4 +1,4 @@
-/** Fault tolerant mode in virtual time. */
+/** Tests fault-tolerance mode in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
@@ -45,7 +45,7 @@ class World {
     return member;
   }
 
-  /** Sends a heartbeat of a server that is not there. */
+  /** Sends a heartbeat of a fake server. */
   beat(serverId: string, activation: bigint, group = "ft", store = ""): void {
     this.send(encodeHeartbeat({ serverId, activation, store }), group);
   }
@@ -84,7 +84,7 @@ class Member {
     this.ft.becomeActive().then((active) => this.outcome = active, (error: Error) => this.outcome = error);
   }
 
-  /** As by SIGKILL: it says nothing more and the lock is free. */
+  /** Simulates SIGKILL: heartbeats stop and the lock is released. */
   async die(): Promise<void> {
     this.ft.stop();
     await this.bus.close();
@@ -113,7 +113,7 @@ Deno.test("of three servers one becomes active; when it dies another one does wi
   }
 });
 
-Deno.test("a standby that is stopped before it is active ends without a word", async () => {
+Deno.test("a standby that is stopped before it is active exits silently", async () => {
   const world = new World();
   const active = world.start("a");
   await world.clock.advance(2_000);
@@ -143,7 +143,7 @@ Deno.test("a standby that is stopped while a database grants the lock does not b
   assert.deepEqual([standby.shared.note, standby.log.lines], ["", ["INF Starting in standby mode"]]);
 });
 
-Deno.test("while heartbeats are cut and the lock is held, standbys stay; the active one goes on", async () => {
+Deno.test("while heartbeats are lost and the lock is held, no server changes its role", async () => {
   const world = new World();
   const active = world.start("a");
   await world.clock.advance(2_000);
@@ -164,7 +164,7 @@ Deno.test("while heartbeats are cut and the lock is held, standbys stay; the act
   assert.deepEqual(world.active, ["a"]);
 });
 
-Deno.test("of two active servers the later one gives up, the earlier one only says so", async () => {
+Deno.test("of two active servers the later one stops, and the earlier one only logs the conflict", async () => {
   const world = new World();
   const server = world.start("a");
   await world.clock.advance(2_000);
@@ -191,7 +191,7 @@ Deno.test("an error with the lock is logged and the lock is tried again", async 
   ]);
 });
 
-Deno.test("heartbeats that are none, one's own, or without a time are ignored", async () => {
+Deno.test("malformed heartbeats, a server's own, and those without a time are ignored", async () => {
   const world = new World();
   const server = world.start("a");
   await world.clock.advance(500);
@@ -217,7 +217,7 @@ Deno.test("heartbeats that are none, one's own, or without a time are ignored", 
   assert.equal(server.conflict, undefined);
 });
 
-Deno.test("while another group of the same cluster id is active a standby refuses to go on", async () => {
+Deno.test("a standby refuses to start while another group of the same cluster id is active", async () => {
   const world = new World();
   const server = world.start("a");
   world.beat("other", 1n, "elsewhere");
@@ -231,7 +231,7 @@ Deno.test("while another group of the same cluster id is active a standby refuse
   assert.equal(world.shared.attempts, 0);
 });
 
-Deno.test("two groups that became active at the same time: the later one gives up", async () => {
+Deno.test("of two groups that are active at the same time, the later one stops", async () => {
   const world = new World();
   const one = world.start("a", { group: "one", seed: 5 });
   const two = world.start("b", { group: "two", shared: new Shared(), seed: 5 });
@@ -269,7 +269,7 @@ Deno.test("a store keeps its identity from server to server, and its epoch grows
   assert.deepEqual(after, { store: before.store, epoch: 2, group: "ft", server: "b" });
 });
 
-Deno.test("an active server whose store was taken by another one writes nothing more and gives up", async () => {
+Deno.test("an active server whose store was taken by another one stops without further writes", async () => {
   const world = new World();
   const server = world.start("a");
   await world.clock.advance(2_000);
@@ -283,7 +283,7 @@ Deno.test("an active server whose store was taken by another one writes nothing 
   assert.equal(server.conflict, `${lost}, aborting`);
 });
 
-Deno.test("a note that is gone or unreadable counts as lost for the active server, as absent for the next", async () => {
+Deno.test("a missing or corrupt owner record stops the active server, and counts as absent for the next", async () => {
   const world = new World();
   const server = world.start("a");
   await world.clock.advance(2_000);
@@ -295,7 +295,7 @@ Deno.test("a note that is gone or unreadable counts as lost for the active serve
   assert.equal(next.ft.active, true);
 });
 
-Deno.test("activation times survive the wire and what is no time is none", () => {
+Deno.test("activation times survive encoding, and malformed times are rejected", () => {
   for (const time of [0n, 1n, 1_795_340_807_324_174_445n, -1n * 1_000_000_000n]) {
     assert.equal(decodeTime(encodeTime(time)), time);
   }

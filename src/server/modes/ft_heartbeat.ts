@@ -1,4 +1,4 @@
-/** What the active server of a fault tolerance group says again and again. */
+/** The heartbeat of the active server of a fault-tolerance group. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { CtrlMsg, CtrlType } from "../../protocol/client_messages.ts";
 import type { Nanos } from "../../protocol/units.ts";
@@ -25,7 +25,7 @@ export function encodeHeartbeat({ serverId, activation, store }: Heartbeat): Uin
   return CtrlMsg.encode({ type: CtrlType.faultToleranceHeartbeat, serverId, data, refId: store });
 }
 
-/** `undefined` for what is no heartbeat of a named server with a time. */
+/** Returns `undefined` unless the message is a heartbeat with a server id and a valid time. */
 export function decodeHeartbeat({ buffer, payloadStart, payloadEnd }: Inbound): Heartbeat | undefined {
   try {
     const { type, serverId, data, refId: store } = CtrlMsg.decode(buffer, payloadStart, payloadEnd);
@@ -49,7 +49,7 @@ export function encodeTime(time: Nanos): Uint8Array {
   return bytes;
 }
 
-/** `undefined` when it is no such time. */
+/** Returns `undefined` if the bytes are malformed. */
 export function decodeTime(bytes: Uint8Array): Nanos | undefined {
   if (bytes.length !== LENGTH || bytes[0] !== VERSION) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

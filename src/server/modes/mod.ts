@@ -1,5 +1,5 @@
 /**
- * Several servers that are no Raft cluster: on one store in turns, with channels shared out, or twice by mistake.
+ * Multi-server modes without Raft: fault tolerance, partitioning, and the detection of a duplicate server.
  * Knows the ports and the protocol.
  * Must not know the other rooms: it is done before there is a server, or beside it.
  */

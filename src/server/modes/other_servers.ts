@@ -1,13 +1,14 @@
 /**
- * What a partitioned server knows of the others of its cluster id, by what they say. One that ends without a word stays
- * known until another one has some of its channels: who asks for all channels must hear that some are missing.
+ * What a partitioned server has learned about the other servers of its cluster id. A server that crashes stays listed
+ * until another one takes over some of its channels, so that a listing of all channels can report that some are
+ * missing.
  */
 import type { ChannelServer } from "../../protocol/administration.ts";
 import { firstOverlap } from "../../protocol/subjects.ts";
 
 /**
- * More servers than operators run, and more channels than one has: a client that may publish on this subject could name
- * others for ever.
+ * These limits exceed any real deployment. They bound memory, because a client that may publish on the partition
+ * subject could announce servers without end.
  */
 const SERVERS_MAX = 1_000;
 const CHANNELS_MAX = 10_000;
@@ -19,7 +20,7 @@ export class OtherServers {
     return [...this.#known.values()];
   }
 
-  /** Whether there are servers whose channels are not known: then no other can be seen to have taken their place. */
+  /** Whether any server's channels are unknown. Its replacement cannot be detected by overlapping channels. */
   get hasNameless(): boolean {
     return this.list.some(({ channels }) => channels.length === 0);
   }
@@ -28,7 +29,7 @@ export class OtherServers {
     return this.#known.has(server);
   }
 
-  /** It has these channels, and perhaps told others before. No two servers have the same: the one that had them is gone. */
+  /** Adds to a server's known channels. Channels are exclusive, so a server with overlapping ones is gone. */
   found(server: string, state: "serving" | "silent", channels: readonly string[]): void {
     const before = this.#known.get(server)?.channels ?? [];
     for (const [id, other] of this.#known) {
@@ -42,7 +43,7 @@ export class OtherServers {
     if (other !== undefined) this.#known.set(server, { ...other, state: "stopped" });
   }
 
-  /** Those that have answered, when all were asked. */
+  /** Records the servers that replied to a request to all. Absent servers with unknown channels are forgotten. */
   answered(present: ReadonlySet<string>): void {
     for (const { server, channels } of this.list) {
       if (channels.length === 0 && !present.has(server)) this.#known.delete(server);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { OtherServers } from "./other_servers.ts";
 
-Deno.test("of servers and channels without end only the newest are known", () => {
+Deno.test("only the newest servers and channels are kept beyond the limits", () => {
   const others = new OtherServers();
   for (let i = 0; i < 1_100; i++) others.found(`server${i}`, "serving", [`channel${i}`]);
   assert.deepEqual([others.list.length, others.list[0]!.server, others.has("server1099")], [1_000, "server100", true]);

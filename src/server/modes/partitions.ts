@@ -1,7 +1,7 @@
 /**
- * Partitioning: several servers of one cluster id, each with channels of its own. They compare their lists and refuse
- * to serve the same channel twice. Servers that take orders of operators also tell the others what they have, and when
- * they are stopped: in messages without a reply subject, which the Go server and older releases leave aside.
+ * Partitioning: several servers share a cluster id, and each owns different channels. They compare their lists and
+ * refuse to serve a channel twice. Servers that accept admin commands also announce their channels and their shutdown,
+ * in messages without a reply subject, which the Go server and older releases ignore.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
@@ -14,14 +14,14 @@ import type { Millis } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { OtherServers } from "./other_servers.ts";
 
-/** The others have answered when nothing has come for so long. */
-const ANSWERS_TIMEOUT: Millis = 1000;
-/** How long after NATS has come to more servers the lists are compared again: interest has to get around first. */
+/** The replies count as complete after this much silence. */
+const REPLIES_TIMEOUT: Millis = 1000;
+/** The delay between a NATS topology change and the next comparison, so that interest can propagate first. */
 const INTEREST_DELAY: Millis = 500;
-/** What the message around a list of channels may take. */
+/** The bytes that are reserved for the envelope of a channel list. */
 const ENVELOPE_BYTES = 256;
-/** In the question of a server that tells its channels once it serves them: until then it counts for nothing. */
-const TELLS_LATER = "tells later";
+/** Marks the request of a server that announces its channels once it serves them. Until then it is not recorded. */
+const ANNOUNCES_LATER = "tells later";
 const encoder = new TextEncoder();
 
 export interface PartitionDependencies {
@@ -42,13 +42,13 @@ export class Partitions {
   readonly #parts: PartitionDependencies;
   readonly #subject: string;
   readonly #others = new OtherServers();
-  /** The channels, as others are sent them. */
+  /** The encoded channel lists that are sent to other servers. */
   #lists: readonly Uint8Array[] = [];
   #subscription: BusSubscription | undefined;
   #cancelCheck: Cancel | undefined;
-  #cancelLook: Cancel | undefined;
-  #cancelTelling: Cancel | undefined;
-  /** Whether the others have nothing against this server. */
+  #cancelPoll: Cancel | undefined;
+  #cancelAnnouncement: Cancel | undefined;
+  /** Whether the comparison with the other servers found no conflict. */
   #admitted = false;
   #stopped = false;
 
@@ -64,18 +64,18 @@ export class Partitions {
     return this.#parts.channels;
   }
 
-  /** This server, and those that have the other channels, as far as they are known. */
+  /** This server and the known owners of the other channels. */
   get servers(): readonly ChannelServer[] {
     const { serverId: server, channels } = this.#parts;
     return [{ server, state: "serving", channels }, ...this.#others.list];
   }
 
-  /** Answers other servers from now on. */
+  /** Starts to reply to other servers. */
   listen(): void {
-    this.#subscription = this.#parts.bus.subscribe(this.#subject, (message) => this.#hear(message));
+    this.#subscription = this.#parts.bus.subscribe(this.#subject, (message) => this.#receive(message));
   }
 
-  /** Asks again whenever NATS has come to more servers. */
+  /** Repeats the check after every NATS topology change. */
   watch(): void {
     this.#parts.bus.onTopology?.(() => this.#checkSoon());
   }
@@ -84,10 +84,10 @@ export class Partitions {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#cancelCheck?.();
-    this.#cancelLook?.();
-    this.#cancelTelling?.();
+    this.#cancelPoll?.();
+    this.#cancelAnnouncement?.();
     this.#subscription?.unsubscribe();
-    if (this.#admitted) this.#tell([new Uint8Array(0)]);
+    if (this.#admitted) this.#announce([new Uint8Array(0)]);
   }
 
   /** Whether this server's clients may use the channel here. */
@@ -95,7 +95,7 @@ export class Partitions {
     return this.#parts.channels.some((pattern) => matches(pattern, channel));
   }
 
-  /** Asks all other servers. Rejects with StartFailed when one of them serves a channel of ours. */
+  /** Compares channels with all other servers. Rejects with StartFailed if one of them serves a channel of this one. */
   async check(): Promise<void> {
     const { channels, bus } = this.#parts;
     this.#lists = encodeLists(channels, bus.maxPayload - ENVELOPE_BYTES);
@@ -103,7 +103,7 @@ export class Partitions {
     if (conflict !== undefined) throw conflict;
     if (this.#stopped) return;
     this.#admitted = true;
-    this.#tell(this.#lists);
+    this.#announce(this.#lists);
   }
 
   async #compare(): Promise<StartFailed | undefined> {
@@ -132,10 +132,10 @@ export class Partitions {
     for (const data of this.#lists) {
       bus.publishRequest(subject, reply, CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data, refId }));
     }
-    while (conflict === undefined && clock.now() < lastHeard + ANSWERS_TIMEOUT) {
+    while (conflict === undefined && clock.now() < lastHeard + REPLIES_TIMEOUT) {
       await new Promise<void>((resolve) => {
         endWait = resolve;
-        clock.wakeAt(lastHeard + ANSWERS_TIMEOUT, resolve);
+        clock.wakeAt(lastHeard + REPLIES_TIMEOUT, resolve);
       });
     }
     replies.unsubscribe();
@@ -163,7 +163,7 @@ export class Partitions {
     });
   }
 
-  #hear(message: Inbound): void {
+  #receive(message: Inbound): void {
     const { serverId, channels } = this.#parts;
     const heard = decoded(message);
     const names = heard && decodeList(heard.data);
@@ -173,13 +173,13 @@ export class Partitions {
       else this.#learn(heard.serverId, "serving", names);
     } else if (names.length > 0) {
       const conflict = firstOverlap(names, channels);
-      this.#answer(message, conflict ?? "");
-      if (conflict === undefined && heard.refId !== TELLS_LATER) this.#learn(heard.serverId, "silent", names);
-      this.#tellSoon();
+      this.#reply(message, conflict ?? "");
+      if (conflict === undefined && heard.refId !== ANNOUNCES_LATER) this.#learn(heard.serverId, "silent", names);
+      this.#announceSoon();
     }
   }
 
-  #answer(message: Inbound, conflict: string): void {
+  #reply(message: Inbound, conflict: string): void {
     const { bus, serverId } = this.#parts;
     bus.publish(
       message.buffer.slice(message.replyStart, message.replyEnd),
@@ -190,23 +190,26 @@ export class Partitions {
   #learn(server: string, state: "serving" | "silent", names: readonly string[]): void {
     const isNew = !this.#others.has(server);
     this.#others.found(server, state, names);
-    if (isNew && this.#others.hasNameless) this.#lookSoon();
+    if (isNew && this.#others.hasNameless) this.#pollSoon();
   }
 
-  /** The one who asks may not know this server, or others may have forgotten it over one that is refused. */
-  #tellSoon(): void {
+  /**
+   * Announces the channels again: the requester may not know this server, and others may have replaced it with a
+   * conflicting server that is then refused.
+   */
+  #announceSoon(): void {
     const { clock } = this.#parts;
-    this.#cancelTelling?.();
-    this.#cancelTelling = clock.wakeAt(clock.now() + INTEREST_DELAY, () => {
-      if (this.#admitted && !this.#stopped) this.#tell(this.#lists);
+    this.#cancelAnnouncement?.();
+    this.#cancelAnnouncement = clock.wakeAt(clock.now() + INTEREST_DELAY, () => {
+      if (this.#admitted && !this.#stopped) this.#announce(this.#lists);
     });
   }
 
-  /** The new one may have taken the place of one whose channels are not known. */
-  #lookSoon(): void {
+  /** Polls the servers again: a new one may have replaced a server whose channels are unknown. */
+  #pollSoon(): void {
     const { clock } = this.#parts;
-    this.#cancelLook?.();
-    this.#cancelLook = clock.wakeAt(clock.now() + INTEREST_DELAY, () => void this.#compare());
+    this.#cancelPoll?.();
+    this.#cancelPoll = clock.wakeAt(clock.now() + INTEREST_DELAY, () => void this.#compare());
   }
 }
 
@@ -220,9 +223,7 @@ function decoded(message: Inbound): CtrlMsg | undefined {
   }
 }
 
-/**
- * The names with a 16-bit little-endian length each, in as many lists as it takes to keep each below `sizeMax` bytes.
- */
+/** Encodes the names, each with a 16-bit little-endian length prefix, into lists of at most `sizeMax` bytes. */
 export function encodeLists(names: readonly string[], sizeMax: number): Uint8Array[] {
   const lists: Uint8Array[] = [];
   let parts: number[] = [];
@@ -238,7 +239,7 @@ export function encodeLists(names: readonly string[], sizeMax: number): Uint8Arr
   return [...lists, Uint8Array.from(parts)];
 }
 
-/** `undefined` when the bytes are no such list. */
+/** Returns `undefined` if the bytes are malformed. */
 export function decodeList(bytes: Uint8Array): string[] | undefined {
   const names: string[] = [];
   for (let at = 0; at < bytes.length;) {

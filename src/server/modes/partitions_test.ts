@@ -17,10 +17,10 @@ class World {
   readonly net = new MemoryNet(this.clock);
   readonly conflicts: string[] = [];
   readonly buses = new Map<string, MemoryBus>();
-  /** What tells a server that NATS has grown. */
+  /** The callbacks that report a NATS topology change. */
   readonly grown = new Map<string, () => void>();
 
-  /** Servers that do not take orders, as the Go server and older releases. */
+  /** Servers without admin commands, like the Go server and older releases. */
   readonly silent = new Set<string>();
   readonly servers = new Map<string, Partitions>();
 
@@ -42,18 +42,18 @@ class World {
     return partitions;
   }
 
-  /** Whom a server knows, e.g. `b serving bar,baz`. */
+  /** The servers that a server knows, e.g. `b serving bar,baz`. */
   known(serverId: string): string[] {
     return this.servers.get(serverId)!.servers.slice(1).map((one) => `${one.server} ${one.state} ${one.channels}`)
       .sort();
   }
 
-  /** Ends a server without a word. */
+  /** Stops a server without an announcement. */
   async kill(serverId: string): Promise<void> {
     await this.buses.get(serverId)!.close();
   }
 
-  /** Makes a server and answers with what its check at start came to: empty when it may serve. */
+  /** Creates a server and returns the result of its startup check: empty if it may serve. */
   async start(serverId: string, ...channels: string[]): Promise<string> {
     const partitions = this.make(serverId, ...channels);
     partitions.listen();
@@ -70,7 +70,7 @@ class World {
     return text!;
   }
 
-  /** Asks by hand and answers with what comes back within a second. */
+  /** Sends a raw request and returns the replies that arrive within a second. */
   async ask(payload: Uint8Array, withReply = true): Promise<Uint8Array[]> {
     const bus = this.net.connect("stranger");
     const answers: Uint8Array[] = [];
@@ -87,11 +87,11 @@ function request(serverId: string, ...names: string[]): Uint8Array {
   return CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data: encodeLists(names, 10_000)[0]! });
 }
 
-Deno.test("without channels there is no partitioning", () => {
+Deno.test("partitioning requires channels", () => {
   assert.throws(() => new World().make("a"), { name: "StartFailed", message: "stan: no configured channel" });
 });
 
-Deno.test("alone the check takes the silence of one second", async () => {
+Deno.test("without other servers the check takes one second", async () => {
   const world = new World();
   const begin = world.clock.now();
   assert.equal(await world.start("a", "foo"), "");
@@ -118,7 +118,7 @@ for (const [theirs, ours, named] of conflicts) {
   });
 }
 
-Deno.test("disjoint sets live beside each other, and each knows its own", async () => {
+Deno.test("servers with disjoint channels coexist, and each knows its own", async () => {
   const world = new World();
   assert.equal(await world.start("a", "foo.*", "bar"), "");
   assert.equal(await world.start("b", "foo", "foo.bar.*", "baz.>"), "");
@@ -146,7 +146,7 @@ Deno.test("a single name larger than the maximum payload is refused", async () =
   assert.equal(await world.start("a", "x".repeat(1_000)), "message payload too small to send channels list");
 });
 
-Deno.test("servers that come within reach of each other compare again half a second later, and both report", async () => {
+Deno.test("servers that become reachable compare again half a second later, and both report the conflict", async () => {
   const world = new World();
   world.net.partition(["a"], ["b"]);
   assert.equal(await world.start("a", "foo", "bar"), "");
@@ -162,7 +162,7 @@ Deno.test("servers that come within reach of each other compare again half a sec
   ]);
 });
 
-Deno.test("without a conflict, or after the end, nothing is reported", async () => {
+Deno.test("nothing is reported without a conflict, or after a stop", async () => {
   const world = new World();
   assert.equal(await world.start("a", "foo"), "");
   assert.equal(await world.start("b", "bar"), "");
@@ -176,7 +176,7 @@ Deno.test("without a conflict, or after the end, nothing is reported", async () 
   assert.deepEqual(world.conflicts, []);
 });
 
-Deno.test("requests that are malformed, empty, one's own or without reply are not answered", async () => {
+Deno.test("requests that are malformed, empty, a server's own or without a reply subject are ignored", async () => {
   const world = new World();
   assert.equal(await world.start("a", "foo"), "");
   const type = CtrlType.partitioning;
@@ -225,7 +225,7 @@ Deno.test("a server that was killed is known until another one has some of its c
   assert.deepEqual(world.known("a"), ["b again serving bar"]);
 });
 
-Deno.test("a server whose answer was late for the comparison is known as soon as it answers", async () => {
+Deno.test("a server that replied too late for the comparison is known as soon as it replies", async () => {
   const world = new World();
   assert.equal(await world.start("late", "foo"), "");
   world.net.delay = (from) => from === "late" ? 30_000 : 0;
@@ -235,7 +235,7 @@ Deno.test("a server whose answer was late for the comparison is known as soon as
   assert.deepEqual(world.known("b"), ["late serving foo"]);
 });
 
-Deno.test("a server that was refused takes nobody's place", async () => {
+Deno.test("a refused server replaces no known server", async () => {
   for (const isSilent of [false, true]) {
     const world = new World();
     if (isSilent) world.silent.add("refused");
@@ -248,7 +248,7 @@ Deno.test("a server that was refused takes nobody's place", async () => {
   }
 });
 
-Deno.test("servers that take no orders are known by their questions and answers, until they are gone", async () => {
+Deno.test("servers without admin commands are known from their requests and replies, until they are gone", async () => {
   const world = new World();
   world.silent.add("old").add("old again").add("newer");
   assert.equal(await world.start("old", "foo"), "");
@@ -264,7 +264,7 @@ Deno.test("servers that take no orders are known by their questions and answers,
   assert.deepEqual(world.conflicts, []);
 });
 
-Deno.test("one that did not take orders may do so after an upgrade", async () => {
+Deno.test("a server without admin commands may accept them after an upgrade", async () => {
   const world = new World();
   world.silent.add("old");
   assert.equal(await world.start("old", "foo"), "");
@@ -275,7 +275,7 @@ Deno.test("one that did not take orders may do so after an upgrade", async () =>
   assert.deepEqual(world.known("a"), ["new serving foo"]);
 });
 
-Deno.test("a long list of channels is known as a whole", async () => {
+Deno.test("a long list of channels is learned completely", async () => {
   const world = new World();
   world.net.maxPayload = 1_024;
   const names = Array.from({ length: 200 }, (_, i) => `channel.${i}`);
@@ -285,7 +285,7 @@ Deno.test("a long list of channels is known as a whole", async () => {
   assert.deepEqual(world.servers.get("a")!.servers[1]!.channels, names);
 });
 
-Deno.test("any bytes at all are taken without harm", async () => {
+Deno.test("arbitrary bytes are handled without an error", async () => {
   const world = new World();
   assert.equal(await world.start("a", "foo"), "");
   await fc.assert(
@@ -325,7 +325,7 @@ Deno.test("patterns overlap exactly when some subject matches both", () => {
   }));
 });
 
-Deno.test("lists of names come back whole, each part within its size", () => {
+Deno.test("lists of names survive encoding, and each part is within the size limit", () => {
   const names = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { minLength: 1, maxLength: 50 });
   fc.assert(fc.property(names, fc.integer({ min: 200, max: 400 }), (list, sizeMax) => {
     const parts = encodeLists(list, sizeMax);

@@ -1,13 +1,13 @@
 /**
- * Whose a shared store is: a note beside its lock with an identity of the store and a number that grows with each
- * server that becomes active. A server that finds another's note there has lost the store, whatever the lock says.
+ * Fencing for a shared store. An owner record next to the lock holds the store's identity and an epoch that grows with
+ * each activation. A server that finds another server's record has lost the store, whatever the lock says.
  */
 import { type Store, StoreFailed } from "../../ports/store.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 
-interface Note {
-  /** The store's own identity, from its first use by a group on. */
+interface OwnerRecord {
+  /** The store's identity, assigned when a group first uses it. */
   readonly store: string;
   readonly epoch: number;
   readonly group: string;
@@ -30,15 +30,15 @@ export class StoreOwnership {
     this.#parts = parts;
   }
 
-  /** The store's identity; empty before {@link claim}, and for stores that keep no note. */
+  /** The store's identity; empty before {@link claim}, and for stores without an owner record. */
   get identity(): string {
     return this.#identity;
   }
 
   /**
-   * Writes this server's note. To be called with the lock held. `expected`: the identity of the store that the last
-   * active server had; empty when unknown. Throws StartFailed when this is another store, StoreFailed when it cannot be
-   * written.
+   * Writes this server's owner record; the caller must hold the lock. `expected` is the identity of the last active
+   * server's store, or empty if unknown. Throws StartFailed if this is another store, and StoreFailed if the write
+   * fails.
    */
   claim(expected: string): void {
     const { store, group, serverId, nuid } = this.#parts;
@@ -56,7 +56,7 @@ export class StoreOwnership {
     store.writeOwner(this.#own);
   }
 
-  /** Throws StoreFailed `io` when another server has claimed the store since, or the note cannot be read. */
+  /** Throws StoreFailed `io` if another server has claimed the store since, or the owner record cannot be read. */
   check(): void {
     const { store } = this.#parts;
     if (this.#own === "" || store.readOwner === undefined) return;
@@ -68,13 +68,13 @@ export class StoreOwnership {
   }
 }
 
-/** `undefined` for what is no note. */
-function decoded(text: string): Note | undefined {
+/** Returns `undefined` if the record is malformed. */
+function decoded(text: string): OwnerRecord | undefined {
   try {
     const { store, epoch, group, server } = JSON.parse(text);
-    const isNote = typeof store === "string" && store !== "" && Number.isSafeInteger(epoch) &&
+    const isRecord = typeof store === "string" && store !== "" && Number.isSafeInteger(epoch) &&
       typeof group === "string" && typeof server === "string";
-    return isNote ? { store, epoch, group, server } : undefined;
+    return isRecord ? { store, epoch, group, server } : undefined;
   } catch {
     return undefined;
   }
