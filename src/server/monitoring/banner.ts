@@ -1,4 +1,4 @@
-/** The lines about itself, the cluster and limits that a server logs when it starts. */
+/** The startup banner: the log lines about the server, its cluster and its limits. */
 import { formatBytes, goDuration } from "../../protocol/measures.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { type Nanos, nanosFromMillis } from "../../protocol/units.ts";
@@ -6,11 +6,11 @@ import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits, widerPatterns 
 
 /** The line that ends the table, as wide as its titles. */
 const LAST = "-".repeat(34);
-/** Columns of a value. */
+/** The width of the value column. */
 const VALUE_WIDTH = 13;
 const TITLE = " List of Channels ";
 
-/** What every start begins with, one that is refused as well. `runtime` stands where the Go server names its own. */
+/** The first lines of every start, even a failed one. `runtime` takes the place of the Go server's Go version. */
 export function identityLines(
   { clusterId, version, serverId, runtime, build }: {
     readonly clusterId: string;
@@ -29,7 +29,7 @@ export function identityLines(
   ];
 }
 
-/** What a clustered server says of itself before the table. `peers` without the own node. */
+/** The lines that a cluster node logs before the limits table. `peers` excludes this node. */
 export function clusterLines(
   { nodeId, logPath }: { readonly nodeId: string; readonly logPath: string },
   peers: readonly string[] | null,
@@ -43,7 +43,7 @@ export function clusterLines(
   ];
 }
 
-/** The limits as configured: the global ones, and those of channels and patterns with inheritance settled. */
+/** The configured limits: the global ones, and those of channels and patterns with inheritance resolved. */
 export interface BannerLimits extends ChannelLimits {
   readonly maxChannels: number;
   /** The configured names and patterns. */
@@ -51,7 +51,7 @@ export interface BannerLimits extends ChannelLimits {
   readonly resolved: ResolvedLimits;
 }
 
-/** The table's lines. */
+/** Returns the lines of the limits table. */
 export function limitsTable(limits: BannerLimits): string[] {
   const defaults = DEFAULT_LIMITS.channels[0]!;
   const row = (label: string, value: string, isDefault: boolean) =>
@@ -85,7 +85,7 @@ interface Field {
   readonly name: string;
   readonly of: (limits: ChannelLimits) => number | bigint | string;
   readonly text: (limits: ChannelLimits) => string;
-  /** Not shown while it is off: the Go server has none. */
+  /** The Go server has no such limit, so it is shown only when set. */
   readonly isOwn?: true;
 }
 
@@ -125,7 +125,7 @@ function size(bytes: number): string {
   return bytes === 0 ? "unlimited" : formatBytes(bytes);
 }
 
-/** The channels with limits of their own, each below those it inherits from. */
+/** Lists the channels that have their own limits, each below the patterns that it inherits from. */
 function channelLines({ names, resolved, ...global }: BannerLimits): string[] {
   if (names.length === 0) return [LAST];
   const deepest = Math.max(...names.map((name) => name.split(".").length));

@@ -35,7 +35,7 @@ interface Listed {
   readonly channels: readonly Channel[];
   readonly subscriptions: readonly Subscription[];
   readonly durables: readonly Backlog[];
-  /** When the oldest message was published that a durable has not acknowledged. */
+  /** The timestamp of each durable's oldest unacknowledged message. */
   readonly oldest: ReadonlyMap<Backlog, Nanos>;
 }
 
@@ -134,7 +134,7 @@ function subscriptionMetrics({ address, role = "" }: Measured, subscriptions: re
       (each) => each.group?.placeholder === each ? each.group.lastSent : each.lastSent,
     ],
     ["nss_chan_subs_max_inflight", "gauge", "Maximum number of unacknowledged messages", (each) => each.maxInFlight],
-    // By its name, this would have to be part of a histogram.
+    // Untyped, because the suffix `_count` is reserved for histograms and summaries.
     ["nss_chan_subs_pending_count", "untyped", "Unacknowledged messages", (each) => each.pending.size],
   ]);
 }

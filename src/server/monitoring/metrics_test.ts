@@ -32,7 +32,7 @@ async function textOf(measured: Measured, query = "", times = new MessageTimes(n
   return (await metricsPage(measured, new URLSearchParams(query), times)).body;
 }
 
-/** The value of the only line that begins so. */
+/** Returns the value of the only line with this prefix. */
 function valueOf(text: string, start: string): number {
   const lines = text.split("\n").filter((line) => line.startsWith(start));
   assert.equal(lines.length, 1, `${start}: ${lines.length} lines`);

@@ -144,7 +144,7 @@ Deno.test("unknown names return 404, and unknown paths no page", () => {
   assert.equal(streamingPage("/streaming/", new URLSearchParams(), server([])), undefined);
 });
 
-Deno.test("role and node id are there when clustered, file figures where they are known", () => {
+Deno.test("role and node id are reported when clustered, and file descriptor counts when known", () => {
   const keys = Object.keys(page("serverz", server([], { role: "Leader", nodeId: "a", files: { open: 3, max: 9 } })));
   assert.deepEqual(keys.slice(4, 8), ["state", "role", "node_id", "now"]);
   assert.deepEqual(keys.slice(-2), ["open_fds", "max_fds"]);
@@ -163,7 +163,7 @@ Deno.test("errors are plain text with a final line end", () => {
   assert.deepEqual(errorPage(404, "Client x not found").body, "Client x not found\n");
 });
 
-Deno.test("times name the same moment, with as many digits as it needs", () => {
+Deno.test("a formatted time denotes the same instant, without trailing zeros", () => {
   const wall = 1_795_340_807_000_000_000n;
   for (
     const [nanos, digits] of [[0n, ""], [500_000_000n, ".5"], [1n, ".000000001"], [123_456_780n, ".12345678"]] as const

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Rates } from "./rates.ts";
 
-/** The rates of one counter, looked at so many seconds after the start each time; it grows by ten a second. */
+/** Returns the rates of a counter that grows by ten per second, sampled at the given seconds after the start. */
 function looks(...seconds: number[]): (number | undefined)[] {
   const rates = new Rates();
   return seconds.map((at) => rates.of(new Map([["foo", 100 + 10 * at]]), 1_000 * at)("foo"));
