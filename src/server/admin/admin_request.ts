@@ -2,7 +2,7 @@
 import type { Inbound } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
 
-/** The request cannot be understood; the message is for the operator. */
+/** The request is malformed. The message is shown to the operator. */
 export class BadAdminRequest extends Error {
   override readonly name = "BadAdminRequest";
 }
@@ -21,14 +21,14 @@ export class AdminRequest {
     this.bytes = bytes;
   }
 
-  /** Of a request's payload; an empty one says nothing. Throws BadAdminRequest. */
+  /** Parses a request's payload. An empty payload has no fields. Throws BadAdminRequest. */
   static of({ buffer, payloadStart, payloadEnd }: Inbound): AdminRequest {
     if (payloadStart === payloadEnd) return new AdminRequest({});
     const payload = buffer.subarray(payloadStart, payloadEnd);
     const end = payload.indexOf(LINE_END);
     const first = end < 0 ? undefined : objectIn(payload.subarray(0, end));
     if (first !== undefined) return new AdminRequest(first, payload.subarray(end + 1));
-    // What people type may have several lines.
+    // JSON that was typed by hand may span several lines.
     const values = objectIn(payload);
     if (values === undefined) throw new BadAdminRequest('the request is no JSON object, e.g. {"channel": "orders"}');
     return new AdminRequest(values);

@@ -54,30 +54,31 @@ export class Administration {
     this.#commands = new Map(Object.entries(commands));
   }
 
-  /** `message`: the server's own copy. */
+  /** `message` must be a copy that the server owns. */
   async handle(command: string, message: Inbound): Promise<void> {
     const reply = replyTo(message);
-    const result = await this.#carryOut(command, message);
+    const result = await this.#execute(command, message);
     if (result === undefined || result.kind === "elsewhere") return;
-    // Without a lease another server may lead, which knows better.
+    // Without the lease, another server may be leader and have newer state.
     this.#parts.outbound.replyWhenLeased(() => {
       try {
         this.#reply(reply, result);
       } catch (error) {
-        this.#answer(reply, this.#bug(command, error));
+        this.#reply(reply, this.#bug(command, error));
       }
     });
   }
 
-  async #carryOut(command: string, message: Inbound): Promise<Result | undefined> {
+  async #execute(command: string, message: Inbound): Promise<Result | undefined> {
     const { log, clustered } = this.#parts;
     try {
-      const carryOut = this.#commands.get(command);
-      if (carryOut === undefined) return { kind: "refused", text: `there is no order ${JSON.stringify(command)}` };
-      return await carryOut(AdminRequest.of(message));
+      const handler = this.#commands.get(command);
+      if (handler === undefined) return { kind: "refused", text: `there is no order ${JSON.stringify(command)}` };
+      return await handler(AdminRequest.of(message));
     } catch (error) {
-      const mayCome = error instanceof NotCommitted && (error.code === "busy" || (clustered && mayYetCommit(error)));
-      if (mayCome) return undefined;
+      const leftToRetry = error instanceof NotCommitted &&
+        (error.code === "busy" || (clustered && mayYetCommit(error)));
+      if (leftToRetry) return undefined;
       if (error instanceof BadAdminRequest) return { kind: "refused", text: error.message };
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) return this.#bug(command, error);
       log.error(`Order ${command} failed: ${error.message}`);
@@ -85,7 +86,7 @@ export class Administration {
     }
   }
 
-  /** Clients are served on: an operator's order must not be able to end that. */
+  /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
   #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
     this.#parts.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);

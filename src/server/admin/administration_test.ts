@@ -5,7 +5,7 @@ import { Administration, type AdministrationDependencies } from "./administratio
 
 const encoder = new TextEncoder();
 
-/** What an order without wishes gets, of servers whose state is `state`. */
+/** Returns the reply to a command without arguments, from a server whose state is `state`. */
 async function answerTo(
   command: string,
   state: object,

@@ -106,7 +106,7 @@ function timeOf(text: string): bigint {
   return BigInt(millis) * 1_000_000n;
 }
 
-/** What is published meanwhile keeps a channel: then it is tried again. */
+/** A concurrent publish prevents the deletion, which is then retried. */
 async function remove(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const channel = findChannel(parts, request);

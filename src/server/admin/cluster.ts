@@ -8,7 +8,7 @@ const STANDALONE: Result = { kind: "refused", text: "this server is alone: it be
 
 export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
   const change = (what: MemberChange) => async (request: AdminRequest): Promise<Result> => {
-    if (journal.changeMembers === undefined) return ALONE;
+    if (journal.changeMembers === undefined) return STANDALONE;
     const problem = await journal.changeMembers(what, request.text("node"), request.flag("force"));
     return problem === undefined ? { kind: "done" } : { kind: "refused", text: problem };
   };

@@ -21,7 +21,7 @@ export interface AdminDependencies {
   readonly partitions: { owns(channel: string): boolean; readonly servers: readonly ChannelServer[] } | undefined;
 }
 
-/** Makes the inboxes that a subscription's record must have, and that no client listens on. */
+/** Returns a generator of inboxes without a subscriber, for subscription records that require one. */
 export function newInbox({ nuid }: Pick<AdminDependencies, "nuid">): () => string {
   return () => `_INBOX.${nuid.next()}`;
 }

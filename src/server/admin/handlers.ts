@@ -1,4 +1,4 @@
-/** Orders, by name, and what comes of them. */
+/** The types of admin command handlers and their results. */
 import type { AdminCommand } from "../../protocol/administration.ts";
 import type { Refusal } from "../../protocol/outcomes.ts";
 import type { AdminRequest } from "./admin_request.ts";

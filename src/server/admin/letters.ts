@@ -17,7 +17,7 @@ const AT_ONCE = 64;
 const BYTES_AT_ONCE = 256 * 1024;
 
 export function deadLetterCommands(parts: AdminDependencies): AdminHandlers {
-  // One after the other: an order that comes again must not find letters that are on their way.
+  // Commands are serialized: a retry must not find dead letters whose requeue is still in flight.
   let before: Promise<unknown> = Promise.resolve();
   return {
     "channel.requeue": (request) => {
@@ -35,7 +35,7 @@ interface Returning {
   readonly fields: Uint8Array;
 }
 
-/** Answers how many went back, and which one comes next: more than `up_to` when there are no others. */
+/** Returns the number of requeued messages and the next sequence, which exceeds `up_to` when none are left. */
 async function requeue(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(parts, request);
   if ("kind" in channel) return channel;

@@ -28,7 +28,7 @@ export function moveCommands(parts: AdminDependencies): AdminHandlers {
   };
 }
 
-/** Nobody is sent anything more; answers where the durable stands. */
+/** Stops deliveries to the durable, and returns its position. */
 async function move(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const { machine: { state } } = parts;
   const consumer = consumerIn(request);
@@ -71,7 +71,7 @@ function obstacleToMove(members: readonly Subscription[], consumer: Destination,
   return { kind: "refused", text: `${who} it: stop them, or order it with "force"` };
 }
 
-/** Clients are served again, where the consumer stopped. */
+/** Makes the durable available to its clients again, at the position that the consumer reached. */
 async function bringBack(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
   const { machine: { state } } = parts;
   const channel = findChannel(parts, request);
@@ -97,7 +97,7 @@ function consumerIn(request: AdminRequest): Destination {
   return consumer;
 }
 
-/** The durable, or all that there is of its group. */
+/** Returns the durable, or all members of its group. */
 function membersIn({ subscriptions }: Channel, request: AdminRequest): readonly Subscription[] {
   const found = request.numbers("ids").flatMap((id) => subscriptions.get(id) ?? []);
   const [one] = found;

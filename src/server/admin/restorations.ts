@@ -31,7 +31,7 @@ const LAST_MAX = 2 ** 52;
 export function restoreCommands(parts: AdminDependencies): AdminHandlers {
   const busy = new Set<string>();
   /** A client may repeat a command that is still in flight, and both would append the same messages. */
-  const alone =
+  const exclusive =
     (command: (request: AdminRequest) => Promise<Result>) => async (request: AdminRequest): Promise<Result> => {
       const name = request.text("channel");
       if (busy.has(name) || parts.partitions?.owns(name) === false) return { kind: "elsewhere" };

@@ -3,7 +3,7 @@ import type { AdminDependencies } from "./dependencies.ts";
 import { restoreCommands } from "./restorations.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
-Deno.test("a channel leaves whole numbers for the messages to come", async () => {
+Deno.test("a restored channel must leave safe integers for future sequences", async () => {
   const commands = restoreCommands({ machine: {} } as AdminDependencies);
   const answer = await commands["restore.channel"]!(
     new AdminRequest({ channel: "foo", after: Number.MAX_SAFE_INTEGER }),

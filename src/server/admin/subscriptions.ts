@@ -67,7 +67,7 @@ export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
   };
 }
 
-/** Whether it stands for JetStream clients. */
+/** Whether this is the subscription of a JetStream consumer. */
 function isConsumerSub({ consumer }: Subscription): boolean {
   return consumer !== undefined;
 }
@@ -132,7 +132,7 @@ function isHandled({ kind }: Operation, outcome: Outcome): boolean {
   return kind === "connect" || kind === "disconnect" || !isRefusal(outcome);
 }
 
-/** Clients know of their subscriptions: messages may be sent at once. */
+/** Starts deliveries at once: the clients already know these subscriptions, so no reply has to come first. */
 function begin(parts: AdminDependencies, channel: Channel, outcomes: readonly Outcome[]): void {
   const { machine, outbound, deliverer, clock } = parts;
   for (const outcome of outcomes) {

@@ -134,7 +134,7 @@ interface Asked {
   readonly config: ConsumerConfig;
 }
 
-/** `durably`: by the older request for consumers that stay. */
+/** `durably`: the request is the legacy `CONSUMER.DURABLE.CREATE`. */
 function create(parts: ConsumerDependencies, request: ApiRequest, durably: boolean): ApiReply | Promise<ApiReply> {
   const fields = fieldsOf(request);
   const [stream, name = "", ...filter] = request.names;
@@ -166,7 +166,7 @@ function createOn(parts: ConsumerDependencies, channel: StreamChannel, asked: As
   );
 }
 
-/** A mirror or source connects to an interest stream or a work queue. */
+/** Handles a mirror or source that connects to an interest stream or a work queue. */
 async function createOrReset(
   parts: ConsumerDependencies,
   channel: StreamChannel,
@@ -324,7 +324,7 @@ async function pause(
   };
 }
 
-/** Ends it, unless STAN clients are in its group at the moment. */
+/** Deletes the consumer, unless its group currently has STAN members. */
 async function remove(parts: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): Promise<ApiReply> {
   const { name } = shown;
   const adoption = channel.consumers.has(name) ? [] : [settingOf(parts, channel, shown)];

@@ -1,4 +1,4 @@
-/** JetStream as clients meet it: requests, streams' subjects and consumers, served while this server leads. */
+/** The JetStream service: API requests, publishes and consumers, which are served while this server leads. */
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
@@ -178,8 +178,11 @@ export class JetStream {
     this.#api.close();
   }
 
-  /** What the page `/jsz` tells, but its heading. `account`: whose clients are served. Who waits is known to the leader alone. */
-  page(account: string, wish: PageQuery): Promise<object> {
+  /**
+   * Returns `/jsz` without its header fields. `account` is the account that has JetStream. Only the leader knows the
+   * waiting pull requests.
+   */
+  page(account: string, options: PageQuery): Promise<object> {
     const { outbound } = this.#parts;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
@@ -262,7 +265,7 @@ export class JetStream {
     try {
       await removeInactive(this.#common, consumer);
     } catch (error) {
-      // It is found again when its time is up again, here or by the next leader.
+      // This leader or the next one retries after another threshold.
       if (!(error instanceof NotCommitted)) throw error;
     }
   }

@@ -78,7 +78,7 @@ export class MessageExpirer {
       await commit(this.#parts, markers === undefined ? [removal] : [markers, removal]);
       return true;
     } catch (error) {
-      // The next round finds them again, or the next leader.
+      // The next round or the next leader retries.
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
       return false;
     }

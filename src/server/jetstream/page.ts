@@ -82,7 +82,7 @@ function exists({ machine, recorder }: PageDependencies, channel: StreamChannel)
     recorder.channels.has(channel.name);
 }
 
-/** Only the leader knows how far the replicas are, so a follower lists none. */
+/** Only the leader knows the replicas' progress, so a follower lists none. */
 function metaCluster({ clusterName, outbound }: PageDependencies, cluster: ClusterPage): object {
   const { replicas, ...group } = (clusterInfo(cluster, clusterName) as { cluster: { replicas?: object } }).cluster;
   return {

@@ -40,12 +40,12 @@ export class PriorityGroup {
     return this.isPinning ? this.#pin : undefined;
   }
 
-  /** A client asks; a text is the status that refuses it. */
+  /** Returns the status that refuses a pull request, if any. A request of the pinned client renews the pin. */
   refusalOf({ priorityOptions }: PullRequest, now: Millis): string | undefined {
     if (!this.isPinning || priorityOptions === undefined || priorityOptions.id === "") return undefined;
     if (this.#pin === undefined) return WRONG_PIN;
     if (this.#pin.id !== priorityOptions.id) return "423 Nats-Pin-Id mismatch";
-    this.#prolong(now);
+    this.#renewPin(now);
     return undefined;
   }
 

@@ -35,7 +35,7 @@ Deno.test("a pull request must name the group, and must not use the options of a
   );
 });
 
-Deno.test("who takes what is too much for others gets messages while many wait, or are not acknowledged", () => {
+Deno.test("an overflow request is served only above its pending or ack-pending threshold", () => {
   const { priorityGroup, ask } = preferring({ priority_policy: "overflow" });
   const requests = [ask({ min_pending: 10 }), ask({ min_pending: 10, min_ack_pending: 3 }), ask({})] as PullRequest[];
   const [byWaiting, byEither, always] = requests;
@@ -48,14 +48,14 @@ Deno.test("who takes what is too much for others gets messages while many wait, 
   assert.deepEqual(chosen(11, 0), [byWaiting, 9]);
 });
 
-Deno.test("of several clients those that say a lower number come first", () => {
+Deno.test("requests with a lower priority number are served first", () => {
   const { priorityGroup, ask } = preferring({ priority_policy: "prioritized" });
   const requests = [ask({ priority: 3 }), ask({ priority: 1 }), ask({ priority: 1 })] as PullRequest[];
   const load = { waiting: 1, unacknowledged: 0 };
   assert.deepEqual([priorityGroup.choose(requests, load), priorityGroup.wanted(requests, load)], [requests[1], 15]);
 });
 
-Deno.test("one client gets all messages until it is silent for too long, or somebody says so", () => {
+Deno.test("the pinned client gets all messages until it times out or is unpinned", () => {
   const { priorityGroup, ask, told } = preferring({ priority_policy: "pinned_client", priority_timeout: 2 * SECOND });
   const load = { waiting: 9, unacknowledged: 0 };
   const requests = [ask({}), ask({})] as PullRequest[];

@@ -40,7 +40,7 @@ export async function rebuildStreams(
 }
 
 /** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
-async function recall(parts: StreamDependencies, name: string): Promise<void> {
+async function rebuildStream(parts: StreamDependencies, name: string): Promise<void> {
   const { machine, recorder, clock, outbound } = parts;
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined) return;

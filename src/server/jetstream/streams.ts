@@ -269,7 +269,7 @@ function contentsFor(parts: StreamDependencies, name: string, config: StreamConf
   return { first: first || channel.last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) };
 }
 
-function answerWithInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
+function replyWithInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
   return onStream(parts, request, (channel) => infoOf(parts, channel));
 }
 

@@ -32,9 +32,9 @@ export interface PartitionDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly nuid: Nuid;
-  /** Whether this server answers orders of operators. */
+  /** Whether this server accepts admin commands. */
   readonly takesAdminCommands: boolean;
-  /** A server that has come within reach serves a channel of ours: this one must not go on. */
+  /** This server must stop: a newly reachable server serves one of its channels. */
   readonly onConflict: (reason: string) => void;
 }
 
@@ -128,7 +128,7 @@ export class Partitions {
     });
     const subject = encoder.encode(this.#subject);
     const reply = encoder.encode(inbox);
-    const refId = takesAdminCommands ? TELLS_LATER : "";
+    const refId = takesAdminCommands ? ANNOUNCES_LATER : "";
     for (const data of this.#lists) {
       bus.publishRequest(subject, reply, CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data, refId }));
     }
@@ -143,7 +143,7 @@ export class Partitions {
     return conflict;
   }
 
-  #tell(lists: readonly Uint8Array[]): void {
+  #announce(lists: readonly Uint8Array[]): void {
     const { bus, serverId, takesAdminCommands } = this.#parts;
     if (!takesAdminCommands) return;
     for (const data of lists) {
