@@ -1,7 +1,7 @@
-/** Time as the server sees it. Everything that waits, waits here, so that a simulation can own time. */
+/** The server's source of time. All waiting goes through it, so that a simulation can control time. */
 import type { Millis, Nanos } from "../protocol/units.ts";
 
-/** Undoes a wake-up that has not happened yet; harmless afterwards and when called twice. */
+/** Cancels a pending wake-up. Calling it late or twice has no effect. */
 export type Cancel = () => void;
 
 export interface Clock {
@@ -15,7 +15,7 @@ export interface Clock {
   soon(run: () => void): void;
 }
 
-/** Does something once at the end of a turn, unless it is done before: then that end costs nothing. */
+/** Runs a callback once at the end of a turn. If it is cancelled first, the end of the turn costs nothing. */
 export class AtTurnEnd {
   readonly #clock: Clock;
   readonly #run: () => void;
@@ -31,7 +31,7 @@ export class AtTurnEnd {
     return this.#isDue;
   }
 
-  /** To be done when this turn ends. */
+  /** Schedules the callback for the end of this turn. */
   schedule(): void {
     this.#isDue = true;
     if (this.#isAsked) return;
@@ -39,7 +39,7 @@ export class AtTurnEnd {
     queueMicrotask(this.#ask);
   }
 
-  /** It is done. */
+  /** Cancels the scheduled callback. */
   cancel(): void {
     this.#isDue = false;
   }
@@ -57,21 +57,21 @@ export class AtTurnEnd {
   };
 }
 
-/** Resolves after `duration`, and cannot be cut short. */
+/** Resolves after `duration`, and cannot be cancelled. */
 export function sleep(clock: Clock, duration: Millis): Promise<void> {
   return new Promise((resolve) => clock.wakeAt(clock.now() + duration, resolve));
 }
 
-/** Who waits for input waits for long work this long at most. */
-const OTHERS_WAIT: Millis = 20;
+/** The longest time for which long-running work may delay I/O. */
+const MAX_IO_DELAY: Millis = 20;
 
 /**
- * Pauses amid long work that begins now, so that others have their turn, also who waits for input: a busy runtime may look
- * for that only once in 61 turns as long as each one asks for the next by {@link Clock.soon}.
+ * Yields during long-running work, so that other tasks and I/O get their turn. {@link Clock.soon} alone is not enough:
+ * while each turn schedules the next with it, a busy runtime may poll for I/O only once in 61 turns.
  */
 export class Pauses {
   readonly #clock: Clock;
-  /** When the work began, or input was last looked for. */
+  /** When the work began, or I/O was last polled. */
   #since: Millis;
 
   constructor(clock: Clock) {
@@ -79,11 +79,11 @@ export class Pauses {
     this.#since = clock.now();
   }
 
-  /** Calls `goOn` when the work may go on. */
+  /** Calls `goOn` when the work may continue. */
   take(goOn: () => void): void {
     const clock = this.#clock;
     const now = clock.now();
-    if (now - this.#since < OTHERS_WAIT) return clock.soon(goOn);
+    if (now - this.#since < MAX_IO_DELAY) return clock.soon(goOn);
     this.#since = now + 1;
     clock.wakeAt(now + 1, goOn);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock, systemNetwork } from "../system/mod.ts";
 import { Pauses } from "./clock.ts";
 
-Deno.test("who connects amid long work need not wait for its end", async () => {
+Deno.test("a connection during long-running work need not wait for its end", async () => {
   const clock = systemClock();
   const network = systemNetwork();
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });

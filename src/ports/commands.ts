@@ -1,4 +1,4 @@
-/** Other programs. */
+/** Runs external programs. */
 
 /** How a program ended. */
 export interface CommandResult {

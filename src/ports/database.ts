@@ -1,32 +1,32 @@
 /**
- * A relational database. Connections are made when they are needed, and made anew when they were lost; a query meets
- * the failure, and may ask again.
+ * A relational database. Connections are opened on demand and reopened after a loss. A query that hits the failure
+ * rejects, and the caller may retry it.
  */
 import type { Millis } from "../protocol/units.ts";
 
-/** What may stand for a parameter. Numbers are whole. */
+/** The value of a statement parameter. Numbers are integers. */
 export type DatabaseValue = string | number | bigint | Uint8Array | null;
 
-/** Columns in the order of the statement. Whole numbers may come as text; bytes through {@link bytesOf}. */
+/** The columns in statement order. Integers may arrive as text; read bytes with {@link bytesOf}. */
 export type DatabaseRow = readonly unknown[];
 
-/** The bytes of a column, none for NULL. Drivers give them as buffers, whose `slice` is no copy. */
+/** Returns the bytes of a column, empty for NULL. Drivers return Buffers, whose `slice` does not copy. */
 export function bytesOf(column: unknown): Uint8Array {
   if (!(column instanceof Uint8Array)) return new Uint8Array(0);
   return new Uint8Array(column.buffer, column.byteOffset, column.length);
 }
 
 /**
- * - `away`: it cannot be reached, does not answer in time, or the connection broke: what was under way may have been done.
- * - `taken`: a row with this key is there already; nothing was done.
+ * - `away`: unreachable, timed out, or the connection broke; the statement in flight may have taken effect.
+ * - `taken`: a row with this key exists; nothing was changed.
  * - `missing`: there is no such table or column.
- * - `denied`: this user may not do that.
- * - `long`: a value is longer than its column; nothing was done.
- * - `refused`: anything else that the database does not want; nothing was done.
+ * - `denied`: the user lacks the permission.
+ * - `long`: a value is longer than its column; nothing was changed.
+ * - `refused`: any other rejection by the database; nothing was changed.
  */
 export type DatabaseFailure = "away" | "taken" | "missing" | "denied" | "long" | "refused";
 
-/** The database did not do what it was asked. The message never holds a password. */
+/** A database operation failed. The message never contains a password. */
 export class DatabaseFailed extends Error {
   override readonly name = "DatabaseFailed";
   constructor(readonly code: DatabaseFailure, message: string, options?: { cause?: unknown }) {
@@ -34,13 +34,13 @@ export class DatabaseFailed extends Error {
   }
 }
 
-/** One statement with its parameters, `$1` or `?` in its text as the database has them. */
+/** A statement and its parameters. Placeholders are `$1` or `?`, depending on the database. */
 export interface Statement {
   readonly text: string;
   readonly values?: readonly DatabaseValue[];
-  /** No other statement has this text, so that nothing is to be remembered of it. */
+  /** The text is used only once, so the prepared statement should not be cached. */
   readonly once?: boolean;
-  /** What a statement reads that takes rows in bulk; only for databases that have such. */
+  /** The input of a bulk-load statement, for databases that support one. */
   readonly input?: Uint8Array;
 }
 
@@ -48,15 +48,15 @@ export interface Statement {
 export type Query = (statement: Statement) => Promise<readonly DatabaseRow[]>;
 
 export interface Database {
-  /** Answers the rows, none for what reads nothing. Without `timeout` it may take any time. Rejects with DatabaseFailed. */
+  /** Returns the result rows, if any. Without `timeout` it waits indefinitely. Rejects with DatabaseFailed. */
   query(statement: Statement, timeout?: Millis): Promise<readonly DatabaseRow[]>;
 
-  /** Does all or nothing of statements that read nothing. Rejects with DatabaseFailed. */
+  /** Runs statements that return no rows, atomically. Rejects with DatabaseFailed. */
   apply(statements: readonly Statement[], timeout?: Millis): Promise<void>;
 
-  /** Runs statements as one change, each of which may take `timeout`; what `run` throws undoes them. */
+  /** Runs a transaction, which is rolled back if `run` throws. `timeout` applies to each statement. */
   transaction<T>(run: (query: Query) => Promise<T>, timeout?: Millis): Promise<T>;
 
-  /** Waits for what is under way. Idempotent. */
+  /** Waits for the statements in flight. Idempotent. */
   close(): Promise<void>;
 }

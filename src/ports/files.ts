@@ -18,21 +18,21 @@ export class FileFailed extends Error {
   }
 }
 
-/** A call that the disk had not answered when its caller gave up waiting: it is still under way. */
+/** A disk call that is still in flight after its caller stopped waiting. */
 export interface Unanswered {
-  /** Waits up to `limit` more, and says whether it is done. Throws FileFailed when it failed. */
+  /** Waits up to `limit` longer, and returns whether the call has completed. Throws FileFailed if it failed. */
   isDone(limit: Millis): boolean;
 }
 
 export interface OpenFile {
   readonly path: string;
-  /** Present length in bytes. */
+  /** Returns the current length in bytes. */
   size(): Offset;
-  /** Reads into `into` from `at`; returns how many bytes there were: fewer than asked only at the end of the file. */
+  /** Reads into `into` from `at`. Returns the number of bytes read, which is short only at the end of the file. */
   readAt(into: Uint8Array, at: Offset): number;
   /**
-   * Writes all of `bytes` at `at`, growing the file as needed; on failure some of it may have been written. `durably`: as if
-   * {@link syncNow} followed, in one call to the disk. Then, too, `full` means that the write has failed.
+   * Writes all of `bytes` at `at`, growing the file as needed. A failed write may be partial. With `durably`, the same
+   * disk call also syncs, as {@link syncNow} does; `full` then still means that the write failed.
    */
   writeAt(bytes: Uint8Array, at: Offset, durably?: boolean): void;
   truncate(size: Offset): void;
@@ -41,8 +41,8 @@ export interface OpenFile {
   /** As {@link syncNow}, without blocking this thread. */
   sync(): Promise<void>;
   /**
-   * As {@link writeAt}, but blocks no longer than `limit` where the platform can: `undefined` when it is done. The bytes are
-   * the caller's again in any case. Absent where nobody waits for a real disk.
+   * As {@link writeAt}, but blocks for at most `limit` where the platform allows. Returns `undefined` if the write has
+   * completed. The caller may reuse `bytes` either way. Absent if no real disk is involved.
    */
   writeWithin?(limit: Millis, bytes: Uint8Array, at: Offset, durably?: boolean): Unanswered | undefined;
   /** Idempotent. Does not sync. */
@@ -56,7 +56,7 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/** Bytes that can still be written where something lies, and that there are in all. */
+/** The free and total bytes of a file system. */
 export interface DiskSpace {
   readonly free: number;
   readonly size: number;
@@ -68,30 +68,33 @@ export interface FileLock {
 }
 
 export interface OpenOptions {
-  /** `read`: must exist, read only. `existing`: must exist. `create`: made when missing. `new`: must not exist. `empty`: made or cut to 0. */
+  /**
+   * `read`: must exist, read only. `existing`: must exist. `create`: created if missing. `new`: must not exist.
+   * `empty`: created or truncated.
+   */
   readonly mode: "read" | "existing" | "create" | "new" | "empty";
   /** Permission bits for a new file, before the umask; 0o666 by default. */
   readonly permissions?: number;
 }
 
 export interface Files {
-  /** How many files and connections this process may have open at a time; 0 when nobody knows. */
+  /** The process's limit on open files and connections; 0 if unknown. */
   readonly openLimit: number;
   open(path: string, options: OpenOptions): OpenFile;
   /** The entries of a directory sorted by name (byte order). */
   list(path: string): DirectoryEntry[];
   exists(path: string): boolean;
-  /** Whether this process may make and remove files in a directory. */
+  /** Whether this process may create and remove files in a directory. */
   isWritable(path: string): boolean;
-  /** Makes a directory and its parents (0o777 before the umask); fine when it exists. */
+  /** Creates a directory and its parents (0o777 before the umask), unless it exists. */
   makeDirectory(path: string): void;
   /** Removes one file; a missing one is fine. */
   remove(path: string): void;
-  /** As {@link remove}, without blocking this thread: a busy disk takes its time for that. */
+  /** As {@link remove}, without blocking this thread, because removal is slow on a busy disk. */
   removeBeside(path: string): Promise<void>;
   /** Removes a directory with everything in it; a missing one is fine. */
   removeTree(path: string): void;
-  /** Removes a directory unless something is in it; answers whether it is gone. A missing one is fine. */
+  /** Removes a directory if it is empty, and returns whether it is gone. A missing one is fine. */
   removeEmptyDirectory(path: string): boolean;
   /** Renames within one file system, replacing an existing file. */
   rename(from: string, to: string): void;
@@ -99,8 +102,10 @@ export interface Files {
   syncDirectory(path: string): void;
   /** As {@link syncDirectory}, without blocking this thread. */
   syncDirectoryBeside(path: string): Promise<void>;
-  /** Takes an exclusive lock on the file, made when missing; `undefined` when another process holds it. */
+  /**
+   * Takes an exclusive lock on the file, which is created if missing. Returns `undefined` if another process holds it.
+   */
   lock(path: string): FileLock | undefined;
-  /** `undefined` where the system does not say. Absent: as if it never did. */
+  /** Returns `undefined` if the system does not report disk space. An absent method means the same. */
   space?(path: string): DiskSpace | undefined;
 }

@@ -1,14 +1,14 @@
-/** Dialling over a network that may just have come back. */
+/** Dials with fast retries, for a network that may have just recovered. */
 import type { Cancel, Clock } from "./clock.ts";
 import { type Address, type Connection, type Network, NetworkFailed } from "./network.ts";
 import type { Millis } from "../protocol/units.ts";
 
-/** The system asks again only after a second, and then ever more rarely. */
+/** The operating system retransmits a SYN only after a second, and then backs off. */
 const INTERVAL: Millis = 250;
 
 /**
- * As {@link Network.dial}, but a request that is lost on the way costs a quarter of a second: others follow it, and the first
- * answer counts.
+ * As {@link Network.dial}, but starts another attempt every 250 ms, so that a lost packet costs little. The first
+ * response decides.
  */
 export function dialInsistently(
   { network, clock }: { readonly network: Network; readonly clock: Clock },
@@ -18,7 +18,7 @@ export function dialInsistently(
   const { promise, resolve, reject } = Promise.withResolvers<Connection>();
   const end = clock.now() + options.timeout;
   let isOver = false;
-  let underWay = 0;
+  let inFlight = 0;
   let cancel: Cancel = () => {};
   const finish = (settle: () => void) => {
     isOver = true;
@@ -28,15 +28,15 @@ export function dialInsistently(
   const dial = async () => {
     const timeout = end - clock.now();
     if (timeout > INTERVAL) cancel = clock.wakeAt(clock.now() + INTERVAL, dial);
-    underWay++;
+    inFlight++;
     try {
       const connection = await network.dial(to, { ...options, timeout });
       if (isOver) connection.close();
       else finish(() => resolve(connection));
     } catch (error) {
-      // Whoever says no has been reached.
-      const isSilence = error instanceof NetworkFailed && error.code === "ETIMEDOUT";
-      if (--underWay === 0 || !isSilence) finish(() => reject(error));
+      // Any error other than a timeout is a definite response.
+      const isTimeout = error instanceof NetworkFailed && error.code === "ETIMEDOUT";
+      if (--inFlight === 0 || !isTimeout) finish(() => reject(error));
     }
   };
   void dial();

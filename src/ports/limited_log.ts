@@ -1,13 +1,13 @@
 /**
- * A log for what strangers can bring about as often as they like: so many lines a second, none of them twice in a row, and
- * how many more there were. No line is longer than a few hundred characters, whatever names they choose.
+ * A rate-limited log for events that unauthenticated clients can trigger at will. It limits the lines per second, drops
+ * consecutive duplicates, and reports how many events it suppressed. Long lines are truncated.
  */
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import type { Log } from "./log.ts";
 
 const SECOND: Millis = 1_000;
-const LINES_A_SECOND = 100;
+const LINES_PER_SECOND = 100;
 const LENGTH_MAX = 512;
 
 export class LimitedLog {
@@ -18,17 +18,17 @@ export class LimitedLog {
   #written = 0;
   /** The last event of this second. */
   #last = "";
-  #left = 0;
+  #suppressed = 0;
   #nextReport: Cancel | undefined;
 
-  /** `what`: what the lines tell of, e.g. `refused requests`. */
+  /** `what` names the events, e.g. `refused requests`. */
   constructor(log: Log, clock: Clock, what: string) {
     this.#log = log;
     this.#clock = clock;
     this.#what = what;
   }
 
-  /** Logs one event in one or several lines, which are put together only where they are written. */
+  /** Logs one event in one or more lines. `lines` is not called once the rate limit is reached. */
   error(lines: () => string | readonly string[]): void {
     const now = this.#clock.now();
     if (now - this.#second >= SECOND) {
@@ -36,10 +36,10 @@ export class LimitedLog {
       this.#written = 0;
       this.#last = "";
     }
-    if (this.#written >= LINES_A_SECOND) return this.#leave();
+    if (this.#written >= LINES_PER_SECOND) return this.#suppress();
     const event = [lines()].flat();
     const text = event.join("\n");
-    if (text === this.#last) return this.#leave();
+    if (text === this.#last) return this.#suppress();
     this.#last = text;
     for (const line of event) {
       this.#written++;
@@ -47,20 +47,20 @@ export class LimitedLog {
     }
   }
 
-  #leave(): void {
-    this.#left++;
+  #suppress(): void {
+    this.#suppressed++;
     this.#nextReport ??= this.#clock.wakeAt(this.#second + SECOND, () => this.#report());
   }
 
-  /** Tells what is left to tell. */
+  /** Reports the suppressed events that have not been reported yet. */
   close(): void {
     this.#nextReport?.();
-    if (this.#left > 0) this.#report();
+    if (this.#suppressed > 0) this.#report();
   }
 
   #report(): void {
     this.#nextReport = undefined;
-    this.#log.error(`${this.#left} more ${this.#what} within a second`);
-    this.#left = 0;
+    this.#log.error(`${this.#suppressed} more ${this.#what} within a second`);
+    this.#suppressed = 0;
   }
 }

@@ -21,7 +21,7 @@ Deno.test("a flood is cut off within a second, and counted", async () => {
   assert.equal(clock.nextAt, undefined);
 });
 
-Deno.test("what was left out is told at the end, too", () => {
+Deno.test("suppressed events are also reported on close", () => {
   const { clock, log, limited } = world();
   for (let i = 0; i < 101; i++) limited.error(() => `x ${i}`);
   limited.close();
@@ -30,7 +30,7 @@ Deno.test("what was left out is told at the end, too", () => {
   assert.equal(clock.nextAt, undefined);
 });
 
-Deno.test("the same event over and over is told once a second", async () => {
+Deno.test("a repeated event is logged once per second", async () => {
   const { clock, log, limited } = world();
   for (let i = 0; i < 50; i++) limited.error(() => ["a", "b"]);
   limited.error(() => "c");
@@ -42,7 +42,7 @@ Deno.test("the same event over and over is told once a second", async () => {
   assert.deepEqual(log.lines.slice(-2), ["ERR a", "ERR b"]);
 });
 
-Deno.test("a line is cut where a name in it has no end", () => {
+Deno.test("a line with a very long name is truncated", () => {
   const { log, limited } = world();
   limited.error(() => `[Client:${"a".repeat(1e6)}]`);
   assert.ok(log.lines[0]!.length < 600 && log.lines[0]!.endsWith("a…"), `${log.lines[0]!.length}`);

@@ -77,12 +77,12 @@ export interface MessageBus {
   publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean;
 
   /**
-   * Sends a message to whoever listens on `to`, and sees it under `subject`, with `payload[start, data)` as headers and the
-   * rest up to `end` as payload. `reply` may be empty. Returns `false` when nobody listens there, too. Absent where NATS
-   * lets nobody do so.
+   * Delivers a message to the subscribers of `to`, who see it under `subject`. `payload[start, data)` is the headers
+   * and `payload[data, end)` the payload. `reply` may be empty. Also returns `false` if there is no subscriber. Absent
+   * if NATS does not allow this.
    *
-   * This call delivers stored messages, so it accepts every message that a stream can hold: `subject` may contain wildcard
-   * tokens, and the payload may exceed `maxPayload`.
+   * This call delivers stored messages, so it accepts every message that a stream can hold: `subject` may contain
+   * wildcard tokens, and the payload may exceed `maxPayload`.
    */
   publishAs?(
     to: SubjectBytes,

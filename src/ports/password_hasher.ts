@@ -1,8 +1,8 @@
-/** Slow password hashes, compared where messages do not have to wait for it. */
+/** Compares slow password hashes without blocking message processing. */
 
 export interface PasswordHasher {
-  /** Whether a bcrypt hash was made from `password`; `false` for a damaged hash. Never rejects. */
+  /** Whether a bcrypt hash was made from `password`; `false` for a malformed hash. Never rejects. */
   compare(password: string, hash: string): Promise<boolean>;
-  /** Ends what compares; what is still asked is answered with no. Idempotent. */
+  /** Stops the hasher. Pending comparisons resolve with `false`. Idempotent. */
   close(): void;
 }

@@ -1,28 +1,28 @@
 /**
- * What a server of another make left on this node: the part of its cluster's state that is not in the store. It is only read
- * until this server's cluster has taken that state over.
+ * The state that a Go server left on this node: the part of its cluster's state that is not in the store. It is
+ * read-only until this server's cluster has taken it over.
  */
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import type { MessageVisitor } from "./store.ts";
 
-/** How far a log goes. Of two, the one with the later term, then the longer one, holds all that was agreed upon. */
+/** The end of a log. Of two logs, the one with the later term, then the longer one, has all committed entries. */
 export interface LogPosition {
   readonly index: number;
   readonly term: number;
 }
 
-/** A channel as the last entry of the log leaves it. */
+/** A channel's state after the last log entry. */
 export interface InheritedChannel {
   readonly name: string;
-  /** Tells it from earlier channels of that name; 0 where those servers did not count them yet. */
+  /** Distinguishes it from earlier channels of that name; 0 if the Go server's release did not assign ids. */
   readonly id: number;
-  /** No later than at this entry it was there. */
+  /** The channel existed at this log index at the latest. */
   readonly since: number;
-  /** 0 where only the store knows. */
+  /** 0 if only the store knows. */
   readonly first: Sequence;
   readonly last: Sequence;
-  /** 0 where only the store knows. */
+  /** 0 if only the store knows. */
   readonly lastTimestamp: Nanos;
   readonly subscriptions: readonly { readonly state: SubscriptionState; readonly pending: readonly Sequence[] }[];
   readonly highestSubscriptionId: number;
@@ -34,7 +34,7 @@ export interface InheritedState {
   readonly channels: readonly InheritedChannel[];
 }
 
-/** Consecutive messages of one channel in stored form (MsgProto), one behind the other. */
+/** Consecutive messages of one channel in stored form (MsgProto), concatenated. */
 export interface LoggedMessages {
   readonly channel: string;
   readonly first: Sequence;
@@ -43,29 +43,29 @@ export interface LoggedMessages {
 }
 
 export interface Predecessor {
-  /** Its cluster's members as this node's log names them. */
+  /** The cluster's members according to this node's log. */
   readonly members: readonly string[];
   readonly term: number;
   readonly last: LogPosition;
   readonly state: InheritedState;
   /** The {@link InheritedChannel.id} of the channel that the store's folder of this name holds. */
   storedId(channel: string): number;
-  /** The newest messages in the log, of all channels, up to so many bytes. */
+  /** Returns the newest messages in the log, across all channels, up to `maxBytes`. */
   newestMessages(maxBytes: number): readonly LoggedMessages[];
   /** Visits those messages of a channel that the log still holds. */
   readMessages(channel: string, from: Sequence, to: Sequence, visit: MessageVisitor): void;
-  /** Lets others use its files again. Idempotent. */
+  /** Releases its files. Idempotent. */
   close(): void;
 }
 
 /** Finds predecessors. */
 export interface Predecessors {
-  /** The one whose log is in this directory; `undefined` where there is none. Throws StartFailed when it cannot be taken over. */
+  /** Opens the predecessor whose log is in this directory, if any. Throws StartFailed if it cannot be taken over. */
   open(directory: string): Predecessor | undefined;
-  /** Whether there is one, whatever it is good for. */
+  /** Whether the directory holds a predecessor, usable or not. */
   isIn(directory: string): boolean;
-  /** Puts its files into a folder of their own, durably; what was moved already is left alone. Answers which folder. */
+  /** Durably moves its files into a separate folder, and returns that folder. Files already moved are left alone. */
   setAside(directory: string): string;
-  /** Where they were put; `undefined`: nowhere, or they are gone. */
+  /** Returns the folder that the files were moved to, or `undefined` if there is none. */
   placeAside(directory: string): string | undefined;
 }

@@ -1,8 +1,8 @@
-/** Bytes in a form that only the holder of a key can read: what keeps logs of other parts than the store secret. */
+/** Encrypts data outside the store, such as the Raft log. */
 export interface Seal {
   seal(bytes: Uint8Array): Uint8Array;
   /** Throws when the bytes were not sealed with this key, or changed since. */
   open(sealed: Uint8Array): Uint8Array;
-  /** As {@link open}, for what a Go server sealed in the log of its cluster. */
+  /** As {@link open}, for data that a Go server encrypted in its Raft log. */
   openGo?(sealed: Uint8Array): Uint8Array;
 }

@@ -1,9 +1,9 @@
 /**
- * What survives a restart: server identity, clients, and per channel the messages and the subscriptions.
+ * The persistent state: server identity, clients, and each channel's messages and subscriptions.
  *
- * Appending is synchronous and may be buffered; `flush` is the one step that makes it durable and may take time. The
- * store starts no timers: the server calls `maintain`. It serialises calls itself: after a flush that answers later, the
- * caller may go on appending.
+ * Appending is synchronous and may be buffered; only `flush` makes it durable, and may be asynchronous. The store
+ * starts no timers: the server calls `maintain`. The store serialises calls itself, so the caller may keep appending
+ * while a flush is in flight.
  */
 import type { Awaitable, Millis, Nanos, Sequence } from "../protocol/units.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
@@ -12,10 +12,10 @@ import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/stor
 export type { ChannelLimits } from "../protocol/limits.ts";
 
 /**
- * The store could not do what was asked.
- * - `full`: no room; nothing that was appended since the last flush is in the store any more; try again later.
- * - `io`: the disk failed; the store takes no more writes.
- * - `corrupt`: what is stored cannot be read; the message names file and offset.
+ * A store operation failed.
+ * - `full`: out of space; everything appended since the last flush is discarded; retry later.
+ * - `io`: the disk failed; the store accepts no more writes.
+ * - `corrupt`: stored data cannot be read; the message names file and offset.
  * - `refused`: a limit or a precondition, e.g. `too many channels`, `already exists`; the message is the wire text.
  */
 export class StoreFailed extends Error {
@@ -25,18 +25,18 @@ export class StoreFailed extends Error {
   }
 }
 
-/** Messages `from` to `to` of a channel are in the store, and cannot be read; those behind them may be. */
+/** Messages `from` to `to` of a channel are stored but unreadable. Later ones may be readable. */
 export class MessagesUnreadable extends StoreFailed {
   constructor(readonly from: Sequence, readonly to: Sequence, problem: string, options?: { cause?: unknown }) {
     super("corrupt", problem, options);
   }
 }
 
-/** Something that a store had and cannot give out any more. */
+/** Stored data that can no longer be read. */
 export interface Loss {
   /** What is wrong and where, for operators. */
   readonly problem: string;
-  /** Of messages: which, from the first to the last. */
+  /** The affected range, if messages were lost. */
   readonly messages?: { readonly channel: string; readonly from: Sequence; readonly to: Sequence };
 }
 
@@ -63,56 +63,52 @@ export interface MessageLog {
   readonly count: number;
   /** Accounting size: file stores count 40 bytes more per message. */
   readonly bytes: number;
-  /** Time of the newest message ever stored, 0 when unknown. */
+  /** The timestamp of the newest message ever stored; 0 if unknown. */
   readonly lastTimestamp: Nanos;
 
   /**
    * Appends a message. `fields[start, end)` is the encoded MsgProto fields 2 to 4 (subject, reply, data), in ascending
-   * order; the log adds sequence and timestamp around them, so that the caller's bytes need no second form. A sequence
-   * not above `last` is ignored. A file log fills a gap with empty messages. Applies the limits on count and bytes. Throws
-   * StoreFailed; then nothing of this message is in the log.
+   * order; the log adds sequence and timestamp around them, so that the caller's bytes need no re-encoding. A sequence
+   * not above `last` is ignored. A file log fills a gap with empty messages. Applies the limits on count and bytes.
+   * Throws StoreFailed; then nothing of this message is in the log.
    */
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: number, end: number): void;
 
   /**
-   * Stores a message again that cannot be read, in its old place; the arguments are those of {@link append}. `false`
-   * where that is not possible. Absent where nothing gets damaged.
+   * Repairs an unreadable message in place; the arguments are those of {@link append}. Returns `false` if that is not
+   * possible. Absent in stores that cannot become corrupt.
    */
   mend?(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: number, end: number): boolean;
 
   /**
-   * Makes every append durable, to a process kill, and to a power loss when syncing is on. Throws or rejects with
-   * StoreFailed.
+   * Makes every append durable against a process kill, and against a power loss if fsync is enabled. Throws or rejects
+   * with StoreFailed.
    */
   flush(): Awaitable<void>;
 
   /**
-   * Hands the messages from `from` to `to` that exist to `visit`, unflushed ones included; holes are skipped. Stops
-   * before the message that would bring the bytes above `maxBytes`, but visits at least one. Answers the sequence to go
-   * on from (`to + 1` when done). Ends early before a message that cannot be read; throws MessagesUnreadable when that is
-   * the first one.
+   * Passes the existing messages from `from` to `to` to `visit`, including unflushed ones; gaps are skipped. Stops
+   * before the message that would exceed `maxBytes`, but visits at least one. Returns the sequence to continue from
+   * (`to + 1` when done). Stops before an unreadable message, or throws MessagesUnreadable if that is the first one.
    */
   read(from: Sequence, to: Sequence, maxBytes: number, visit: MessageVisitor): Awaitable<Sequence>;
 
   /**
-   * The lowest sequence whose time is not below `timestamp`. Where that time is beyond `now`, a clock was ahead: then the answer is
-   * what follows on the last message that is older.
+   * Returns the lowest sequence whose timestamp is not below `timestamp`. If that message's timestamp is after `now`, a
+   * clock was ahead, and the result is the sequence after the last message older than `timestamp`.
    */
   sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence>;
 
-  /** Other limits than those it was opened with, from the next append on. */
+  /** Replaces the limits, effective from the next append. */
   setLimits(limits: ChannelLimits): void;
 
   /**
-   * Forgets every message below `sequence`; it may be `last + 1`. `ordered`: neither limits nor age ask for it, so that the
-   * store has to remember it beyond a restart.
+   * Evicts every message below `sequence`, which may be `last + 1`. `ordered` is true if neither limits nor age cause
+   * the eviction, so that the store must persist it across a restart.
    */
   evictBefore(sequence: Sequence, ordered?: boolean): void;
 
-  /**
-   * Keeps nothing of what this message says: an empty one is in its place, also for servers that read the store later. What cannot
-   * be done is told in the log.
-   */
+  /** Replaces a message with an empty one, also for servers that read the store later. A failure is logged. */
   erase(sequence: Sequence): Awaitable<void>;
 
   /** As {@link bytes}, including evicted messages that still take space. Absent where {@link compact} is. */
@@ -134,49 +130,47 @@ export interface MessageLog {
    */
   skipRemoved?(sequence: Sequence): Awaitable<boolean>;
 
-  /** Forgets every message above `sequence`, durably where messages are; what is appended next follows on what is left. */
+  /**
+   * Truncates the log after `sequence`, durably in a persistent store. The next append follows the remaining messages.
+   */
   forgetAfter(sequence: Sequence): Awaitable<void>;
 
-  /**
-   * Nothing is under the sequences from `last + 1` up to `sequence`, which comes next: they are lost. What is there stays.
-   */
+  /** Marks the sequences after `last` and before `sequence`, which is appended next, as lost. Stored messages stay. */
   skipTo(sequence: Sequence): void;
 
-  /**
-   * Forgets everything, the numbering too: `first` and `last` become 0, unless `restartAt` says which sequence comes next.
-   */
+  /** Removes all messages and resets `first` and `last` to 0, unless `restartAt` gives the next sequence. */
   empty(restartAt?: Sequence): Awaitable<void>;
 
-  /** Absent where nothing of the kind is kept. */
+  /** Absent if the store keeps no summaries. */
   readonly summary?: MessageSummary;
 }
 
 /**
- * What somebody has told from a channel's messages, so that they need not all be read again: it stays as long as none of those that
- * were there is changed, evictions apart. May be gone at any time.
+ * Data derived from a channel's messages, cached so that they need not all be read again. It is kept while none of the
+ * messages that it covers changes, except by eviction. It may disappear at any time.
  */
 export interface MessageSummary {
-  /** Takes the place of what was there. Where that fails there is none. */
+  /** Replaces the summary. After a failure there is none. */
   write(pieces: Iterable<Uint8Array>): void;
-  /** The pieces as far as they are sound, each in a buffer of its own that is the caller's. */
+  /** Returns the pieces up to the first corrupt one, each in a separate buffer that the caller owns. */
   read(): Iterable<Uint8Array>;
   remove(): void;
 }
 
-/** The subscriptions of one channel. Records are buffered until `flush`; unknown ids are fine everywhere. */
+/** The subscriptions of one channel. Records are buffered until `flush`; unknown ids are not an error. */
 export interface SubscriptionLog {
   /** Stores a new subscription under `state.id`, which the caller chose. Throws StoreFailed. */
   create(state: SubscriptionState): void;
   /** Replaces all fields and keeps what is pending. */
   update(state: SubscriptionState): void;
   delete(id: number): void;
-  /** Notes deliveries; raises lastSent. */
+  /** Records a delivery and raises lastSent. */
   addPending(id: number, sequence: Sequence): void;
   acknowledge(id: number, sequence: Sequence): void;
   flush(): Awaitable<void>;
 }
 
-/** Short texts by key, beside a channel's subscriptions. Buffered until `flush`. */
+/** A channel's metadata records: short texts by key, stored with its subscriptions. Buffered until `flush`. */
 export interface NoteLog {
   set(key: string, text: string): void;
   delete(key: string): void;
@@ -187,7 +181,7 @@ export interface ChannelStore {
   readonly name: string;
   readonly messages: MessageLog;
   readonly subscriptions: SubscriptionLog;
-  /** Absent where nothing of the kind is kept. */
+  /** Absent if the store keeps no metadata records. */
   readonly notes?: NoteLog;
 }
 
@@ -205,35 +199,32 @@ export interface RecoveredChannel {
   readonly notes?: ReadonlyMap<string, string>;
 }
 
-/**
- * Something stored that cannot be used, or is missing. A store says so, instead of refusing, only where other nodes hold
- * the same.
- */
+/** Corrupt or missing data. A store reports it, instead of refusing to open, only if other nodes hold replicas. */
 export interface Damage {
-  /** What it is: channel, file and offset. */
+  /** A description with channel, file and offset. */
   readonly text: string;
-  /** Why the store cannot be used where no other node holds the same; `undefined`: it can be, as it is. */
+  /** Why the store is unusable if no other node has the data; `undefined` if it is usable as it is. */
   readonly refusal: StoreFailed | undefined;
-  /** Whether nothing is lost with it, wherever else it may be: a node that is alone sets it aside, too. */
+  /** Whether no data is lost even without a replica. A standalone node then sets it aside too. */
   readonly harmless?: boolean;
   /**
-   * Moves what cannot be used out of the way, durably; the channel then ends where it is sound. Before anything is written.
-   * Answers what was done, for the operator. Throws StoreFailed.
+   * Durably moves the unusable data aside, so that the channel ends with its last intact message. Must be called before
+   * any write. Returns a description for the operator. Throws StoreFailed.
    */
   setAside(): string;
 }
 
 export interface RecoveredState {
   /**
-   * `undefined` where it is among the damages: a cluster's log knows it. `init` makes it anew, and keeps what can be of the
-   * former one.
+   * `undefined` if the record is among the damages; a cluster's log has the same data. `init` rewrites the record and
+   * keeps what it can of the old one.
    */
   readonly info: ServerInfo | undefined;
   readonly clients: readonly ClientInfo[];
   readonly channels: ReadonlyMap<string, RecoveredChannel>;
-  /** What is missing, or damaged, for which nothing has to be decided. */
+  /** Missing or corrupt data that needs no decision. */
   readonly losses?: readonly Loss[];
-  /** Nothing may be stored before it is decided what is to be done about these. */
+  /** Nothing may be stored until the caller has decided how to handle these. */
   readonly damages?: readonly Damage[];
 }
 
@@ -242,22 +233,20 @@ export interface Store {
   readonly name: string;
 
   /**
-   * Takes the exclusive lock that keeps other processes out; `false`: held elsewhere, try later. `true` again when held.
+   * Takes the exclusive lock that keeps other processes out. Returns `true` if this process now holds it, and `false`
+   * if another one does.
    */
   tryLock(): Awaitable<boolean>;
 
   /**
-   * Answers when this process has the lock beyond doubt, as it may not after a long pause. Throws or rejects with
-   * StoreFailed, `io` when another process has taken it. Absent where no other process can take it.
+   * Verifies that this process still holds the lock, which it may have lost during a long pause. Throws or rejects with
+   * StoreFailed, `io` if another process has taken it. Absent if no other process can take it.
    */
   confirmLock?(): Awaitable<void>;
 
-  /**
-   * A short text beside the lock that says whose the store is, empty when there is none; absent where stores are not
-   * shared.
-   */
+  /** Returns the store's owner, recorded next to the lock; empty if there is none. Absent if stores are not shared. */
   readOwner?(): string;
-  /** Replaces that text; it survives a crash when this returns. Only for the holder of the lock. Throws StoreFailed. */
+  /** Durably replaces the owner. Only the lock holder may call it. Throws StoreFailed. */
   writeOwner?(text: string): void;
 
   /**
@@ -273,33 +262,31 @@ export interface Store {
   limitsOf(channel: string): ChannelLimits;
 
   /**
-   * Why a new channel of that name could not be stored here, whatever the limits; `undefined`: it could be. Asked before it
-   * is agreed upon. Absent where any can be.
+   * Returns why this store could not create a channel of that name, regardless of limits, or `undefined`. It is called
+   * before the creation is committed. Absent if every name is possible.
    */
   obstacleTo?(channel: string): string | undefined;
 
-  /** Throws or rejects with StoreFailed where nothing could be stored now. Absent where only a write would tell. */
+  /** Throws or rejects with StoreFailed if nothing could be stored now. Absent if only a write can detect that. */
   reach?(): Awaitable<void>;
 
   /**
-   * The channel survives a restart when this answers. May be called for others meanwhile. Throws StoreFailed `refused`: `already
-   * exists`, `too many channels` (in this order).
+   * The channel is durable when this completes. Calls for different channels may overlap. Throws StoreFailed `refused`:
+   * `already exists`, `too many channels` (in this order).
    */
   createChannel(name: string): Awaitable<ChannelStore>;
 
   /** After it returns the channel does not come back on restart. Throws StoreFailed `refused`: `not found`. */
   deleteChannel(name: string): Awaitable<void>;
 
-  /** The same id again replaces it. */
+  /** Replaces a client with the same id. */
   addClient(client: ClientInfo): Awaitable<void>;
   deleteClient(id: string): Awaitable<void>;
 
-  /** Work that time asks for (automatic sync, idle files, caches, compaction). Called about once a second. */
+  /** Runs periodic work (automatic sync, idle files, caches, compaction). Called about once per second. */
   maintain(now: Millis): Awaitable<void>;
 
-  /**
-   * Makes everything appended so far durable, a power loss included, whatever syncing is set to. Absent where nothing is.
-   */
+  /** Makes all appends so far survive a power loss, regardless of the sync setting. Absent if nothing is persistent. */
   settle?(): Awaitable<void>;
 
   /** Flushes and syncs what is open, releases the lock. Idempotent. Rejects with the first error met. */

@@ -1,7 +1,10 @@
-/** Files that are there whole or not at all, whatever fails meanwhile. */
+/** Atomic file replacement. */
 import type { Files, OpenFile, OpenOptions } from "./files.ts";
 
-/** Has `write` make the file anew, and puts it in place of the old one durably. Throws FileFailed; the old one is then still there. */
+/**
+ * Calls `write` on a new file, which then durably replaces the old one. Throws FileFailed, which leaves the old file in
+ * place.
+ */
 export function replaceFile(
   files: Files,
   path: string,
