@@ -1,6 +1,7 @@
 /**
- * Copies that were about to take the place of a message when the server ended: where the copy is in the store, the original is
- * done with; where it is not, nothing has happened. Only a server alone needs this: a cluster has its log.
+ * Recovers message moves that a shutdown or crash interrupted. If the copy is in the store, the original is
+ * acknowledged or removed; otherwise the move did not happen. Only a standalone server needs this, because a cluster
+ * replays its log.
  */
 import type { ChannelStore, RecoveredChannel, RecoveredState, RecoveredSubscription } from "../../ports/store.ts";
 import { readProvenance } from "../../protocol/letter_headers.ts";
@@ -9,7 +10,7 @@ import type { Original } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { COPY_PREFIX } from "../../streaming/mod.ts";
 
-/** Finishes what was begun, in the store and in what was recovered from it. Rejects with StoreFailed. */
+/** Completes the interrupted moves, in the store and in the recovered state. Rejects with StoreFailed. */
 export async function finishCopies(recovered: RecoveredState): Promise<RecoveredState> {
   const channels = new Map(recovered.channels);
   for (const [name, channel] of recovered.channels) {
@@ -31,7 +32,7 @@ function originalOf(channel: string, key: string): Original {
   return { channel, incarnation: 0, subscriptionId, sequence };
 }
 
-/** Whether the message is the copy: another one may have got its place. One that is gone by now was there. */
+/** Whether the message at `at` is the copy; another may have taken that sequence. An evicted one counts as stored. */
 async function isStored(target: ChannelStore | undefined, at: Sequence, original: Original): Promise<boolean> {
   if (target === undefined || at > target.messages.last) return false;
   if (at < target.messages.first) return true;
@@ -59,7 +60,7 @@ async function settle(
     return { ...each, pending: each.pending.filter((sequence) => !isDone(sequence)) };
   });
   for (const { subscriptionId, sequence } of done) if (subscriptionId === 0) messages.evictBefore(sequence + 1, true);
-  // What was announced is forgotten last.
+  // The intent records are deleted last.
   await log.flush();
   for (const key of keys) notes?.delete(key);
   await notes?.flush();

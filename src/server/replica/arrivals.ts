@@ -1,27 +1,24 @@
-/**
- * Since when this server has known which messages, by its steady clock: however wall clocks jump, what came a moment ago is
- * not old.
- */
+/** Tracks message arrival on the monotonic clock, so that a wall clock jump cannot expire recent messages. */
 import type { ChannelStore } from "../../ports/store.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 
-/** What follows on `last` came at `at` or later. */
+/** The messages after `last` arrived at `at` or later. */
 interface Mark {
   readonly at: Millis;
   readonly last: Sequence;
 }
 
-/** So many parts of the age of its messages a channel has marks for. */
+/** The number of marks per `maxAge`. */
 const MARKS = 32;
-/** Wall clocks are set right in small steps, and may have gone on by so much more than the steady one. */
+/** The fraction by which a wall clock that is being adjusted may run faster than the monotonic clock. */
 const DRIFT = 0.01;
 const ROUNDING: Millis = 100;
 
 export class Arrivals {
-  /** Ascending; those that are older than any message of their channel go. */
+  /** In ascending order. Marks older than the channel's `maxAge` are dropped. */
   readonly #marks = new WeakMap<ChannelStore, Mark[]>();
 
-  /** Messages that live for `maxAge` are about to follow on `last`. */
+  /** Records that messages are about to be appended after `last`. */
   note(channel: ChannelStore, last: Sequence, maxAge: Nanos, now: Millis): void {
     const age = millisFromNanos(maxAge);
     let marks = this.#marks.get(channel);
@@ -31,7 +28,7 @@ export class Arrivals {
     marks.push({ at: now, last });
   }
 
-  /** The first message that is known not to be as old as `maxAge`; Infinity where none is. */
+  /** Returns the first sequence that is known to be younger than `maxAge`, or Infinity. */
   firstYounger(channel: ChannelStore, maxAge: Nanos, now: Millis): Sequence {
     const age = millisFromNanos(maxAge) * (1 - DRIFT) - ROUNDING;
     const mark = this.#marks.get(channel)?.find(({ at }) => now - at < age);

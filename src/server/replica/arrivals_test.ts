@@ -4,7 +4,7 @@ import { Arrivals } from "./arrivals.ts";
 const MINUTE = 60_000_000_000n;
 const channel = {} as never;
 
-Deno.test("what came lately is younger than its age; what came before, or nobody saw coming, may be older", () => {
+Deno.test("recent arrivals are known to be young; earlier or unobserved ones may be old", () => {
   const arrivals = new Arrivals();
   assert.equal(arrivals.firstYounger(channel, MINUTE, 0), Infinity);
   arrivals.note(channel, 7, MINUTE, 1_000);
@@ -15,7 +15,7 @@ Deno.test("what came lately is younger than its age; what came before, or nobody
   assert.equal(arrivals.firstYounger(channel, MINUTE, 91_000), Infinity);
 });
 
-Deno.test("of a busy channel little is remembered, and what is forgotten makes a message younger by a small part", () => {
+Deno.test("a busy channel keeps few marks, and a message's age is underestimated only slightly", () => {
   const arrivals = new Arrivals();
   for (let i = 0; i < 100_000; i++) arrivals.note(channel, i, MINUTE, i * 10);
   const now = 1_000_000;

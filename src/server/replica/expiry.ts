@@ -1,6 +1,7 @@
 /**
- * Expiry by age: one timer finds channels whose oldest message is too old and proposes what to forget, so that every
- * replica forgets the same. All channels are looked at now and then, those with something about to expire in time for it.
+ * Expiry by age. One timer finds the channels whose oldest message is too old and proposes the eviction, so that all
+ * replicas evict the same messages. All channels are scanned periodically, and a channel with an earlier expiry is
+ * checked again at that time.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
@@ -13,17 +14,17 @@ import type { Arrivals } from "./arrivals.ts";
 import type { Recorder } from "./recorder.ts";
 import { Timers } from "./timers.ts";
 
-/** How often all channels are looked at; more often where messages live for less. */
+/** The interval between scans of all channels. A smaller `maxAge` shortens it. */
 const SCAN_INTERVAL: Millis = 1000;
-/** How long nothing expires after something has: messages of a busy channel go in batches. */
+/** The minimum delay after an expiry, so that a busy channel's messages expire in batches. */
 const ROUND_INTERVAL: Millis = 100;
-/** How exactly the time of the next expiry is found out. */
+/** The precision of the search for the next expiry time. */
 const PRECISION: Nanos = 10_000_000n;
 /** One round removes at most this many messages from an index. */
 const EXPIRED_AT_ONCE = 40_000;
 const TIMER_KEY = "expire";
 
-/** What is too old in one channel, and when the next message will be; `Infinity`: not before the next scan. */
+/** A channel's due expiry, and the time of its next one; `Infinity` if that is not before the next scan. */
 interface Finding {
   readonly operation: Expire | undefined;
   readonly next: Millis;
@@ -85,7 +86,7 @@ export class Expiry {
     if (this.#running) this.#wakeAt(next);
   }
 
-  /** A leader whose clock is wrong would forget what is not old at all. */
+  /** A leader with a wrong clock would expire recent messages. */
   get #mayExpire(): boolean {
     return this.#journal.mayServe && this.#journal.clocksAgree !== false;
   }
@@ -98,7 +99,7 @@ export class Expiry {
     return Math.max(interval, ROUND_INTERVAL);
   }
 
-  /** Answers when the next message of these channels expires. */
+  /** Commits the due expiries of these channels, and returns the time of the next one. */
   async #expire(channels: readonly Channel[]): Promise<Millis> {
     const wall = this.#clock.wall();
     const operations: Expire[] = [];
@@ -133,7 +134,7 @@ export class Expiry {
     const first = endOfSlice(channel, firstYoung);
     const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
     if (first < firstYoung) return { operation, next: now };
-    // What is old by the wall clock alone is looked at again with the next scan.
+    // Messages that are old only by the wall clock are checked again at the next scan.
     if (firstUntil <= first || first < firstByWall) return { operation, next: Infinity };
     const at = await expiryOf(messages, first, { maxAge, from: wall, until });
     return { operation, next: now + millisFromNanos(at - wall) };
@@ -155,7 +156,7 @@ function endOfSlice({ stream, last }: Channel, first: Sequence): Sequence {
 
 const NOTHING: Finding = { operation: undefined, next: Infinity };
 
-/** When the message under `sequence` expires, which is after `from` and not after `until`. */
+/** Returns the expiry time of message `sequence`, which lies in `(from, until]`. */
 async function expiryOf(
   messages: MessageLog,
   sequence: Sequence,

@@ -10,7 +10,7 @@ import { Expiry } from "./expiry.ts";
 
 const SECOND = 1_000_000_000n;
 
-/** The times of a channel's messages, the first under sequence 1. */
+/** The timestamps of a channel's messages, from sequence 1. */
 class Channel {
   first = 1;
   readonly times: bigint[] = [];
@@ -56,7 +56,7 @@ class World {
     return channel;
   }
 
-  /** A message is stored now, as this server sees it. */
+  /** Stores a message and records its arrival. */
   publish(channel: Channel): void {
     const store = this.#stores.get(channel.name)!;
     this.arrivals.note(store as never, channel.times.length, channel.limits.maxAge, this.clock.now());
@@ -87,7 +87,7 @@ class World {
   }
 }
 
-Deno.test("what is older than its channel's age is proposed to be forgotten", async () => {
+Deno.test("expiry is proposed for messages older than the channel's maximum age", async () => {
   const world = new World();
   const start = world.clock.wall();
   const foo = world.channel("foo", 5n * SECOND);
@@ -141,7 +141,7 @@ Deno.test("messages that expire together are one proposal", async () => {
   assert.equal(foo.count, 0);
 });
 
-Deno.test("without a lease nothing is proposed; with it again it goes on, until it is stopped", async () => {
+Deno.test("nothing is proposed without the lease, and expiry resumes with it until stopped", async () => {
   const world = new World();
   world.channel("foo", SECOND).times.push(world.clock.wall());
   world.mayServe = false;
@@ -155,7 +155,7 @@ Deno.test("without a lease nothing is proposed; with it again it goes on, until 
   assert.equal(world.clock.nextAt, undefined);
 });
 
-Deno.test("a leader whose clock most others do not agree with lets nothing expire", async () => {
+Deno.test("a leader whose clock differs from the majority's expires nothing", async () => {
   const world = new World();
   world.channel("foo", SECOND).times.push(world.clock.wall());
   world.clocksAgree = false;
@@ -168,7 +168,7 @@ Deno.test("a leader whose clock most others do not agree with lets nothing expir
   assert.equal(world.proposed.length, 1);
 });
 
-Deno.test("what this server saw coming expires in its time, however the wall clock jumps", async () => {
+Deno.test("a message whose arrival was observed expires on time despite wall clock jumps", async () => {
   const world = new World();
   const foo = world.channel("foo", 60n * SECOND);
   world.expiring.start();
@@ -185,7 +185,7 @@ Deno.test("what this server saw coming expires in its time, however the wall clo
   assert.equal(foo.count, 0);
 });
 
-Deno.test("what is not agreed upon is proposed again a second later", async () => {
+Deno.test("an uncommitted expiry is proposed again a second later", async () => {
   const world = new World();
   world.channel("foo", SECOND).times.push(world.clock.wall());
   world.failure = new NotCommitted("unknown", "no quorum");
@@ -198,7 +198,7 @@ Deno.test("what is not agreed upon is proposed again a second later", async () =
   assert.equal(world.proposed.length, 1);
 });
 
-Deno.test("while a database is away nothing expires, and the server goes on", async () => {
+Deno.test("nothing expires while the database is unreachable, and the server continues", async () => {
   const world = new World();
   const foo = world.channel("foo", SECOND);
   foo.times.push(world.clock.wall());

@@ -1,14 +1,14 @@
-/** The state of another make of servers, with what this node's store says of it, as a snapshot. */
+/** Builds a snapshot from a Go server's state and this node's store. */
 import type { InheritedState } from "../../ports/predecessor.ts";
 import { type ChannelStore, type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { type ChannelLimits, limitsOf, type ResolvedLimits, UNLIMITED } from "../../protocol/limits.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
 import { recoverState, SnapshotWriter } from "../../streaming/mod.ts";
 
-/** What stores count for a message besides its bytes. */
+/** The per-message overhead in a store's byte count. */
 const OVERHEAD_BYTES = 40;
 
-/** Channels begin where `limits`, which this server is about to have agreed upon, leave them. */
+/** Each channel begins at the first message within `limits`, which this server is about to commit. */
 export function inheritedSnapshot(
   { clients, channels }: InheritedState,
   stores: ReadonlyMap<string, ChannelStore>,
@@ -30,7 +30,7 @@ export function inheritedSnapshot(
   return writing.finish();
 }
 
-/** The first message that the limits on count and bytes leave. */
+/** Returns the first message that the count and byte limits retain. */
 function firstWithin(messages: MessageLog, { maxMessages, maxBytes }: ChannelLimits): Sequence {
   const { first, last, bytes } = messages;
   const byCount = maxMessages > 0 ? Math.max(first, last - maxMessages + 1) : first;
@@ -44,13 +44,13 @@ function firstWithin(messages: MessageLog, { maxMessages, maxBytes }: ChannelLim
       left -= end - start + OVERHEAD_BYTES;
       return true;
     });
-    // A store that reads later has kept to its limits, and keeps to new ones with the next message.
+    // An asynchronous store has enforced its old limits, and enforces the new ones at the next append.
     if (isLater(read)) {
       read.catch(() => {});
       return byCount;
     }
   } catch (error) {
-    // So does one with a damaged message.
+    // The same applies to a store with a corrupt message.
     if (!(error instanceof StoreFailed)) throw error;
   }
   return Math.max(byCount, byBytes);

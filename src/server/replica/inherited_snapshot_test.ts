@@ -1,4 +1,4 @@
-/** What is taken over of another make of servers, with the messages that are in this node's store. */
+/** Taking over a Go server's state together with the messages in this node's store. */
 import assert from "node:assert/strict";
 import { type ChannelStore, MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
@@ -20,7 +20,7 @@ function storeWith(damaged: number): ReadonlyMap<string, ChannelStore> {
   return new Map([["foo", { name: "foo", messages } as unknown as ChannelStore]]);
 }
 
-Deno.test("a channel begins where limits leave it, and a damaged message does not keep it from being taken over", () => {
+Deno.test("a channel begins within its limits, and a corrupt message does not prevent the takeover", () => {
   const limits = { maxChannels: 0, channels: [{ pattern: ">", ...UNLIMITED, maxBytes: 500 }] };
   const channel = {
     name: "foo",

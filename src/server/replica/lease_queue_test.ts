@@ -14,7 +14,7 @@ function setUp(leading: boolean, holdsLease: boolean) {
   };
 }
 
-Deno.test("who may speak says it at once, who does not lead never", () => {
+Deno.test("an action runs at once with the lease, and never on a follower", () => {
   const { leadership, said, say } = setUp(true, true);
   say("now");
   leadership.leading = leadership.holdsLease = false;
@@ -22,7 +22,7 @@ Deno.test("who may speak says it at once, who does not lead never", () => {
   assert.deepEqual(said, ["now"]);
 });
 
-Deno.test("a leader without a lease says it when it has one, in order", async () => {
+Deno.test("a leader without the lease runs its actions in order once it has it", async () => {
   const { leadership, clock, said, say } = setUp(true, false);
   say("one");
   await clock.advance(500);
@@ -41,7 +41,7 @@ Deno.test("a leader without a lease says it when it has one, in order", async ()
   assert.equal(clock.nextAt, undefined);
 });
 
-Deno.test("a leader that is none any more keeps it to itself, whatever it becomes later", async () => {
+Deno.test("a loss of leadership drops the queued actions, even if the server leads again", async () => {
   const { leadership, clock, queue, said, say } = setUp(true, false);
   say("one");
   leadership.leading = false;
@@ -51,7 +51,7 @@ Deno.test("a leader that is none any more keeps it to itself, whatever it become
   assert.deepEqual(said, []);
 });
 
-Deno.test("an answer that nobody waits for any more is not given, all else is done however late", async () => {
+Deno.test("an expired reply is dropped, while other actions run however late", async () => {
   const { leadership, clock, said, say, answer } = setUp(true, false);
   answer("old");
   say("always");
@@ -63,7 +63,7 @@ Deno.test("an answer that nobody waits for any more is not given, all else is do
   assert.deepEqual(said, ["always", "young"]);
 });
 
-Deno.test("only so many answers wait, and the same act waits once", async () => {
+Deno.test("the number of queued replies is limited, and an action is queued only once", async () => {
   const { leadership, clock, queue, said, say, answer } = setUp(true, false);
   for (let i = 0; i < 10_050; i++) answer("");
   say("more");

@@ -1,8 +1,8 @@
-/** What the store of this server had and cannot give out any more: kept for whoever looks after it, as long as it is missed. */
+/** Tracks stored data that this server can no longer read, and reports it to operators while it is missing. */
 import type { ChannelStore, Loss } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
 
-/** So many are kept; what is found later is only logged. */
+/** Further losses are only logged. */
 const MAX_LOSSES = 1_000;
 
 /** Messages `from` to `to` of a channel that cannot be read. */
@@ -11,7 +11,7 @@ export interface LostMessages {
   readonly from: Sequence;
   readonly to: Sequence;
   readonly problem: string;
-  /** No other node has them either; alone there is none. */
+  /** No other node has them either, or the server is standalone. */
   readonly isFinal: boolean;
 }
 
@@ -20,7 +20,7 @@ export class Losses {
   readonly #others: readonly Loss[];
   readonly #channels: ReadonlyMap<string, ChannelStore>;
 
-  /** `found`: what the store told when it was read. */
+  /** `found` is the losses that the store reported at recovery. */
   constructor(channels: ReadonlyMap<string, ChannelStore>, found: readonly Loss[] = []) {
     this.#channels = channels;
     this.#others = found.filter(({ messages }) => messages === undefined);
@@ -29,7 +29,7 @@ export class Losses {
     }
   }
 
-  /** Answers whether any of these was not known. */
+  /** Returns whether any of these messages was not yet known to be lost. */
   add(lost: LostMessages): boolean {
     const { channel, from, to, isFinal } = lost;
     const touching = this.#messages.filter((each) =>
@@ -46,7 +46,7 @@ export class Losses {
     return true;
   }
 
-  /** These can be read again. */
+  /** Records that these messages are readable again. */
   regained(channel: string, from: Sequence, to: Sequence): void {
     this.#messages = this.#messages.flatMap((each) => {
       if (each.channel !== channel || each.from > to || each.to < from) return [each];
@@ -55,7 +55,7 @@ export class Losses {
     });
   }
 
-  /** The last of those in a row from `sequence` on that nobody has any more; `undefined`: it is none of these. */
+  /** Returns the end of the permanently lost range that contains `sequence`, if there is one. */
   finalUntil(channel: string, sequence: Sequence): Sequence | undefined {
     return this.#messages.find((each) =>
       each.isFinal && each.channel === channel && each.from <= sequence && each.to >= sequence
@@ -66,7 +66,7 @@ export class Losses {
     return this.#messages.some((each) => each.channel === channel && each.from <= to && each.to >= from);
   }
 
-  /** But for messages that limits, or somebody, have removed since. */
+  /** The lost ranges, except those that have since been evicted or deleted. */
   get messages(): readonly LostMessages[] {
     return this.#messages = this.#messages.filter(({ channel, to }) => {
       const store = this.#channels.get(channel);
@@ -74,7 +74,7 @@ export class Losses {
     });
   }
 
-  /** All of them in words. */
+  /** A description of each loss. */
   get texts(): readonly string[] {
     return [...this.#others.map(({ problem }) => problem), ...this.messages.map(lossText)];
   }

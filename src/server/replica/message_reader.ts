@@ -1,6 +1,6 @@
 /**
- * Reads stored messages for whoever hands them on. What is damaged comes from another node; where there is none that has it,
- * it is passed over, so that what is behind it gets out.
+ * Reads stored messages for delivery. A corrupt message is fetched from another node. If no node has it, it is skipped,
+ * so that later messages are still delivered.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { FileFailed } from "../../ports/files.ts";
@@ -14,9 +14,9 @@ import { type Losses, lossText, type LostMessages } from "./losses.ts";
 import { PeerFetcher } from "./peer_fetcher.ts";
 import { readWithPlaceholders } from "./placeholders.ts";
 
-/** What neither the disk nor other nodes give is asked for again for so long before it is passed over. */
-const PATIENCE: Millis = 10_000;
-/** Messages that are being asked for again. */
+/** How long a message that neither the disk nor other nodes return is retried before it is skipped. */
+const RETRY_TIMEOUT: Millis = 10_000;
+/** The limit of messages whose retries are tracked. */
 const MAX_FAILING = 1_000;
 
 export class MessageReader {
@@ -26,7 +26,7 @@ export class MessageReader {
   readonly #recall: PeerFetcher | undefined;
   readonly #clock: Clock;
   readonly #log: LimitedLog;
-  /** By channel and sequence: since when it is asked for. */
+  /** The time of the first failure, by channel and sequence. */
   readonly #failing = new Map<string, Millis>();
 
   constructor(
@@ -47,7 +47,7 @@ export class MessageReader {
     this.#recall = recall && new PeerFetcher({ recall, machine, channels, losses, clock, log });
   }
 
-  /** Called about once a second: gets again what is known to be damaged. */
+  /** Repairs the messages that are known to be corrupt. Called about once per second. */
   maintain(now: Millis): void {
     this.#recall?.maintain(now);
   }
@@ -57,8 +57,8 @@ export class MessageReader {
   }
 
   /**
-   * As `MessageLog.read`, but that it may have visited nothing when it answers from where to go on. Throws StoreFailed only for
-   * what may go better later.
+   * As `MessageLog.read`, but may return the next sequence without having visited a message. Throws StoreFailed only
+   * for transient failures.
    */
   read(
     channel: string,
@@ -78,7 +78,7 @@ export class MessageReader {
     }
   }
 
-  /** For another node, which turns to the next one where this one throws: what nobody has any more is passed over. */
+  /** Reads for another node, which tries the next node if this throws. Permanently lost messages are skipped. */
   readOwn(
     channel: string,
     from: Sequence,
@@ -109,10 +109,10 @@ export class MessageReader {
     if (this.#recall !== undefined) return this.#readElsewhere(this.#recall, channel, to, error, visit);
     const { cause } = error;
     const isOfDisk = cause instanceof FileFailed && cause.code !== "not-found";
-    // A file that cannot be opened now may be opened later; a disk may fail for a moment.
-    if (isOfDisk && (cause.code !== "other" || this.#isPatient(channel, error))) throw error;
+    // Open failures and I/O errors may be transient.
+    if (isOfDisk && (cause.code !== "other" || this.#shouldRetry(channel, error))) throw error;
     const lost = { ...damageOf(channel, error), isFinal: !isOfDisk };
-    if (this.#losses.add(lost)) this.#tellLost(lost);
+    if (this.#losses.add(lost)) this.#logLost(lost);
     return Math.min(lost.to, to) + 1;
   }
 
@@ -130,21 +130,21 @@ export class MessageReader {
       if (isNew) this.#log.error(() => `${lossText(damage)}. Another node has it, and gives it back`);
       return recalled.next;
     }
-    if (recalled.kind === "unknown" && this.#isPatient(channel, error)) throw error;
+    if (recalled.kind === "unknown" && this.#shouldRetry(channel, error)) throw error;
     const next = recalled.kind === "lost" ? recalled.next : Math.min(error.to, wanted) + 1;
-    this.#tellLost({ ...damage, to: next - 1 });
+    this.#logLost({ ...damage, to: next - 1 });
     return next;
   }
 
-  #tellLost(lost: LostMessages): void {
+  #logLost(lost: LostMessages): void {
     this.#log.error(() => `${lossText(lost)}. Subscribers get all others; only a backup can still have it`);
   }
 
-  #isPatient(channel: string, { from }: MessagesUnreadable): boolean {
+  #shouldRetry(channel: string, { from }: MessagesUnreadable): boolean {
     const now = this.#clock.now();
     const message = `${channel} ${from}`;
     const since = this.#failing.get(message);
-    if (since !== undefined) return now - since < PATIENCE;
+    if (since !== undefined) return now - since < RETRY_TIMEOUT;
     if (this.#failing.size >= MAX_FAILING) this.#failing.clear();
     this.#failing.set(message, now);
     return true;

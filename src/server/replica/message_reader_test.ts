@@ -1,4 +1,4 @@
-/** What is handed out of a store that cannot give everything back. */
+/** Reading from a store with unreadable messages. */
 import assert from "node:assert/strict";
 import { FileFailed } from "../../ports/files.ts";
 import { type ChannelStore, MessagesUnreadable, StoreFailed } from "../../ports/store.ts";
@@ -36,7 +36,7 @@ function damagedStore(bad: readonly number[], cause?: unknown) {
   return { clock, log, messages, losses, readAll };
 }
 
-Deno.test("what is behind a damaged message is handed out; the damaged one is named once, and kept in mind", () => {
+Deno.test("messages after a corrupt one are delivered; the corrupt one is logged once and remembered", () => {
   const { log, messages, losses, readAll } = damagedStore([3, 4, 8]);
   assert.deepEqual(readAll(), [1, 2, 5, 6, 7, 9, 10]);
   assert.deepEqual(readAll(), [1, 2, 5, 6, 7, 9, 10]);
@@ -49,7 +49,7 @@ Deno.test("what is behind a damaged message is handed out; the damaged one is na
   assert.equal(losses.texts.length, 1, "what was removed meanwhile is not missed");
 });
 
-Deno.test("a disk that fails for a moment costs nothing; one that goes on costs what it does not give back", async () => {
+Deno.test("a transient disk failure loses nothing; a lasting one loses only the unreadable messages", async () => {
   const { clock, readAll } = damagedStore([3], new FileFailed("other", "x", "input/output error"));
   assert.throws(readAll, StoreFailed);
   await clock.advance(9_000);
@@ -58,7 +58,7 @@ Deno.test("a disk that fails for a moment costs nothing; one that goes on costs 
   assert.equal(readAll().length, 9);
 });
 
-Deno.test("files that cannot be opened now are waited for; those that are gone are not", async () => {
+Deno.test("a file that cannot be opened is retried, and a missing one is not", async () => {
   for (const code of ["denied", "too-many-open"] as const) {
     const { clock, readAll } = damagedStore([3], new FileFailed(code, "x", code));
     assert.throws(readAll, StoreFailed);

@@ -1,5 +1,6 @@
 /**
- * The state of one server and its messages: what is agreed upon is stored and applied, and its effects are performed.
+ * The state of one server and its messages: committed operations are stored and applied, and their effects are
+ * performed.
  * Knows the streaming machine, the store and the journal by their contracts.
  * Must not know requests: what clients sent reaches it as operations.
  */

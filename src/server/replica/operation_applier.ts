@@ -38,7 +38,7 @@ export interface ApplierDependencies {
   readonly doubted: Set<string>;
 }
 
-/** Outcomes by place; missing where there is none yet. */
+/** Outcomes by position; `undefined` for an operation that has none yet. */
 type PartialOutcomes = readonly (Outcome | undefined)[];
 
 /** A write to a channel's store. */
@@ -47,7 +47,7 @@ interface Step {
   readonly act: () => Awaitable<void>;
 }
 
-/** What a channel ends with. */
+/** A channel's last sequence and timestamp. */
 type End = Pick<Channel, "last" | "lastTimestamp">;
 
 export class OperationApplier {
@@ -59,7 +59,7 @@ export class OperationApplier {
   readonly #recent: RecentRequests | undefined;
   readonly #published: (channels: ReadonlySet<string>) => void;
   readonly #doubted: Set<string>;
-  /** The store was full for an operation of the present apply. */
+  /** Set if the store was full for an operation of the current apply. */
   #failure: StoreFailed | undefined;
   readonly #failed = new Set<Operation>();
   /** The outcomes of an entry that a full store interrupted. The operations without one are applied when it is retried. */
@@ -84,12 +84,12 @@ export class OperationApplier {
     this.#failed.clear();
     const left = before === undefined ? operations : operations.filter((_, i) => before[i] === undefined);
     const done = this.#applyFrom(left, 0, index, outcomes);
-    const stage = () => this.#judged(operations, index, merged(before, outcomes));
-    return isLater(done) ? done.then(stage) : stage();
+    const check = () => this.#checked(operations, index, merged(before, outcomes));
+    return isLater(done) ? done.then(check) : check();
   }
 
   /** Throws PartlyStored when the store was full for some of the operations. */
-  #judged(operations: readonly Operation[], index: number, outcomes: readonly Outcome[]): readonly Outcome[] {
+  #checked(operations: readonly Operation[], index: number, outcomes: readonly Outcome[]): readonly Outcome[] {
     if (this.#failure === undefined) return outcomes;
     const undone = operations.map((operation, i) => this.#failed.has(operation) ? undefined : outcomes[i]);
     this.#unfinished = { index, outcomes: undone };
@@ -127,14 +127,14 @@ export class OperationApplier {
     }
   }
 
-  /** Channels and messages: into the store first, durably, then into the machine. */
+  /** Stores channels and messages durably, and then applies them to the machine. */
   #applyPublishing(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
     const recorded = this.#record(run);
     if (isLater(recorded)) return recorded.then(() => this.#flushAndApply(run, index, outcomes));
     return this.#flushAndApply(run, index, outcomes);
   }
 
-  /** Writes them to the store. A copy is written only after the record of what it replaces is durable. */
+  /** Writes the run to the store. A copy is written only after the record of what it replaces is durable. */
   #record(run: readonly Operation[]): Awaitable<void> {
     const ends = new Map<string, End>();
     const steps: Step[] = [];
@@ -164,7 +164,7 @@ export class OperationApplier {
     if (waiting.size > 0) return Promise.all(waiting.values()).then(() => undefined);
   }
 
-  /** What is to be done in the store; `undefined`: nothing. */
+  /** Returns the store write for an operation, if it needs one. */
   #recording(operation: Operation, ends: Map<string, End>): (() => Awaitable<void>) | undefined {
     if (operation.kind === "publish") return this.#appending(operation, ends);
     if (operation.kind !== "create channel" || isRefusal(this.#machine.mayCreate(operation.channel))) return;
@@ -173,9 +173,7 @@ export class OperationApplier {
     return () => this.#create(operation);
   }
 
-  /**
-   * What is in doubt under the name of a new channel is not that channel's: its messages are in the log, all of them.
-   */
+  /** Unverified data under the new channel's name is deleted, because the log has all of that channel's messages. */
   #create(operation: CreateChannel): Awaitable<void> {
     const { channel } = operation;
     // The store does not know the committed limits, and needs them before the first append.
@@ -189,7 +187,7 @@ export class OperationApplier {
       .then(() => this.#recorder.createChannel(operation)).then(limit);
   }
 
-  /** The machine counts only after the store has the messages, so several publishes of one run are counted on here. */
+  /** The machine advances only after the store has the messages, so `ends` tracks the sequences within a run. */
   #appending(publish: Publish, ends: Map<string, End>): () => Awaitable<void> {
     const { channel, conditional } = publish;
     const known = this.#machine.state.channels.get(channel);
@@ -205,7 +203,7 @@ export class OperationApplier {
     };
   }
 
-  /** Messages follow on `last`, unless the store has them already. */
+  /** Records the arrival of the messages after `last`, unless the store already has them. */
   #noteArrival(channel: string, last: Sequence): void {
     const store = this.#recorder.channels.get(channel);
     if (store === undefined || store.messages.last > last) return;
@@ -249,7 +247,7 @@ export class OperationApplier {
     if (channels.size > 0) this.#published(channels);
   }
 
-  /** A copy has taken the place of a message that leaves its channel. */
+  /** Evicts a message that has been moved to another channel. */
   #remove({ channel, sequence }: Original): void {
     this.#recorder.removals.operator++;
     this.#recorder.evictBefore(channel, sequence + 1, true);
@@ -338,7 +336,7 @@ export class OperationApplier {
     }
   }
 
-  /** Takes back subscriptions whose records the store refused: the client hears the store's text. */
+  /** Revokes the subscriptions whose records the store refused. The client receives the store's error. */
   #revoke(run: readonly Operation[], outcomes: Outcome[], first: number, refused: readonly RefusedRecord[]): void {
     for (const { channel, subscriptionId, text } of refused) {
       const subscription = this.#machine.state.channels.get(channel)?.subscriptions.get(subscriptionId);
@@ -359,7 +357,7 @@ function isPublishing(operation: Operation): boolean {
   return operation.kind === "publish" || operation.kind === "create channel";
 }
 
-/** The outcomes of all operations, from those known `before` and those that came now. */
+/** Merges the outcomes of an earlier attempt with those of this one. */
 function merged(before: PartialOutcomes | undefined, now: readonly Outcome[]): readonly Outcome[] {
   let at = 0;
   return before?.map((outcome) => outcome ?? now[at++]!) ?? now;

@@ -1,6 +1,6 @@
 /**
- * Performs the machine's effects, and says what this server has to say. What must be remembered is always done; what is
- * said is said only while this server leads, and what it says by itself only while it has its lease.
+ * Performs the machine's effects. State changes are always recorded. Messages are sent only while this server leads,
+ * and those that no commit backs only while it also holds the lease.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
@@ -14,11 +14,11 @@ import { LeaseQueue } from "./lease_queue.ts";
 import type { Recorder } from "./recorder.ts";
 import type { Timers } from "./timers.ts";
 
-/** Whoever carries out an effect that is more than a line here. */
+/** The handlers of the effects that are implemented elsewhere. */
 export interface Performers {
   /** Reads and publishes what the machine chose. */
   deliver(effect: Extract<Effect, { kind: "deliver" }>): void;
-  /** A delivery round for this channel, once the input at hand is handled. */
+  /** Schedules a delivery round for this channel, after the current input. */
   more(channel: string): void;
   /** An ack arrived on a subscription's ack inbox: `buffer[start, end)`. */
   acknowledged(subscription: Subscription, buffer: Uint8Array, start: number, end: number): void;
@@ -28,7 +28,7 @@ export interface Performers {
   evictClient(clientId: string): void;
   deleteChannel(effect: Extract<Effect, { kind: "delete channel" }>): void;
   deadLetter(effect: Extract<Effect, { kind: "dead letter" }>): void;
-  /** What matters to JetStream clients only. */
+  /** Handles the effects that concern only JetStream clients. */
   onStreams(effect: StreamEffect): void;
   wake(key: string): void;
   storeClient(effect: Extract<Effect, { kind: "store client" }>): void;
@@ -55,7 +55,7 @@ export class Outbound {
   #leading = false;
   #leaderEpoch = 0;
   readonly #leaseQueue: LeaseQueue;
-  /** Subscription records that the store did not take since {@link takeRefused}. */
+  /** The subscription records that the store refused since the last {@link takeRefused}. */
   #refused: RefusedRecord[] = [];
 
   constructor(
@@ -69,53 +69,55 @@ export class Outbound {
     this.#leaseQueue = new LeaseQueue(this, parts.clock);
   }
 
-  /** Says who carries out the larger effects; once, while the server is put together. */
+  /** Sets the effect handlers. Called once, during assembly. */
   connect(performers: Performers): void {
     this.#performers = performers;
   }
 
   /**
-   * Whether this server leads. Enough to answer what was agreed on: the agreement itself proved that no other server led.
+   * Whether this server leads. That suffices to reply to a committed operation, because the commit proved that no other
+   * server led.
    */
   get leading(): boolean {
     return this.#leading;
   }
 
-  /**
-   * Whether what the server says without agreement, such as deliveries and heartbeats, may go out. May be so again a moment
-   * later.
-   */
+  /** Whether messages without a commit, such as deliveries and heartbeats, may be sent. A lapse may be brief. */
   get holdsLease(): boolean {
     return this.#leading && this.#journal.mayServe;
   }
 
-  /** Grows whenever this server begins or ends to lead: tells whether others may have led meanwhile. */
+  /**
+   * Increases at every gain or loss of leadership, so callers can detect that another server may have led meanwhile.
+   */
   get leaderEpoch(): number {
     return this.#leaderEpoch;
   }
 
-  /** Calls `act` now, or as soon as this server may speak; never when it ceases to lead first. */
+  /** Calls `act` as soon as this server holds the lease, unless it loses the leadership first. */
   whenLeased(act: () => void): void {
     this.#leaseQueue.run(act);
   }
 
-  /** As {@link whenLeased}, for an answer without agreement: another server may lead, and know better. */
+  /**
+   * As {@link whenLeased}, for a reply that no commit backs: without the lease, another leader may have newer state.
+   */
   replyWhenLeased(answer: () => void): void {
     this.#leaseQueue.answer(answer);
   }
 
-  /** Answers a client what was agreed upon, where it waits for an answer. */
+  /** Sends the result of a committed operation, if the request has a reply subject. */
   answer(reply: Uint8Array | undefined, payload: Uint8Array): void {
     if (reply !== undefined && this.#leading) this.#bus.publish(reply, payload);
   }
 
-  /** From now on effects are performed in full. */
+  /** Starts to perform all effects, as the leader. */
   activate(): void {
     this.#leading = true;
     this.#leaderEpoch++;
   }
 
-  /** Falls silent: ends all listening and every deadline. */
+  /** Stops acting as the leader: ends all ack subscriptions and cancels all deadlines. */
   deactivate(): void {
     this.#leading = false;
     this.#leaderEpoch++;
@@ -127,12 +129,12 @@ export class Outbound {
 
   perform(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (!this.#remember(effect) && this.#leading) this.#say(effect);
+      if (!this.#record(effect) && this.#leading) this.#performAsLeader(effect);
     }
   }
 
-  /** Performs an effect of memory; `false` when it is none. */
-  #remember(effect: Effect): boolean {
+  /** Performs an effect that every node records. Returns `false` for any other effect. */
+  #record(effect: Effect): boolean {
     switch (effect.kind) {
       case "store client":
         this.#performers!.storeClient(effect);
@@ -200,19 +202,19 @@ export class Outbound {
     this.#report(subscription, NONE, NONE, counts);
   }
 
-  /** Tells followers at once what they have not been told. */
+  /** Sends the scheduled delivery reports to the followers now. */
   reportNow(): void {
     if (this.#leading) this.#journal.flushReports();
   }
 
-  /** Records of subscriptions that could not be written; who asked for them must hear of it. */
+  /** Returns the subscription records that could not be written, whose clients must get an error. */
   takeRefused(): readonly RefusedRecord[] {
     const refused = this.#refused;
     if (refused.length > 0) this.#refused = [];
     return refused;
   }
 
-  /** A delivery or an ack that is not noted is delivered again, nothing worse: the server goes on. */
+  /** A failure is not fatal: an unrecorded delivery or ack only causes a redelivery. */
   #attempt(channel: string, subscriptionId: number, write: () => void): void {
     try {
       write();
@@ -234,7 +236,7 @@ export class Outbound {
     this.#journal.report(subscription, { sent, acknowledged, redeliveries, delivered });
   }
 
-  #say(effect: Effect): void {
+  #performAsLeader(effect: Effect): void {
     const performers = this.#performers!;
     switch (effect.kind) {
       case "listen":

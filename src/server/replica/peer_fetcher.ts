@@ -1,4 +1,4 @@
-/** Messages that this node's store cannot give back, got again from other nodes: for whoever wants them, and for the store. */
+/** Fetches messages that are unreadable in this node's store from other nodes, to deliver them and repair the store. */
 import type { Clock } from "../../ports/clock.ts";
 import type { FetchResult, Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -9,7 +9,7 @@ import { type Losses, type LostMessages, rangeText } from "./losses.ts";
 import { splitStored } from "./stored_message.ts";
 
 const READ_BYTES = 256 * 1024;
-/** What could not be got is asked for again after so long. */
+/** The delay before a failed repair is retried. */
 const RETRY_INTERVAL: Millis = 5_000;
 
 export class PeerFetcher {
@@ -19,8 +19,8 @@ export class PeerFetcher {
   readonly #losses: Losses;
   readonly #clock: Clock;
   readonly #log: Log;
-  #isMending = false;
-  #mendAt: Millis = 0;
+  #isRepairing = false;
+  #repairAt: Millis = 0;
 
   constructor(
     parts: {
@@ -40,12 +40,12 @@ export class PeerFetcher {
     this.#log = parts.log;
   }
 
-  /** Hands out the first of these messages; all that come are stored again where that is possible. */
+  /** Visits the first messages of the range, and repairs the store with them where possible. */
   async recall({ channel, from, to, problem }: LostMessages, visit: MessageVisitor): Promise<FetchResult> {
     const incarnation = this.#machine.state.channels.get(channel)?.incarnation ?? 0;
     let stored = from;
     const recalled = await this.#recall(channel, incarnation, from, to, (sequence, buffer, start, end) => {
-      if (sequence === stored && this.#mend(channel, sequence, buffer, start, end)) stored++;
+      if (sequence === stored && this.#repair(channel, sequence, buffer, start, end)) stored++;
       return visit(sequence, buffer, start, end);
     });
     if (stored > from) this.#losses.regained(channel, from, stored - 1);
@@ -54,7 +54,7 @@ export class PeerFetcher {
     return recalled;
   }
 
-  /** A disk may have failed for a moment only. */
+  /** Reads locally first, because the disk failure may have been transient. */
   async #readableUntil({ channel, to }: LostMessages, from: Sequence): Promise<Sequence> {
     try {
       return await this.#channels.get(channel)?.messages.read(from, to, READ_BYTES, () => true) ?? to + 1;
@@ -64,24 +64,24 @@ export class PeerFetcher {
     }
   }
 
-  #mend(channel: string, sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean {
+  #repair(channel: string, sequence: Sequence, buffer: Uint8Array, start: number, end: number): boolean {
     const { timestamp, fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
     return this.#channels.get(channel)?.messages.mend?.(sequence, timestamp, buffer, fieldsStart, fieldsEnd) ?? false;
   }
 
-  /** Called about once a second: what is known to be damaged is got again, though nobody asks for it at the moment. */
+  /** Repairs the messages that are known to be corrupt, in the background. Called about once per second. */
   maintain(now: Millis): void {
-    if (this.#isMending || now < this.#mendAt) return;
+    if (this.#isRepairing || now < this.#repairAt) return;
     const damaged = this.#losses.messages.filter(({ isFinal }) => !isFinal);
     if (damaged.length === 0) return;
-    this.#isMending = true;
-    void this.#mendAll(damaged).finally(() => {
-      this.#isMending = false;
-      this.#mendAt = this.#clock.now() + RETRY_INTERVAL;
+    this.#isRepairing = true;
+    void this.#repairAll(damaged).finally(() => {
+      this.#isRepairing = false;
+      this.#repairAt = this.#clock.now() + RETRY_INTERVAL;
     });
   }
 
-  async #mendAll(damaged: readonly LostMessages[]): Promise<void> {
+  async #repairAll(damaged: readonly LostMessages[]): Promise<void> {
     for (const each of damaged) {
       for (let from = each.from; from <= each.to;) {
         const readable = await this.#readableUntil(each, from);

@@ -1,4 +1,4 @@
-/** When the messages were stored that wait for an acknowledgement: a new leader counts their ack waits from then on. */
+/** Reads the timestamps of unacknowledged messages, from which a new leader computes their ack deadlines. */
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
@@ -9,10 +9,10 @@ import type { Recorder } from "./recorder.ts";
 /** Bytes of one read. */
 const READ_BYTES = 4 * 1024 * 1024;
 
-/** When a message was stored; 0 when it is gone. */
+/** Returns a message's timestamp, or 0 if it has been removed. */
 export type TimeOf = (channel: string, sequence: Sequence) => Nanos;
 
-/** Reads them all; at once where the store does. What cannot be read, damaged or away, counts as stored at `now`. */
+/** Reads all timestamps, synchronously if the store does. An unreadable message counts as stored at `now`. */
 export function pendingTimes(state: State, channels: Recorder["channels"], now: Nanos): Awaitable<TimeOf> {
   const known = new Map<string, Map<Sequence, Nanos>>();
   const timeOf: TimeOf = (channel, sequence) => {
@@ -41,7 +41,7 @@ export function pendingTimes(state: State, channels: Recorder["channels"], now: 
   return waiting.length === 0 ? timeOf : Promise.all(waiting).then(() => timeOf);
 }
 
-/** Notes the time of each message from `from` to `to`, 0 for those that are gone. */
+/** Records the timestamp of each message from `from` to `to`, and 0 for removed ones. */
 function readTimes(messages: MessageLog, from: Sequence, to: Sequence, times: Map<Sequence, Nanos>): Awaitable<void> {
   let next = from;
   const goneUntil = (sequence: Sequence) => {

@@ -6,7 +6,7 @@ import { pendingTimes } from "./pending_times.ts";
 
 const NOW = START + 1_000n;
 
-/** A channel with messages 3 to 9 but for 5; of these and others some are pending. */
+/** A channel with messages 3 to 9 except 5. Some of these, and some removed ones, are pending. */
 async function scene(pending: readonly number[]) {
   const { messages } = await openMemoryStore().createChannel("foo");
   for (const sequence of [3, 4, 6, 7, 8, 9]) put(messages, "foo", sequence, "x", START + BigInt(sequence));
@@ -14,7 +14,7 @@ async function scene(pending: readonly number[]) {
   return { messages, state: { channels: new Map([["foo", { name: "foo", subscriptions }]]) } as never };
 }
 
-Deno.test("pending messages keep the time when they were stored, and gone ones have none", async () => {
+Deno.test("pending messages keep their timestamps, and removed ones have none", async () => {
   const { messages, state } = await scene([1, 3, 4, 5, 6, 9]);
   const timeOf = pendingTimes(state, new Map([["foo", { messages }]]) as never, NOW);
   assert.ok(!(timeOf instanceof Promise));
@@ -22,7 +22,7 @@ Deno.test("pending messages keep the time when they were stored, and gone ones h
   assert.deepEqual(times, [0n, START + 3n, START + 4n, 0n, START + 6n, START + 9n]);
 });
 
-Deno.test("a store that answers later, in parts, gives the same times", async () => {
+Deno.test("an asynchronous store with partial reads returns the same timestamps", async () => {
   const { messages, state } = await scene([1, 3, 4, 5, 6, 9]);
   const later = {
     first: 3,
@@ -34,7 +34,7 @@ Deno.test("a store that answers later, in parts, gives the same times", async ()
   assert.deepEqual(times, [0n, START + 3n, START + 4n, 0n, START + 6n, START + 9n]);
 });
 
-Deno.test("a damaged message keeps nobody from leading, and the others keep their times", async () => {
+Deno.test("a corrupt message does not block a new leader, and the others keep their timestamps", async () => {
   const { messages, state } = await scene([3, 4, 6, 7, 9]);
   const damaged = {
     first: 3,
@@ -48,7 +48,7 @@ Deno.test("a damaged message keeps nobody from leading, and the others keep thei
   assert.deepEqual([3, 4, 6, 7, 9].map((each) => timeOf("foo", each)), [START + 3n, START + 4n, NOW, NOW, START + 9n]);
 });
 
-Deno.test("what cannot be read at the moment is not taken for gone", async () => {
+Deno.test("a temporarily unreadable message does not count as removed", async () => {
   const { state } = await scene([3, 4]);
   const away = { first: 3, last: 9, read: () => Promise.reject(new StoreFailed("full", "away")) };
   const timeOf = await pendingTimes(state, new Map([["foo", { messages: away }]]) as never, NOW);

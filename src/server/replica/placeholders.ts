@@ -26,7 +26,7 @@ export function readWithPlaceholders(
 ): Awaitable<Sequence> {
   if (messages.wasCompacted === undefined) return messages.read(from, to, maxBytes, visit);
   let next = Math.max(from, messages.first);
-  let room = maxBytes;
+  let budget = maxBytes;
   let isStopped = false;
   const isInGap = () => next <= Math.min(to, messages.last) && messages.wasCompacted!(next);
   const fill = (end: Sequence, time: Nanos) => {
@@ -35,14 +35,14 @@ export function readWithPlaceholders(
       const at = writeVarint(bytes, 1, next);
       bytes.set(BODY, at);
       const length = writeVarint64(bytes, at + BODY.length, time);
-      isStopped = !visit(next, bytes, 0, length) || (room -= length) <= 0;
+      isStopped = !visit(next, bytes, 0, length) || (budget -= length) <= 0;
     }
   };
   const take: MessageVisitor = (sequence, buffer, start, end) => {
     if (sequence > next && isInGap()) fill(Math.min(sequence, to + 1), splitStored(buffer, start, end).timestamp);
     if (isStopped || sequence > to) return false;
     next = sequence + 1;
-    room -= end - start;
+    budget -= end - start;
     return !(isStopped = !visit(sequence, buffer, start, end));
   };
   const finish = (reached: Sequence): Awaitable<Sequence> => {

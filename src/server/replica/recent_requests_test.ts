@@ -4,7 +4,7 @@ import { closeKey, connectKey, RecentRequests, subscribeKey, unsubscribeKey } fr
 
 const disconnect: Operation = { kind: "disconnect", clientId: "me" };
 
-Deno.test("what was carried out counts for as many requests as it was carried out for", () => {
+Deno.test("each execution matches one request", () => {
   const recent = new RecentRequests();
   recent.note(disconnect, 0);
   recent.note(disconnect, 1);
@@ -29,7 +29,7 @@ Deno.test("requests are told apart by what makes them unique", () => {
   assert.equal(recent.take(connectKey("me", "hb")), true);
 });
 
-Deno.test("it is known for five seconds at least and ten at most", () => {
+Deno.test("an execution is remembered for five to ten seconds", () => {
   for (const [after, known] of [[4_999, true], [9_999, true], [10_001, false], [60_000, false]] as const) {
     const recent = new RecentRequests();
     recent.note(disconnect, 1_000);
@@ -38,7 +38,7 @@ Deno.test("it is known for five seconds at least and ten at most", () => {
   }
 });
 
-Deno.test("where there were too many, nothing is known of what was before", () => {
+Deno.test("an overflow forgets all earlier executions", () => {
   const recent = new RecentRequests();
   for (let i = 0; i <= 50_000; i++) recent.note({ kind: "disconnect", clientId: `c${i}` }, 7);
   assert.equal(recent.since, 7);

@@ -1,6 +1,6 @@
 /**
- * Agreed operations and facts → store records. The only writer of channels, messages and subscriptions; it keeps the
- * channels' stores and knows which of them wait for a flush.
+ * Writes committed operations and delivery facts to the store. It is the only writer of channels, messages and
+ * subscriptions, and tracks which channel stores need a flush.
  */
 import { type ChannelLimits, type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
 import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
@@ -21,7 +21,7 @@ export class Recorder {
   readonly removals: Removals = noRemovals();
 
   readonly #onNews: () => void;
-  /** Channels that could not take what was appended since the last flush. */
+  /** The channels whose appends have failed since the last flush. */
   #failures = new Map<string, StoreFailed>();
   /** A failure after which nothing can be stored. */
   #broken: StoreFailed | undefined;
@@ -29,8 +29,8 @@ export class Recorder {
   readonly #warn: (text: string) => void;
 
   /**
-   * `onNews`: called when subscription records begin to wait for a flush, so that it can be timed. `fence`: called
-   * before each flush; throws StoreFailed when the store may not be written to any more. `warn`: for the operator.
+   * `onNews` is called when subscription records become dirty, so that a flush can be scheduled. `fence` is called
+   * before each flush, and throws StoreFailed if this server may no longer write. `warn` logs for the operator.
    */
   constructor(store: Store, onNews = () => {}, fence = () => {}, warn: (text: string) => void = () => {}) {
     this.#store = store;
@@ -49,12 +49,12 @@ export class Recorder {
     this.#channels.set(channel.name, channel);
   }
 
-  /** Why there cannot be a new channel of that name; `undefined`: there can. */
+  /** Returns why a channel of that name cannot be created, or `undefined` if it can. */
   obstacleTo(channel: string): string | undefined {
     return this.#store.obstacleTo?.(channel);
   }
 
-  /** Makes the channel's store, unless it is there already (a replay). */
+  /** Creates the channel's store, unless it exists, as in a replay. */
   createChannel({ channel, last = 0 }: CreateChannel): Awaitable<void> {
     if (this.#channels.has(channel)) return;
     const keep = (store: ChannelStore) => {
@@ -80,10 +80,7 @@ export class Recorder {
     return this.#store.deleteChannel(channel);
   }
 
-  /**
-   * Appends messages. Where the store holds the same ones already they are left as they are; where it holds others,
-   * these go.
-   */
+  /** Appends messages. Identical stored ones are kept; the log is truncated at the first one that differs. */
   append(agreed: Committed): Awaitable<void> {
     const { channel, first } = agreed;
     const store = this.#channels.get(channel);
@@ -131,7 +128,7 @@ export class Recorder {
     if (before + added > messages.count) this.#pushedOut(store, before + added - messages.count);
   }
 
-  /** The limit on messages leaves as many as it allows; the one on bytes, mostly fewer. */
+  /** Counts evictions by reason. The count limit leaves exactly `maxMessages`; the byte limit usually leaves fewer. */
   #pushedOut(store: ChannelStore, count: number): void {
     const { maxMessages = 0 } = this.#limits.get(store) ?? {};
     this.removals[maxMessages > 0 && store.messages.count >= maxMessages ? "max_msgs" : "max_bytes"] += count;
@@ -145,15 +142,12 @@ export class Recorder {
     this.#limits.set(store, limits);
   }
 
-  /**
-   * A copy is about to take the place of a message: when only one of the two is in the store after a crash, this says what was
-   * meant.
-   */
+  /** Records the intent to move a message, so that recovery can complete a move that a crash interrupted. */
   announceCopy(original: Original, copy: { readonly channel: string; readonly sequence: Sequence }): void {
     this.note(original.channel, copyKey(original), `${copy.sequence} ${copy.channel}`);
   }
 
-  /** Nobody needs this message any more: its place stays. */
+  /** Erases a message's content. Its sequence stays occupied. */
   erase(channel: string, sequence: Sequence): Awaitable<void> {
     this.removals.operator++;
     return this.#channels.get(channel)?.messages.erase(sequence);
@@ -169,14 +163,14 @@ export class Recorder {
     if (maxMessages > 0 || maxBytes > 0) this.#pushedOut(store, count - store.messages.count);
   }
 
-  /** `ordered`: an operator asked for it. */
+  /** `ordered` is true if an operator requested the eviction. */
   evictBefore(channel: string, first: Sequence, ordered = false): void {
     this.#channels.get(channel)?.messages.evictBefore(first, ordered);
   }
 
   /**
-   * Makes appended messages durable. Answers for which channels the store was full: of what they were given since the
-   * last call nothing is stored. Throws or rejects with StoreFailed when the disk failed.
+   * Makes appended messages durable. Returns the channels whose store was full; none of their appends since the last
+   * call is stored. Throws or rejects with StoreFailed if the disk failed.
    */
   flushMessages(): Awaitable<ReadonlyMap<string, StoreFailed>> {
     if (this.#dirtyMessages.size > 0) this.#fence();
@@ -194,7 +188,7 @@ export class Recorder {
     return waiting === undefined ? this.#takeFailures() : Promise.all(waiting).then(() => this.#takeFailures());
   }
 
-  /** A channel whose store is full is passed over for this once; any other failure fails the whole run. */
+  /** A full store fails only its channel in this run; an I/O error or corruption fails the whole run. */
   #noteFailure(channel: string, error: unknown): void {
     if (!(error instanceof StoreFailed)) throw error;
     if (error.code === "io" || error.code === "corrupt") this.#broken ??= error;
@@ -233,7 +227,7 @@ export class Recorder {
     for (const sequence of sequences) store.subscriptions.acknowledge(subscription.id, sequence);
   }
 
-  /** Keeps a text beside the channel's subscriptions; `undefined`: forgets it. */
+  /** Sets a metadata record of the channel, or deletes it if `text` is `undefined`. */
   note(channel: string, key: string, text: string | undefined): void {
     const store = this.#channels.get(channel);
     if (store?.notes === undefined) return;
@@ -242,7 +236,7 @@ export class Recorder {
     else store.notes.set(key, text);
   }
 
-  /** Puts right what recovery found wrong in the store. */
+  /** Fixes an inconsistency that recovery found in the store. */
   repair(repair: Repair): void {
     const store = this.#channels.get(repair.channel);
     if (store === undefined) return;
@@ -259,7 +253,7 @@ export class Recorder {
     this.#dirtySubscriptions.add(store);
   }
 
-  /** Makes everything recorded so far survive a power loss, whatever the store's syncing is set to. */
+  /** Makes everything recorded so far survive a power loss, regardless of the store's sync setting. */
   settle(): Awaitable<void> {
     return this.#store.settle?.();
   }
@@ -280,7 +274,7 @@ export class Recorder {
   }
 }
 
-/** Flushes all members and empties the set; only what takes time is waited for. */
+/** Flushes all members and empties the set. Returns a promise only if a flush is asynchronous. */
 function flushAll(dirty: Set<ChannelStore>, flush: (store: ChannelStore) => Awaitable<void>): Awaitable<void> {
   if (dirty.size === 0) return;
   let waiting: Promise<void>[] | undefined;
@@ -293,7 +287,7 @@ function flushAll(dirty: Set<ChannelStore>, flush: (store: ChannelStore) => Awai
   if (waiting !== undefined) return Promise.all(waiting).then(nothing);
 }
 
-/** Notes last: that a copy was announced is forgotten behind the ack of the original. */
+/** Metadata is flushed last, so that a move's intent record is deleted only after the original's ack is durable. */
 function flushRecords({ subscriptions, notes }: ChannelStore): Awaitable<void> {
   const flushed = subscriptions.flush();
   return isLater(flushed) ? flushed.then(() => notes?.flush()) : notes?.flush();

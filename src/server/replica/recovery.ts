@@ -1,4 +1,4 @@
-/** What the store remembers, checked against what the operator asked for. */
+/** Recovers the store's state and checks it against the configuration. */
 import type { Log } from "../../ports/log.ts";
 import { type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
 import { StartFailed } from "../../protocol/errors.ts";
@@ -28,7 +28,7 @@ export async function readStore(
   }
   log.notice(`Recovered ${recovered.channels.size} channel(s)`);
   const { info } = recovered;
-  // What it said the cluster's log knows.
+  // The server record is corrupt, but the cluster's log has the same data.
   if (info === undefined) return { recovered, info: fresh };
   checkInfo(info, settings, log);
   return { recovered, info: { ...info, subClose: info.subClose === "" ? fresh.subClose : info.subClose } };
@@ -48,7 +48,9 @@ function checkInfo(info: ServerInfo, settings: RecoverySettings, log: Log): void
   }
 }
 
-/** The only refusal that a new record helps against: with a wrong key, say, it would cost this server its name. */
+/**
+ * The only error that a new record fixes. After another, such as a wrong key, it would destroy the server's identity.
+ */
 const NO_RECORD = "no server state recovered but channels present";
 
 /** A store that lost its server record but has channels gets a new record and is read again. */
@@ -66,8 +68,8 @@ async function recover(store: Store, fresh: ServerInfo, log: Log): Promise<Recov
 }
 
 /**
- * Takes over what the store brought back: the channels' stores, and the state that the machine begins with. In a
- * cluster only the messages count, the rest is in the replicated log.
+ * Adopts the recovered channel stores and returns the machine's initial state. A cluster's node uses only the messages,
+ * because the rest is in the replicated log.
  */
 export function adopt(
   recovered: RecoveredState | undefined,

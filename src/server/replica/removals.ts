@@ -2,12 +2,12 @@
 export interface Removals {
   /** Older than max_age. */
   max_age: number;
-  /** Pushed out by newer ones: by their number, or by their bytes. */
+  /** Evicted by the count limit or the byte limit. */
   max_msgs: number;
   max_bytes: number;
-  /** With their channel, which no client had used for its max_inactivity. */
+  /** Deleted with a channel that was idle for its max_inactivity. */
   max_inactivity: number;
-  /** By an operator's order, alone or with their channel. */
+  /** Deleted by an admin command, individually or with their channel. */
   operator: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The state that follows the agreed operations, on every node alike, and the messages that belong to it: what is
- * applied, snapshots and restoring, and which messages of the store are in doubt.
+ * The replicated state and its messages. It applies committed operations, takes and restores snapshots, and tracks
+ * which stored messages are unverified.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
@@ -31,14 +31,14 @@ import { doInSlices } from "./time_slices.ts";
 
 /** What a replica tells the rest of the server. */
 export interface ReplicaListener {
-  /** The state was replaced by a snapshot's: what was applied on the way is not known. */
+  /** A snapshot has replaced the state, so the operations in between are unknown. */
   restored(): void;
   /**
-   * This server begins to lead: open the doors. Answers when clients are being served. `ahead`: channels of which the
-   * store holds more than was agreed upon. `unfinished`: as in {@link ReplicaPort.lead}.
+   * This server has become leader. Resolves when clients are served. `ahead` lists the channels whose store holds
+   * messages beyond the committed state. `unfinished` is as in {@link ReplicaPort.lead}.
    */
   lead(ahead: readonly string[], unfinished: boolean): Awaitable<void>;
-  /** It does not lead any more: close the doors now. */
+  /** This server no longer leads, and must stop serving clients at once. */
   follow(): void;
   /** As {@link ReplicaPort.attend}. */
   attend(attentive: boolean): void;
@@ -59,7 +59,7 @@ export class Replica implements ReplicaPort {
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Damage[];
   readonly #troubles: { readonly present: HealthProblems } | undefined;
-  /** Channels of which the store may hold what is none of this cluster's. */
+  /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #doubted = new Set<string>();
   /** The incarnations of the channels of a state that is being restored. */
   #restoring: ReadonlyMap<string, number> | undefined;
@@ -72,19 +72,19 @@ export class Replica implements ReplicaPort {
       outbound: Outbound;
       clock: Clock;
       listener: ReplicaListener;
-      /** Is told on which channels messages were stored, in order of the operations. */
+      /** Called with the channels that got messages, in operation order. */
       published: (channels: ReadonlySet<string>) => void;
-      /** Keeps with the store whose messages it holds. */
+      /** Records the cluster's identity in the store. */
       belongTo: (identity: string) => Awaitable<void>;
-      /** In a cluster: is told which requests took effect. */
+      /** In a cluster, records the requests that took effect. */
       recent?: RecentRequests | undefined;
-      /** Is told of messages that have an age. */
+      /** Records the arrival of messages that expire by age. */
       arrivals?: Arrivals;
-      /** What the store found damaged. */
+      /** The corruption that the store found. */
       damages?: readonly Damage[] | undefined;
-      /** What is wrong with this server at present. */
+      /** This server's current health problems. */
       troubles?: { readonly present: HealthProblems };
-      /** This server's own, for a state that is taken over; none when absent. */
+      /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
   ) {
@@ -164,14 +164,14 @@ export class Replica implements ReplicaPort {
     return isLater(measured) ? measured.then(lead) : lead();
   }
 
-  /** Whether the store holds messages beyond the last one that was agreed upon. */
+  /** Whether the store holds messages beyond the last committed one. */
   #isAhead(name: string): boolean {
     const last = this.#lastOf(name);
     if (last === undefined && this.#doubted.has(name)) return false;
     return this.#recorder.channels.get(name)!.messages.last > (last ?? 0);
   }
 
-  /** The last message that was agreed upon; `undefined` where there is no such channel. */
+  /** Returns the last committed sequence, or `undefined` if there is no such channel. */
   #lastOf(name: string): Sequence | undefined {
     return this.#machine.state.channels.get(name)?.last;
   }
@@ -194,8 +194,8 @@ export class Replica implements ReplicaPort {
   }
 
   /**
-   * What a leader knows and has not reported is in the snapshot too; reporting it first keeps what happens next from
-   * being left out as a pair of delivery and ack that no other node has heard of.
+   * A leader's snapshot includes deliveries that it has not reported, so it reports them first. Otherwise a later ack
+   * could cancel out its unreported delivery, and the other nodes would learn of neither.
    */
   snapshot(): Awaitable<Uint8Array> {
     this.#outbound.reportNow();
@@ -273,7 +273,7 @@ export class Replica implements ReplicaPort {
     return this.#belongTo(identity);
   }
 
-  /** Whether the channel at hand is an earlier one of the same name. */
+  /** Whether the local channel is an earlier incarnation than the snapshot's. */
   #isOutdated(name: string, channels: readonly ChannelSnapshot[]): boolean {
     const known = this.#machine.state.channels.get(name);
     return known !== undefined && channels.find((each) => each.name === name)?.incarnation !== known.incarnation;

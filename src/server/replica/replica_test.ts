@@ -11,7 +11,7 @@ import { packStored } from "./stored_message.ts";
 const UNLIMITED = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 const LIMITS: Operation = { kind: "set limits", maxChannels: 0, channels: [{ pattern: ">", ...UNLIMITED }] };
 
-/** A machine with so many channels, and a replica on a clock of which every look takes `look` ms. */
+/** A machine with the given number of channels, and a replica on a clock that each read advances by `look` ms. */
 function setUp(channels: number, look: number) {
   const machine = new Machine({ heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 });
   machine.apply(LIMITS, 1, 0);
@@ -46,7 +46,7 @@ function setUp(channels: number, look: number) {
   return { machine, replica, turns, eachTurn: (run: () => void) => betweenTurns = run };
 }
 
-Deno.test("a large state is written a little each turn, and is the state as of the call whatever is applied meanwhile", async () => {
+Deno.test("a large snapshot is written in slices and ignores operations applied meanwhile", async () => {
   const { machine, replica, turns, eachTurn } = setUp(5_000, 0);
   const expected = machine.snapshot();
   let index = 10_000;
@@ -79,7 +79,7 @@ function emptyRecorder(): Recorder {
   return new Recorder(store, () => {}, () => {}, (text) => warnings.push(text));
 }
 
-/** A replica with a channel, and what its store holds: nothing, or what an earlier one left. */
+/** A replica with one channel, whose store is empty or left by an earlier replica. */
 async function storing(recorder = emptyRecorder()) {
   const machine = new Machine({ heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 });
   const replica = new Replica({
@@ -108,7 +108,7 @@ function publishOf(text: string, time: bigint): Operation {
   return { kind: "publish", channel: "foo", time, messages: packStored([fields]) };
 }
 
-Deno.test("a channel's time does not go back: not in one batch, and not where its messages are all gone", async () => {
+Deno.test("a channel's timestamps never decrease, within a batch or after all its messages are removed", async () => {
   const { replica, recorder, held } = await storing();
   await replica.apply([publishOf("a", 200n), publishOf("b", 150n)], 2);
   assert.deepEqual(held(), ["1 a@200", "2 b@200"]);
@@ -117,7 +117,7 @@ Deno.test("a channel's time does not go back: not in one batch, and not where it
   assert.deepEqual(held(), ["3 c@200", "4 d@300", "5 e@300"]);
 });
 
-Deno.test("what is applied again is known by the time that it got, also where the one before it is gone", async () => {
+Deno.test("a replayed message is recognised by its timestamp, even if its predecessor is removed", async () => {
   const { replica, recorder, held } = await storing();
   const batches = [[publishOf("a", 100n)], [publishOf("b", 200n), publishOf("c", 150n)], [publishOf("d", 160n)]];
   for (const [i, batch] of batches.entries()) await replica.apply(batch, 2 + i);
@@ -132,7 +132,7 @@ Deno.test("a small state is written at once", () => {
   assert.deepEqual(replica.snapshot(), machine.snapshot());
 });
 
-Deno.test("what limits remove is counted by the limit that removed it, and what is stored again is not", async () => {
+Deno.test("evictions are counted by the limit that caused them, and replays are not counted", async () => {
   const { replica, recorder } = await storing();
   let index = 1;
   const apply = (...operations: Operation[]) => replica.apply(operations, ++index);

@@ -1,4 +1,4 @@
-/** Brings the message store up to what a snapshot names, from messages that other nodes hold. */
+/** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
 import type { MessageSink, MessageSource } from "../../ports/journal.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
@@ -7,26 +7,26 @@ import { type ChannelSnapshot, removedRanges } from "../../streaming/mod.ts";
 import type { Recorder } from "./recorder.ts";
 import { splitStored } from "./stored_message.ts";
 
-/** Stores may keep what is not flushed in memory. */
+/** The flush threshold, because stores may keep unflushed messages in memory. */
 const UNWRITTEN_BYTES = 8 * 1024 * 1024;
 /** Fewer removed messages in a row are fetched as placeholders, which is cheaper than a flush and another request. */
 const SKIPPED_MIN = 4_096;
 
 /** What is known of the channels that the store holds. */
 export interface StagedPublish {
-  /** It is an earlier channel of that name. */
+  /** Whether the stored channel is an earlier incarnation. */
   outdated(channel: string): boolean;
-  /** Up to which message it is what was agreed upon; `undefined` where this node knows no such channel. */
+  /** Returns the last sequence that is known to be committed, or `undefined` if this node knows no such channel. */
   certain(channel: string): Sequence | undefined;
-  /** Nobody can tell here whose messages the others are; a channel that was found to agree is taken out. */
+  /** The channels whose messages after `certain` are unverified. A channel is removed once it has been checked. */
   readonly doubted: Set<string>;
 }
 
 /**
- * Makes the store hold every channel of the snapshot from its first to its last message, and no other channel that this
- * node knows or doubts: one that it has not heard of yet may have been made since. Messages at hand are kept, where
- * they are in doubt only if other nodes hold the same; a hole is filled from `source`. Going on after a failure starts
- * where the store ends. Leaves every channel without limits.
+ * Makes the store hold every channel of the snapshot from its first to its last message. Other channels are deleted if
+ * they are known or unverified; an unknown one may have been created after the snapshot. Stored messages are kept,
+ * unverified ones only if other nodes hold the same, and missing ones are fetched from `source`. A call after a failure
+ * resumes where the store ends. Leaves every channel without limits.
  */
 export async function restoreMessages(
   channels: readonly ChannelSnapshot[],
@@ -41,18 +41,18 @@ export async function restoreMessages(
     if (isGone || outdated(name)) await recorder.deleteChannel(name);
   }
   for (const channel of channels) {
-    if (doubted.has(channel.name)) await settleDoubt(channel, certain(channel.name), source, recorder);
+    if (doubted.has(channel.name)) await verifyOrDrop(channel, certain(channel.name), source, recorder);
     doubted.delete(channel.name);
     await recorder.createChannel({ kind: "create channel", channel: channel.name });
-    // What the limits had left when the snapshot was taken is told by the snapshot.
+    // The snapshot already states which messages the limits retained.
     recorder.limit(channel.name, UNLIMITED);
     await fill(channel, source, recorder);
     recorder.evictBefore(channel.name, beginning(channel));
   }
 }
 
-/** Drops what is in doubt, the messages after `certain`, unless other nodes hold the same. */
-async function settleDoubt(
+/** Drops the unverified messages after `certain`, unless other nodes hold the same. */
+async function verifyOrDrop(
   { name, incarnation }: ChannelSnapshot,
   certain: Sequence | undefined,
   source: MessageSource,
@@ -69,8 +69,8 @@ async function settleDoubt(
 }
 
 /**
- * Messages from the end of the store to the end of the snapshot. Where the beginning of that range has expired
- * everywhere, what the store holds is older still and is dropped; where messages are lost, what is before them is kept.
+ * Fetches the messages from the end of the store to the end of the snapshot. If the start of that range has expired on
+ * all nodes, the stored messages are older still and are dropped. If messages are lost, earlier ones are kept.
  */
 async function fill(channel: ChannelSnapshot, source: MessageSource, recorder: Recorder): Promise<void> {
   const { messages } = recorder.channels.get(channel.name)!;
@@ -112,7 +112,7 @@ function sinkInto(messages: MessageLog): MessageSink & { resumesAt: Sequence } {
   };
 }
 
-/** The first message that the state of the snapshot still knows. */
+/** Returns the first sequence that the snapshot retains. */
 function beginning({ first, expiredBefore }: ChannelSnapshot): Sequence {
   return Math.max(first, expiredBefore);
 }

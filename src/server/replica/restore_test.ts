@@ -70,7 +70,7 @@ function stored(sequence: number): Uint8Array {
 /** A recorder of channels that keep texts. */
 class Channels {
   readonly deleted: string[] = [];
-  /** What is certain of the channels that this node knows. */
+  /** The last committed sequence of each channel that this node knows. */
   readonly certain = new Map<string, number>([["gone", 2]]);
   readonly channels = new Map<string, { messages: Log }>();
 
@@ -116,12 +116,12 @@ class Channels {
   }
 }
 
-/** Nodes that hold the messages from `first` on. Notes what it is asked for. */
+/** Peers that hold the messages from `first` on. It records the requests. */
 class Source implements MessageSource {
   readonly asked: string[] = [];
   /** Fails before this message. */
   failsAt = Infinity;
-  /** Whether they hold the same as whoever asks. */
+  /** Whether the peers hold the same messages as the caller. */
   agreeing = true;
 
   /** Messages that they have lost. */
@@ -170,7 +170,7 @@ Deno.test("an empty store gets everything", async () => {
   assert.equal(messages.flushes, 1);
 });
 
-Deno.test("what is there is kept and only the rest is fetched; nothing when nothing lacks", async () => {
+Deno.test("stored messages are kept, and only missing ones are fetched", async () => {
   const [channels, source] = [new Channels(), new Source()];
   const log = channels.put("foo", Log.holding(1, 5));
   await channels.restore(source, [foo(8)]);
@@ -195,7 +195,7 @@ class LaterLog extends Log {
   }
 }
 
-Deno.test("a store that empties later gets nothing before that", async () => {
+Deno.test("nothing is appended before an asynchronous store has been emptied", async () => {
   const channels = new Channels();
   const known = channels.put("foo", new LaterLog());
   await channels.restore(new Source(), [foo(8, 5)]);
@@ -223,14 +223,14 @@ for (const lost of [[4, 5], [4, 5, 6, 7, 8], [6], [8]]) {
   });
 }
 
-Deno.test("what the snapshot says has expired is not asked for", async () => {
+Deno.test("messages that the snapshot marks as expired are not fetched", async () => {
   const [channels, source] = [new Channels(), new Source()];
   await channels.restore(source, [foo(8, 5)]);
   assert.deepEqual(source.asked, ["foo/7 5-8"]);
   assert.deepEqual([...channels.channels.get("foo")!.messages.texts.keys()], [5, 6, 7, 8]);
 });
 
-Deno.test("what the limits had left when the snapshot was taken is what is left here", async () => {
+Deno.test("the restored channel retains what the limits retained at the snapshot", async () => {
   const [channels, source] = [new Channels(), new Source()];
   const messages = channels.put("foo", Log.holding(1, 3));
   await channels.restore(source, [foo(5, 0, 3)]);
@@ -240,14 +240,14 @@ Deno.test("what the limits had left when the snapshot was taken is what is left 
   assert.deepEqual(source.asked, ["foo/7 4-5"]);
 });
 
-Deno.test("where all have expired the numbering goes on behind them", async () => {
+Deno.test("the numbering continues after all messages have expired", async () => {
   const [channels, source] = [new Channels(), new Source(100)];
   const log = channels.put("foo", Log.holding(1, 3));
   await channels.restore(source, [foo(8)]);
   assert.deepEqual([log.first, log.last, log.texts.size], [9, 8, 0]);
 });
 
-Deno.test("after a failure it goes on where it stopped", async () => {
+Deno.test("a restore resumes where it failed", async () => {
   const [channels, source] = [new Channels(), new Source()];
   source.failsAt = 4;
   await assert.rejects(channels.restore(source, [foo(6)]), { message: "lost" });
@@ -257,7 +257,7 @@ Deno.test("after a failure it goes on where it stopped", async () => {
   assert.deepEqual([...channels.channels.get("foo")!.messages.texts.keys()], [1, 2, 3, 4, 5, 6]);
 });
 
-Deno.test("what is in doubt is kept where other nodes hold the same, and only the rest is fetched", async () => {
+Deno.test("unverified messages are kept if other nodes hold the same, and only the rest is fetched", async () => {
   const [channels, source] = [new Channels(), new Source()];
   const log = channels.put("foo", Log.holding(3, 5));
   const doubted = new Set(["foo"]);
@@ -271,7 +271,7 @@ Deno.test("what is in doubt is kept where other nodes hold the same, and only th
   assert.equal(doubted.size, 0);
 });
 
-Deno.test("what is in doubt and not what other nodes hold is dropped whole: nothing is mixed", async () => {
+Deno.test("unverified messages that differ from other nodes' are all dropped", async () => {
   const [channels, source] = [new Channels(), new Source()];
   source.agreeing = false;
   channels.put("foo", Log.holding(1, 5));
@@ -292,7 +292,7 @@ Deno.test("the fields of a stored message are found whatever is around them", ()
   assert.deepEqual(fields.data, data);
 });
 
-Deno.test("what a known channel holds beyond the last agreed message is in doubt alone", async () => {
+Deno.test("in a known channel only the messages after the last committed one are unverified", async () => {
   for (const agreeing of [true, false]) {
     const [channels, source] = [new Channels(), new Source()];
     source.agreeing = agreeing;
@@ -305,7 +305,7 @@ Deno.test("what a known channel holds beyond the last agreed message is in doubt
   }
 });
 
-Deno.test("a channel of which nothing is known yet is left alone: the log may tell", async () => {
+Deno.test("an unknown channel is left alone, because the log may still create it", async () => {
   const [channels, source] = [new Channels(), new Source()];
   channels.put("later", Log.holding(1, 2));
   channels.put("foreign", Log.holding(1, 2));

@@ -9,7 +9,7 @@ import { readWithPlaceholders } from "./placeholders.ts";
 import { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./restore.ts";
 
-Deno.test("long runs of removed messages are not fetched, and the store takes the gaps for no loss", async () => {
+Deno.test("long runs of removed messages are not fetched, and the store does not count the gaps as lost", async () => {
   const live = [1, 3, 5_000_000, 9_000_000];
   const driver = new MachineDriver();
   driver.stream({ name: "s", subjects: ["a.*"] }, "foo");

@@ -1,10 +1,10 @@
-/** This server's state in the form of stored records, which servers of another make know, too. */
+/** Converts this server's state to the stored records that the Go server also uses. */
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Channel, recordOf, type State, type Subscription } from "../../streaming/mod.ts";
 
-/** Messages are named as the stores hold them. */
+/** Each channel's first sequence comes from its store. */
 export function recordsOf({ clients, channels }: State, stores: ReadonlyMap<string, ChannelStore>): InheritedState {
   return {
     clients: [...clients.values()].map(({ id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut }) => {
@@ -31,7 +31,7 @@ function channelRecord(channel: Channel, store: ChannelStore | undefined) {
   };
 }
 
-/** Each member of a group carries the group's place. */
+/** Each member of a queue group carries the group's position. */
 function subscriptionRecord(subscription: Subscription): SubscriptionState {
   const record = recordOf(subscription);
   const { group } = subscription;

@@ -1,7 +1,7 @@
 /**
- * Messages that are applied when the store holds their sequences already. After a crash the log is applied again from
- * its snapshot on, and they are the same. They need not be where a store outlived the end of its log, because power was
- * lost without syncing or an older log was put back: then what is agreed upon now counts.
+ * Compares committed messages with those already stored under their sequences. After a crash the log is replayed from
+ * its snapshot, and they are identical. They may differ if the store outlived the end of its log, through a power loss
+ * without fsync or a restored older log. The newly committed messages then win.
  */
 import { type MessageLog, MessagesUnreadable, type MessageVisitor } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/client_messages.ts";
@@ -12,7 +12,7 @@ import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protoc
 import { isPlaceholder, readWithPlaceholders } from "./placeholders.ts";
 import { splitStored } from "./stored_message.ts";
 
-/** Messages that were agreed upon, under consecutive sequences from `first` on. */
+/** Committed messages with consecutive sequences from `first`. */
 export interface Committed {
   readonly channel: string;
   readonly messages: PackedMessages;
@@ -23,9 +23,10 @@ export interface Committed {
 }
 
 /**
- * The first of these messages' sequences, up to the log's last one, under which the log does not hold the same;
- * `undefined` where there is none. What cannot be read is stored again in its place; where that is not possible it is not
- * the same, unless it was agreed upon as empty because it could not be read. What was evicted cannot be compared, but for its time. Throws or rejects with StoreFailed.
+ * Returns the first sequence, up to the log's last, at which the log differs from these messages, or `undefined`. An
+ * unreadable message is repaired in place. If that fails it counts as different, unless it was committed as an empty
+ * placeholder because it was unreadable. Evicted messages are compared only by time. Throws or rejects with
+ * StoreFailed.
  */
 export function firstDifference(messages: MessageLog, agreed: Committed): Awaitable<Sequence | undefined> {
   const { first, time, step = 0n, messages: { count, bytes, bounds } } = agreed;
@@ -37,18 +38,18 @@ export function firstDifference(messages: MessageLog, agreed: Committed): Awaita
     // A placeholder for a compacted message does not have that message's time.
     if (sequence !== next || (stored.timestamp !== timeOf(next) && !isPlaceholder(buffer, stored))) return false;
     const mark = (next - first) * MARKS;
-    // What is deleted further on in the log has nothing left to be compared.
+    // A message that a later log entry deleted has no content left to compare.
     const isSame = isPlaceholder(buffer, stored) || isErased(buffer, stored.fieldsEnd, end) ||
       sameBytes(buffer, stored.fieldsStart, stored.fieldsEnd, bytes, bounds[mark]!, bounds[mark + 1]!);
     if (!isSame) return false;
     next++;
     return true;
   };
-  let mended: Sequence = 0;
+  let repaired: Sequence = 0;
   const mend = (unreadable: Sequence): boolean => {
-    // A disk may take what it does not give back.
-    if (unreadable !== next || unreadable === mended) return false;
-    mended = unreadable;
+    // A disk may accept the repair and still fail the read.
+    if (unreadable !== next || unreadable === repaired) return false;
+    repaired = unreadable;
     const mark = (next - first) * MARKS;
     const [start, end] = [bounds[mark]!, bounds[mark + 1]!];
     if (messages.mend?.(next, timeOf(next), bytes, start, end)) return true;
@@ -60,27 +61,25 @@ export function firstDifference(messages: MessageLog, agreed: Committed): Awaita
     if (damaged !== undefined && mend(damaged)) return after(readWhole(messages, next, to, compare), different);
     return next <= to ? next : undefined;
   };
-  const judged = (isNewer: boolean) => isNewer ? first : after(readWhole(messages, first, to, compare), different);
-  return after(isNewer(messages, first, time), judged);
+  const decide = (isNewer: boolean) => isNewer ? first : after(readWhole(messages, first, to, compare), different);
+  return after(isNewer(messages, first, time), decide);
 }
 
-/**
- * Whether a message under `sequence` is none of those that were evicted there: it is younger than any of them can be.
- */
+/** Whether `sequence` was evicted and `time` is later than any evicted message's, so the messages must differ. */
 function isNewer(messages: MessageLog, sequence: Sequence, time: Nanos): Awaitable<boolean> {
   const { first, count, lastTimestamp } = messages;
   if (sequence >= first) return false;
   let youngest = lastTimestamp;
-  const judged = () => youngest > 0n && time > youngest;
-  if (count === 0) return judged();
+  const decide = () => youngest > 0n && time > youngest;
+  if (count === 0) return decide();
   const read = readWhole(messages, first, first, (_sequence, buffer, start, end) => {
     youngest = splitStored(buffer, start, end).timestamp;
     return true;
   });
-  return after(read, judged);
+  return after(read, decide);
 }
 
-/** Answers the first message that cannot be read, if there is one: those from it on are not visited. */
+/** Returns the first unreadable sequence, if any. Messages from there on are not visited. */
 function readWhole(
   messages: MessageLog,
   from: Sequence,
@@ -110,7 +109,7 @@ function readWhole(
   return read(from);
 }
 
-/** `next` of an answer, at once where that is there. */
+/** Calls `next` with the result, synchronously if it is available. */
 function after<T, U>(answer: Awaitable<T>, next: (answer: T) => Awaitable<U>): Awaitable<U> {
   return isLater(answer) ? answer.then(next) : next(answer);
 }

@@ -1,4 +1,4 @@
-/** What is applied again under sequences that the store holds. */
+/** Replaying messages under sequences that the store already holds. */
 import assert from "node:assert/strict";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import type { PackedMessages } from "../../protocol/operations.ts";
@@ -50,7 +50,7 @@ class Store {
   }
 }
 
-Deno.test("what is applied again is left as it is", async () => {
+Deno.test("replayed messages are left unchanged", async () => {
   const store = await Store.with(["a", "b", "c", "d"]);
   await store.apply(["b"], 2, 101n);
   await store.apply(["c"], 3, 102n);
@@ -67,7 +67,7 @@ for (
     ["no text", ["b", "", "d"], 500n],
   ] as const
 ) {
-  Deno.test(`from the first difference on, ${what}, what was agreed upon takes the place of what is there`, async () => {
+  Deno.test(`from the first difference on, ${what}, the committed messages replace the stored ones`, async () => {
     const store = new Store();
     await store.recorder.createChannel({ kind: "create channel", channel: "foo" });
     await store.apply(["a"], 1, 100n);
@@ -82,7 +82,7 @@ for (
   });
 }
 
-Deno.test("a message that was deleted since is no other one", async () => {
+Deno.test("a message that was deleted since does not count as different", async () => {
   const store = await Store.with(["a", "b", "c"]);
   await store.recorder.erase("foo", 2);
   await store.apply(["b"], 2, 101n);
@@ -97,7 +97,7 @@ Deno.test("the same text at another time is another message", async () => {
   assert.deepEqual(store.held, ["1 a@100", "2 b@900"]);
 });
 
-Deno.test("of a batch that is known in part the rest is stored", async () => {
+Deno.test("the rest of a partly stored batch is stored", async () => {
   const store = await Store.with(["a"]);
   await store.apply(["b", "c"], 2, 300n);
   await store.apply(["b", "c", "d"], 2, 300n);
@@ -105,7 +105,7 @@ Deno.test("of a batch that is known in part the rest is stored", async () => {
   assert.deepEqual(store.warnings, []);
 });
 
-Deno.test("what was evicted is not stored again", async () => {
+Deno.test("evicted messages are not stored again", async () => {
   const store = await Store.with(["a", "b", "c", "d"]);
   store.recorder.evictBefore("foo", 3);
   await store.apply(["a"], 1, 100n);
@@ -118,7 +118,7 @@ Deno.test("what was evicted is not stored again", async () => {
 });
 
 for (const before of [4, 5]) {
-  Deno.test(`a younger message is none of those that were evicted before ${before}`, async () => {
+  Deno.test(`a newer message differs from those that were evicted before ${before}`, async () => {
     const store = await Store.with(["a", "b", "c", "d"]);
     store.recorder.evictBefore("foo", before);
     await store.apply(["B"], 2, 104n);
@@ -128,7 +128,7 @@ for (const before of [4, 5]) {
   });
 }
 
-Deno.test("a message that fills a gap is none that was agreed upon", async () => {
+Deno.test("a gap filler does not match a committed message", async () => {
   const store = await Store.with(["a"]);
   await store.apply(["d"], 4, 400n);
   await store.apply(["b"], 2, 200n);
@@ -137,7 +137,7 @@ Deno.test("a message that fills a gap is none that was agreed upon", async () =>
   assert.deepEqual(store.held, ["1 a@100", "2 b@200", "3 c@300", "4 d@400"]);
 });
 
-Deno.test("a store that answers later is compared with as well", async () => {
+Deno.test("an asynchronous store is compared too", async () => {
   const store = await Store.with(["one", "two", "three"]);
   const { messages } = store;
   const { read } = messages;

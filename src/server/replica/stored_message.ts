@@ -1,4 +1,4 @@
-/** Where things stand in a message as it is stored (MsgProto). */
+/** Locates the fields of a stored message (MsgProto). */
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { varintLength, VarintReader, writeVarint } from "../../protocol/varint.ts";
 
@@ -10,7 +10,7 @@ const TIMESTAMP = 0x28;
 
 const reader = new VarintReader();
 
-/** Where the fields 2 to 4 of a stored message stand, and its timestamp. Throws Malformed. */
+/** Returns the offsets of a stored message's fields 2 to 4, and its timestamp. Throws Malformed. */
 export function splitStored(
   buffer: Uint8Array,
   start: number,
@@ -33,9 +33,7 @@ export function splitStored(
   return { timestamp, fieldsStart, fieldsEnd };
 }
 
-/**
- * A stored message's fields 2 to 4 as they are in the channel whose name is given; the same view where they are so already.
- */
+/** Returns a stored message's fields 2 to 4 with `channel` as the subject; `fields` itself if it has that subject. */
 export function fieldsUnder(channel: Uint8Array, fields: Uint8Array): Uint8Array {
   reader.reset(fields, 0, fields.length);
   let rest = 0;
@@ -54,8 +52,7 @@ export function fieldsUnder(channel: Uint8Array, fields: Uint8Array): Uint8Array
 }
 
 /**
- * Stored messages' fields 2 to 4 as messages to be agreed upon, for which no publisher waits. `marks`: what stands with each where
- * others have their guid.
+ * Packs stored messages' fields 2 to 4 for a commit that no publisher waits for. `marks` take the place of the guids.
  */
 export function packStored(parts: readonly Uint8Array[], marks: readonly Uint8Array[] = []): PackedMessages {
   const bytes = new Uint8Array([...parts, ...marks].reduce((sum, { length }) => sum + length, 0));

@@ -92,7 +92,7 @@ export class StreamCompactor {
     return dead - history.residue > contents.bytes / 2 + (isUnderLoad || hasIds ? SLACK_UNDER_LOAD : SLACK_AT_REST);
   }
 
-  /** The stream has a current checkpoint, and only what that states as removed is dropped. */
+  /** Requires a current checkpoint, and drops only the messages that the checkpoint records as removed. */
   async #compact(channel: Channel, messages: MessageLog): Promise<void> {
     const { machine, recorder, clock } = this.#dependencies;
     const { name, last, stream } = channel;

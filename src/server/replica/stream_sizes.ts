@@ -79,7 +79,7 @@ async function measure({ stream }: Channel, messages: MessageLog, pauses: Pauses
       next = await messages.read(next, last, BYTES_AT_ONCE, take);
     } catch (error) {
       if (!(error instanceof MessagesUnreadable)) throw error;
-      // Whoever needs the message reports it. It counts no bytes.
+      // The next reader of the message reports the loss. It counts as 0 bytes.
       next = error.to + 1;
     }
     if (next <= last) await pauses.pause();

@@ -1,12 +1,12 @@
-/** Work that is done a little each turn, so that nothing else waits for it. */
+/** Splits long work into slices, one per turn, so that it does not block other work. */
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 
-/** Steps that are done in one turn, and how long they may take. */
+/** The limits of one slice, in steps and in time. */
 const STEPS_MAX = 64;
 const SLICE_TIME: Millis = 5;
 
-/** Calls `step` until it answers `false`; little work is done at once. */
+/** Calls `step` until it returns `false`. The first slice runs synchronously. */
 export function doInSlices(step: () => boolean, clock: Clock): Awaitable<void> {
   for (let i = 0; i < STEPS_MAX; i++) if (!step()) return;
   return goOn(step, clock);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { Timers } from "./timers.ts";
 
-Deno.test("deadlines come in their order, each once, with its key", async () => {
+Deno.test("deadlines fire in order, each once, with its key", async () => {
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   const seen: string[] = [];
@@ -36,7 +36,7 @@ Deno.test("a key has one deadline: the last that was set, earlier or later", asy
   assert.deepEqual(seen, ["earlier@20", "later@50"]);
 });
 
-Deno.test("what a deadline sets or cancels counts at once", async () => {
+Deno.test("changes made by a firing deadline take effect at once", async () => {
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   const seen: string[] = [];
@@ -54,7 +54,7 @@ Deno.test("what a deadline sets or cancels counts at once", async () => {
   assert.deepEqual(seen, ["first", "overdue", "first again"]);
 });
 
-Deno.test("after clear nothing comes, and new deadlines do", async () => {
+Deno.test("clear cancels all deadlines, and new ones still fire", async () => {
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   const seen: string[] = [];
@@ -91,7 +91,7 @@ const change = fc.record({
   by: fc.integer({ min: 0, max: 40 }),
 });
 
-Deno.test("any changes give what a plain list of deadlines gives", async () => {
+Deno.test("timers behave like a plain list of deadlines under random changes", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(change, { maxLength: 60 }), async (changes) => {
       const clock = new VirtualClock();
