@@ -34,7 +34,7 @@ Deno.test("it forgets everything rather than hold more than its limit", () => {
   assert.deepEqual(keys.map((key) => table.get(key, 0, 1)), [undefined, undefined, undefined, 3]);
 });
 
-Deno.test("after clear nothing is found, the last one neither", () => {
+Deno.test("clear removes all entries, including the cached last match", () => {
   const table = new ByteTable<number>(3);
   const key = encoder.encode("a");
   table.add(key, 0, 1, 1);

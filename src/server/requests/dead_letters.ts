@@ -1,6 +1,6 @@
 /**
- * Messages that were delivered as often as they may be: has a copy of each agreed upon in the dead-letter channel, which takes the
- * original's place at the same moment. What cannot be done now the machine asks for again.
+ * Moves messages that have reached their delivery limit to the dead-letter channel. One commit stores the copy and
+ * acknowledges the original. After a failure the machine requests the move again.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
@@ -25,9 +25,9 @@ import type { Publisher } from "./publisher.ts";
 
 type Letter = Extract<Effect, { kind: "dead letter" }>;
 
-/** Agreed upon together at most. */
+/** The maximum number of dead letters per commit. */
 const AT_ONCE = 32;
-/** What failed is tried again sooner, unless it is no dead letter any more. */
+/** How long a failure is reported. A failed move is retried sooner, unless it is no longer needed. */
 const PROBLEM_MEMORY: Millis = 30_000;
 
 export interface DeadLetterDependencies {
@@ -44,7 +44,7 @@ export interface DeadLetterDependencies {
 export class DeadLetters {
   readonly #parts: DeadLetterDependencies;
   #waiting: Letter[] = [];
-  /** What waits or is being agreed upon, so that it is not proposed twice. */
+  /** The letters that are queued or in flight, so that none is proposed twice. */
   readonly #known = new Set<string>();
   #isBusy = false;
   #trouble: { readonly at: Millis; readonly text: string } | undefined;
@@ -53,7 +53,7 @@ export class DeadLetters {
     this.#parts = parts;
   }
 
-  /** Asks for the copy, when the turn has ended and those before are done. */
+  /** Schedules the move for after the current turn and the earlier moves. */
   add(letter: Letter): void {
     const key = keyOf(letter);
     if (this.#known.has(key)) return;
@@ -61,14 +61,14 @@ export class DeadLetters {
     this.#waiting.push(letter);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    this.#parts.clock.soon(() => void this.#agreeOnAll());
+    this.#parts.clock.soon(() => void this.#commitAll());
   }
 
-  async #agreeOnAll(): Promise<void> {
+  async #commitAll(): Promise<void> {
     while (this.#waiting.length > 0) {
       const letters = this.#waiting.splice(0, AT_ONCE);
       try {
-        await this.#agreeOn(letters);
+        await this.#commitLetters(letters);
       } catch (error) {
         if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
         this.#failed(letters[0]!, error.message);
@@ -78,7 +78,7 @@ export class DeadLetters {
     this.#isBusy = false;
   }
 
-  async #agreeOn(letters: readonly Letter[]): Promise<void> {
+  async #commitLetters(letters: readonly Letter[]): Promise<void> {
     const { journal: { outdatedMembers: [outdated] = [] }, outbound: { leaderEpoch } } = this.#parts;
     if (outdated !== undefined) {
       return this.#failed(letters[0]!, `node ${JSON.stringify(outdated)} is of an earlier release, which knows none`);
@@ -88,7 +88,7 @@ export class DeadLetters {
       const copy = await this.#copyOf(letter);
       if (copy !== undefined) copies.push([letter, copy]);
     }
-    // They may have been acknowledged meanwhile, or are another leader's business.
+    // The messages may have been acknowledged meanwhile, or another leader may have taken over.
     if (this.#parts.outbound.leaderEpoch !== leaderEpoch) return;
     const publishes = copies.flatMap(([letter, copy]) => isPending(letter) ? this.#publish(letter, copy) ?? [] : []);
     if (publishes.length === 0) return;
@@ -96,10 +96,12 @@ export class DeadLetters {
     const missing = new Set(publishes.map(({ channel }) => channel).filter((channel) => !channels.has(channel)));
     const creations = [...missing].map((channel): Operation => ({ kind: "create channel", channel }));
     const outcomes = await commit(this.#parts, [...creations, ...publishes]);
-    this.#tell(publishes, outcomes.slice(creations.length), letters);
+    this.#report(publishes, outcomes.slice(creations.length), letters);
   }
 
-  /** The message as it will be stored; `undefined`: it cannot be read, or is gone, which ends the matter. */
+  /**
+   * Returns the copy in stored form, or `undefined` if the message is unreadable or removed, which ends its delivery.
+   */
   async #copyOf({ subscription, sequence, deliveries }: Letter): Promise<Uint8Array | undefined> {
     const { machine, reader, outbound } = this.#parts;
     const { name: channel, limits: { deadLetter } } = subscription.channel;
@@ -135,7 +137,7 @@ export class DeadLetters {
     return { kind: "publish", channel, time: clock.wall(), messages: packStored([copy]), original };
   }
 
-  #tell(publishes: readonly Publish[], outcomes: readonly Outcome[], letters: readonly Letter[]): void {
+  #report(publishes: readonly Publish[], outcomes: readonly Outcome[], letters: readonly Letter[]): void {
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) this.#failed(letters[0]!, refusal.text);
     else this.#trouble = undefined;
@@ -146,7 +148,7 @@ export class DeadLetters {
     }
   }
 
-  /** Why letters are still where they were, in words; empty: they are not. */
+  /** Why moves have recently failed; empty if none has. */
   get trouble(): string {
     const { at, text } = this.#trouble ?? { at: -Infinity, text: "" };
     return this.#parts.clock.now() - at > PROBLEM_MEMORY ? "" : text;
@@ -165,7 +167,7 @@ function keyOf({ subscription: { id, channel }, sequence }: Letter): string {
   return `${channel.incarnation}/${id}/${sequence}/${channel.name}`;
 }
 
-/** Whether it still waits for an ack, with this subscription or another member of its group. */
+/** Whether the message is still unacknowledged, by this subscription or another member of its group. */
 function isPending({ subscription: { pending, group }, sequence }: Letter): boolean {
   return pending.has(sequence) || group?.members.some((member) => member.pending.has(sequence)) === true;
 }

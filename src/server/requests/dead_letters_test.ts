@@ -7,7 +7,7 @@ import { MsgProto } from "../../protocol/client_messages.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type DeadLetterDependencies, DeadLetters } from "./dead_letters.ts";
 
-/** One message that was delivered as often as it may be, and a journal that does as `journal` says. */
+/** One message at its delivery limit, and a journal that behaves as `journal` says. */
 function exhausted(journal: object) {
   const driver = new MachineDriver();
   driver.connect();
@@ -33,7 +33,7 @@ function exhausted(journal: object) {
   return { driver, clock, log, letters, subscription, letter: driver.letters[0]! };
 }
 
-Deno.test("while a node knows no dead letters nothing is agreed upon, and the operator hears why", async () => {
+Deno.test("nothing is committed while a node lacks dead-letter support, and the reason is reported", async () => {
   const commit = () => assert.fail("agreed upon");
   const { clock, letters, letter, subscription } = exhausted({ outdatedMembers: ["old"], commit });
   letters.add(letter);
@@ -44,7 +44,7 @@ Deno.test("while a node knows no dead letters nothing is agreed upon, and the op
   assert.equal(letters.trouble, "");
 });
 
-Deno.test("what is being agreed upon is not proposed twice, and again once that has failed", async () => {
+Deno.test("a move in flight is not proposed twice, and is proposed again after a failure", async () => {
   const commits: (readonly Operation[])[] = [];
   const answers: PromiseWithResolvers<never>[] = [];
   const { clock, letters, letter } = exhausted({

@@ -1,5 +1,5 @@
 /**
- * Reads and sends what the machine decided to deliver, and takes in acks. A stored message is sent as it is; a
+ * Reads and sends what the machine decided to deliver, and handles acks. A stored message is sent as it is; a
  * redelivered one gets two fields appended.
  */
 import type { Clock } from "../../ports/clock.ts";
@@ -19,7 +19,7 @@ type Deliver = Extract<Effect, { kind: "deliver" }>;
 
 /** MsgProto field 6 (redelivered) set, and the tag of field 7 (redeliveryCount). */
 const REDELIVERED = [0x30, 0x01, 0x38] as const;
-const REDELIVERY_ROOM = REDELIVERED.length + 5;
+const REDELIVERY_BYTES = REDELIVERED.length + 5;
 
 export class Deliverer {
   readonly #machine: Machine;
@@ -30,7 +30,7 @@ export class Deliverer {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #refusals: LimitedLog;
-  /** Bytes read for one effect in one go. */
+  /** The maximum number of bytes per store read. */
   readonly #readBytes: number;
   readonly #ack = new AckOffsets();
   /** Deliveries since the start, redeliveries included, and the bytes of their envelopes. */
@@ -38,16 +38,16 @@ export class Deliverer {
   outBytes = 0;
   #scratch = new Uint8Array(4096);
   #names = new WeakMap<Subscription, Uint8Array>();
-  /** Channels to give out from at the end of the batch. */
+  /** The channels that need a delivery round at the end of the batch. */
   readonly #woken = new Set<string>();
   #acked = false;
   #hasFreshAcks = false;
   #isLater = false;
-  /** Subscriptions whose messages are being read, until they are sent. */
+  /** The reads in flight, by subscription, until their messages are sent. */
   readonly #reading = new Map<Subscription, Promise<void>>();
   /** Effects that wait for the lease. */
   #held: Deliver[] = [];
-  /** Sends what waited for the lease, then gives out what is new. Always the same function, so that it waits once. */
+  /** Sends the held effects, then new messages. It is a single function object, so that it is queued only once. */
   readonly #resume = () => this.#deliverWaiting();
 
   constructor(
@@ -81,7 +81,7 @@ export class Deliverer {
     this.outBytes += size;
   }
 
-  /** Gives out what can be given out on these channels now. */
+  /** Runs a delivery round on these channels. */
   channels(names: Iterable<string>): void {
     if (!this.#outbound.leading) return;
     if (this.#mustWait) {
@@ -96,7 +96,7 @@ export class Deliverer {
     this.#outbound.perform(this.#machine.takeEffects());
   }
 
-  /** An ack came in on a subscription's ack inbox. Its effects wait for the end of the batch. */
+  /** Handles an ack from a subscription's ack inbox. Its effects wait for the end of the batch. */
   acknowledged(subscription: Subscription, buffer: Uint8Array, start: number, end: number): void {
     const ack = this.#ack;
     if (!ack.decode(buffer, start, end)) return this.#refusals.error(() => "Unable to unmarshal Ack: malformed");
@@ -115,7 +115,7 @@ export class Deliverer {
     if (subscription.group !== undefined) this.#ageAcksLater();
   }
 
-  /** When this turn has read what had come from all connections. */
+  /** Ages the acks after this turn has read the input of all connections. */
   #ageAcksLater(): void {
     if (this.#hasFreshAcks) return;
     this.#hasFreshAcks = true;
@@ -125,13 +125,13 @@ export class Deliverer {
     });
   }
 
-  /** A round for this channel when the input at hand is handled. */
+  /** Schedules a delivery round for this channel, after the current input. */
   more(channel: string): void {
     this.#woken.add(channel);
     this.#later();
   }
 
-  /** Performs what acks brought about since the last call, and the rounds that were asked for. */
+  /** Performs the effects of the acks since the last call, and the scheduled delivery rounds. */
   batchEnded(): void {
     if (this.#acked) {
       this.#acked = false;
@@ -140,12 +140,12 @@ export class Deliverer {
     if (this.#held.length > 0 || this.#woken.size > 0) this.#outbound.whenLeased(this.#resume);
   }
 
-  /** Without a lease nothing goes out, and with it again what waited for it goes first. */
+  /** Nothing is sent without the lease, and held effects go first once it is renewed. */
   get #mustWait(): boolean {
     return !this.#outbound.holdsLease || this.#held.length > 0;
   }
 
-  /** Not within whatever is being performed: that may have more to say to the same subscriber. */
+  /** Resumes asynchronously, because the effects being performed may include more for the same subscriber. */
   #resumeLater(): void {
     if (this.#outbound.holdsLease) this.#later();
     else this.#outbound.whenLeased(this.#resume);
@@ -164,13 +164,13 @@ export class Deliverer {
     if (woken.length > 0) this.channels(woken);
   }
 
-  /** This server does not lead any more: the next leader knows what is pending. */
+  /** Drops the queued work after a loss of leadership. The next leader knows what is pending. */
   forget(): void {
     if (this.#held.length > 0) this.#held = [];
     this.#woken.clear();
   }
 
-  /** The end of a batch comes by itself while input flows; otherwise it is asked for. */
+  /** Schedules {@link batchEnded}, because the bus calls it only while input arrives. */
   #later(): void {
     if (this.#isLater) return;
     this.#isLater = true;
@@ -180,10 +180,7 @@ export class Deliverer {
     });
   }
 
-  /**
-   * Performs a deliver effect: now, or as soon as the lease is there; otherwise redeliveries would wait for their next
-   * time.
-   */
+  /** Performs a deliver effect as soon as the lease is held. Dropping it would delay redeliveries by an ack wait. */
   deliver(effect: Deliver): void {
     if (this.#mustWait) {
       this.#held.push(effect);
@@ -194,7 +191,7 @@ export class Deliverer {
     if (isLater(done)) this.#keepOrder(effect, done);
   }
 
-  /** What a slow store is still reading goes out before whatever comes next for the same subscription. */
+  /** Makes later deliveries to the subscription wait for this asynchronous read. */
   #keepOrder(effect: Deliver, done: Promise<void>): void {
     const ended = done.then(() => {
       if (this.#reading.get(effect.subscription) === ended) this.#reading.delete(effect.subscription);
@@ -202,7 +199,7 @@ export class Deliverer {
     this.#reading.set(effect.subscription, ended);
   }
 
-  /** Sends from position `i` of the effect on; runs of adjacent sequences are read in one call, as far as they are not large. */
+  /** Sends the effect's messages from position `i`. Adjacent sequences are read in one call, up to the read limit. */
   #deliverFrom(effect: Deliver, i: number): Awaitable<void> {
     const { sequences } = effect;
     while (i < sequences.length) {
@@ -215,21 +212,18 @@ export class Deliverer {
       if (run === i) return;
       i = run;
       const { inboxBytes } = effect.subscription;
-      // Whoever was sent much is given the time to take it before there is more.
+      // Backpressure: after a large send, wait until the subscriber has caught up.
       const isMuch = this.outBytes - before >= this.#readBytes / 4;
       const caughtUp = isMuch ? this.#bus.caughtUp?.(inboxBytes) : undefined;
       if (caughtUp !== undefined) return caughtUp.then(() => this.#deliverFrom(effect, i));
     }
   }
 
-  /**
-   * Sends the messages `from` to `to`, which begin at position `at`; answers the position to go on from, or `at` to
-   * stop.
-   */
+  /** Sends the messages `from` to `to`, which begin at position `at`. Returns the next position, or `at` to stop. */
   #sendRun(effect: Deliver, at: number, from: Sequence, to: Sequence): Awaitable<number> {
     const { name, stream } = effect.subscription.channel;
     if (!this.#recorder.channels.has(name)) return at;
-    // Where some may be gone that the store still has.
+    // A stream may have removed messages that the store still holds.
     const sparse = stream !== undefined && (stream.index ?? stream.deletions).size > 0 ? stream : undefined;
     const { tracing } = this.#log;
     let expected = from;
@@ -237,13 +231,13 @@ export class Deliverer {
     const gone: Sequence[] = [];
     const finish = (next: Sequence): number => {
       for (; expected < next; expected++) gone.push(expected);
-      this.#tellGone(effect.subscription, gone);
+      this.#reportMissing(effect.subscription, gone);
       if (!refused) return at + (next - from);
       this.#refusedFrom(effect, at + (expected - from));
       return at;
     };
     const failed = (error: unknown): number => {
-      this.#tellGone(effect.subscription, gone);
+      this.#reportMissing(effect.subscription, gone);
       this.#broken(effect, at + (expected - from), error);
       return at;
     };
@@ -252,7 +246,7 @@ export class Deliverer {
         for (; expected < sequence; expected++) gone.push(expected);
         if (sparse !== undefined && !isLeft(sparse, sequence)) return true;
         const count = effect.counts?.[at + (sequence - from)];
-        // Acked, or given to another member, since it was chosen.
+        // The message was acknowledged or reassigned to another member after it was selected.
         if (count !== undefined && !effect.subscription.pending.has(sequence)) {
           expected = sequence + 1;
           return true;
@@ -289,7 +283,7 @@ export class Deliverer {
   ): boolean {
     if (count === undefined) return this.#publish(subscription, buffer, start, end);
     const length = end - start;
-    if (this.#scratch.length < length + REDELIVERY_ROOM) this.#scratch = new Uint8Array(2 * length + REDELIVERY_ROOM);
+    if (this.#scratch.length < length + REDELIVERY_BYTES) this.#scratch = new Uint8Array(2 * length + REDELIVERY_BYTES);
     const scratch = this.#scratch;
     scratch.set(buffer.subarray(start, end), 0);
     scratch.set(REDELIVERED, length);
@@ -297,7 +291,9 @@ export class Deliverer {
     return this.#publish(subscription, scratch, 0, after);
   }
 
-  /** Streaming clients pass over headers: where NATS does not take a message with them, a dead letter's say, it goes without. */
+  /**
+   * STAN clients ignore headers, so a message that exceeds `maxPayload`, such as a dead letter, is sent without them.
+   */
   #publish({ inboxBytes }: Subscription, buffer: Uint8Array, start: number, end: number): boolean {
     if (this.#bus.publish(inboxBytes, buffer, start, end)) return true;
     return end - start > this.#bus.maxPayload &&
@@ -311,7 +307,7 @@ export class Deliverer {
     this.#refusals.error(() => `${lineOf("Failed sending to", subscription, sequence)}, err=nats: ${error}`);
   }
 
-  #tellGone(subscription: Subscription, gone: readonly Sequence[]): void {
+  #reportMissing(subscription: Subscription, gone: readonly Sequence[]): void {
     if (gone.length === 0) return;
     for (const sequence of gone) this.#machine.missing(subscription, sequence);
     this.performSoon();
@@ -331,13 +327,13 @@ export class Deliverer {
     this.#refusedFrom(effect, position);
   }
 
-  /** The machine was told something. Not at once: the effects at hand may still be being performed. */
+  /** Schedules the machine's new effects. They cannot run at once, because earlier ones may still be in progress. */
   performSoon(): void {
     this.#acked = true;
     this.#later();
   }
 
-  /** Whether the ack names the subscription's channel: otherwise it is useless. */
+  /** Whether the ack names the subscription's channel. Other acks are ignored. */
   #isFor(subscription: Subscription, buffer: Uint8Array): boolean {
     let name = this.#names.get(subscription);
     if (name === undefined) {
@@ -355,7 +351,7 @@ function lineOf(what: string, { clientId, id, channel }: Subscription, sequence:
   return `[Client:${clientId}] ${what} subid=${id}, subject=${channel.name}, seq=${sequence}`;
 }
 
-/** What was acknowledged while it waited, or went to another member, does not go out any more. */
+/** Removes the messages that were acknowledged or reassigned while the effect was held. */
 function withoutDone(effect: Deliver): Deliver {
   const { subscription: { pending }, sequences, counts } = effect;
   const isDue = (_: unknown, i: number) => pending.has(sequences[i]!);

@@ -9,7 +9,7 @@ interface Messages {
   read(...range: unknown[]): unknown;
 }
 
-/** A deliverer whose neighbours only note what is asked of them. */
+/** A deliverer whose dependencies only record their calls. */
 function lonely() {
   const clock = new VirtualClock();
   const outbound = {
@@ -52,7 +52,7 @@ Deno.test("deliveries that the lease forbids are made once it is renewed", async
   assert.equal(clock.nextAt, undefined);
 });
 
-Deno.test("what waited for the lease goes out before what comes when it is there, and its ack wait begins then", async () => {
+Deno.test("held deliveries precede new ones once the lease is renewed, and their ack wait begins then", async () => {
   const { clock, outbound, rounds, parts, deliverer } = lonely();
   const late: string[] = [];
   Object.assign(parts.machine, { sentLate: (...[, sequences, now]: unknown[]) => late.push(`${sequences} at ${now}`) });
@@ -82,7 +82,7 @@ Deno.test("what waited for the lease goes out before what comes when it is there
   assert.deepEqual(late, ["1 at 5", "2 at 5"]);
 });
 
-Deno.test("whoever was sent much gets more when that is taken", async () => {
+Deno.test("after a large send, the next one waits until the subscriber has caught up", async () => {
   const { rounds, parts, deliverer } = lonely();
   const megabyte = new Uint8Array(1024 * 1024);
   parts.recorder.channels.set("foo", {
@@ -118,7 +118,7 @@ Deno.test("deliveries of a server that does not lead are forgotten", async () =>
   assert.deepEqual(rounds, []);
 });
 
-/** Resolves when all promises have run that do not wait for anything. */
+/** Resolves when all ready promise callbacks have run. */
 const settled = () => new Promise((resolve) => setTimeout(resolve));
 
 const subscription = {
@@ -130,7 +130,7 @@ const subscription = {
 
 type Visit = (sequence: number, buffer: Uint8Array, start: number, end: number) => boolean;
 
-/** Has a store that answers later read messages, of which each is its own sequence. */
+/** Sets up an asynchronous store whose messages contain their own sequences. */
 function slow(parts: ReturnType<typeof lonely>["parts"], read: (from: number, to: number, visit: Visit) => number) {
   const later = async (from: number, to: number, _bytes: number, visit: Visit) => read(from, to, visit);
   parts.recorder.channels.set("foo", { messages: { first: 1, read: later } });
@@ -166,7 +166,7 @@ Deno.test("what was sent before a slow store failed is not sent again", async ()
   assert.deepEqual(undelivered, [[4, 5]]);
 });
 
-Deno.test("messages that are gone hold no place, also where those behind them cannot be read", async () => {
+Deno.test("removed messages do not stay pending, even if later ones are unreadable", async () => {
   const { deliverer, parts } = lonely();
   const undelivered = slow(parts, (_from, _to, visit) => {
     visit(2, new Uint8Array([2]), 0, 1);
@@ -180,7 +180,7 @@ Deno.test("messages that are gone hold no place, also where those behind them ca
   assert.deepEqual([missing, undelivered], [[1], [[3]]]);
 });
 
-Deno.test("what a slow store is still reading goes out before what comes next", async () => {
+Deno.test("a slow read is delivered before later messages", async () => {
   const { deliverer, parts } = lonely();
   const sent: number[] = [];
   const reads: (() => void)[] = [];

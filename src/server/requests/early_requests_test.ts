@@ -40,7 +40,7 @@ class Waits {
   }
 }
 
-Deno.test("requests go on in order when their client has registered, others wait on", async () => {
+Deno.test("requests are retried in order when their client registers, and others keep waiting", async () => {
   const waits = new Waits();
   assert.ok(waits.wait("client a", "one"));
   assert.ok(waits.wait("client b", "other"));
@@ -85,13 +85,13 @@ Deno.test("failures are forgotten, the oldest first, beyond 256 of them", async 
   assert.equal(waits.wait("k256", "again"), false);
 });
 
-Deno.test("only so many may wait", () => {
+Deno.test("the number of waiting requests is limited", () => {
   const waits = new Waits();
   for (let i = 0; i < 4096; i++) assert.ok(waits.wait(`k${i}`, "x"));
   assert.equal(waits.wait("more", "x"), false);
 });
 
-Deno.test("each deadline is its own request's", async () => {
+Deno.test("each request has its own deadline", async () => {
   const waits = new Waits();
   waits.wait("a", "a");
   await waits.clock.advance(600);

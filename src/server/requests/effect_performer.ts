@@ -1,4 +1,7 @@
-/** Carries out the machine's larger effects: messages to deliver, clients to ask or to end, records and channels to remove. */
+/**
+ * Performs the machine's larger effects: deliveries, client heartbeats and evictions, client records, and channel
+ * deletions.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
@@ -93,7 +96,7 @@ export class EffectPerformer implements Performers {
     this.#inStore(() => this.#parts.store.deleteClient(clientId), `delete client "${clientId}"`);
   }
 
-  /** A client's record that cannot be written is logged; the client is served all the same. */
+  /** A failure to write a client's record is logged, and the client is still served. */
   #inStore(write: () => Awaitable<void>, what: string): void {
     const failed = (error: unknown) => {
       if (!(error instanceof StoreFailed)) throw error;

@@ -44,7 +44,7 @@ Deno.test("a hundred idle channels go in groups, and the next one begins when th
   assert.deepEqual(failed, []);
 });
 
-Deno.test("those that were not agreed upon are told to the machine, and others go on", async () => {
+Deno.test("failed deletions are reported to the machine, and the others continue", async () => {
   const { clock, commits, failed, remove } = harness();
   remove("a");
   await clock.advance(1);

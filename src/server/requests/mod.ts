@@ -1,6 +1,6 @@
 /**
- * What clients ask for: connecting, subscribing, publishing; and the messages that go out to them.
- * Knows the replica, by which requests are agreed upon, recorded and answered.
+ * Handles client requests (connect, subscribe, publish) and delivers messages.
+ * Knows the replica, through which requests are committed, recorded and answered.
  * Must not know which server led before, nor how requests survive a change of leader.
  */
 export { ByteTable } from "./byte_table.ts";

@@ -14,8 +14,8 @@ export interface CommitDependencies {
 }
 
 /** Clients retry after a few seconds, so a longer wait is useless. */
-const PATIENCE: Millis = 3_000;
-const PAUSE: Millis = 50;
+const TIMEOUT: Millis = 3_000;
+const RETRY_INTERVAL: Millis = 50;
 
 /**
  * Commits the operations after all publishes received so far, and retries while the log is busy. Rejects with
@@ -25,7 +25,7 @@ export async function commit(
   { journal, publisher, clock }: CommitDependencies,
   operations: readonly Operation[],
 ): Promise<readonly Outcome[]> {
-  for (const end = clock.now() + PATIENCE;;) {
+  for (const end = clock.now() + TIMEOUT;;) {
     journal.flushReports();
     publisher.flush();
     try {

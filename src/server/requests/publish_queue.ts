@@ -11,7 +11,7 @@ const NEW_CHANNELS = 64;
 
 export class PublishQueue {
   readonly #capacity: number;
-  readonly #spare: PublishBatch[] = [];
+  readonly #pool: PublishBatch[] = [];
   /** The open batch for existing channels. The full batches precede it. */
   #known: PublishBatch;
   readonly #full: PublishBatch[] = [];
@@ -83,7 +83,7 @@ export class PublishQueue {
 
   /** Frees the pooled batches while nothing is published. Called periodically. */
   maintain(): void {
-    if (!this.#isUsed) this.#spare.length = 0;
+    if (!this.#isUsed) this.#pool.length = 0;
     this.#isUsed = false;
   }
 
@@ -91,10 +91,10 @@ export class PublishQueue {
   release(batch: PublishBatch): void {
     batch.reset();
     this.#isUsed = true;
-    if (this.#spare.length < POOLED_BATCHES) this.#spare.push(batch);
+    if (this.#pool.length < POOLED_BATCHES) this.#pool.push(batch);
   }
 
   #empty(): PublishBatch {
-    return this.#spare.pop() ?? new PublishBatch(this.#capacity);
+    return this.#pool.pop() ?? new PublishBatch(this.#capacity);
   }
 }

@@ -1,4 +1,4 @@
-/** What waits to be committed: new channels keep nobody else waiting, and each channel's messages stay in order. */
+/** The publish queue: new channels do not delay existing ones, and each channel's messages stay in order. */
 import assert from "node:assert/strict";
 import { PubMsg } from "../../protocol/client_messages.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";

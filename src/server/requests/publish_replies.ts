@@ -95,7 +95,7 @@ export class PublishReplies {
       if (tracing) this.#trace(messages, mark);
       if (bounds[mark + 3] === bounds[mark + 2]) continue;
       const end = writeField(
-        this.#room(bounds[mark + 2]! - bounds[mark + 1]!),
+        this.#ackBuffer(bounds[mark + 2]! - bounds[mark + 1]!),
         0,
         1,
         bytes,
@@ -180,7 +180,7 @@ export class PublishReplies {
     return this.#ackSubject;
   }
 
-  #room(guidLength: number): Uint8Array {
+  #ackBuffer(guidLength: number): Uint8Array {
     if (this.#ack.length < guidLength + FIELD_OVERHEAD) this.#ack = new Uint8Array(2 * guidLength + FIELD_OVERHEAD);
     return this.#ack;
   }

@@ -18,14 +18,14 @@ import { Publisher } from "./publisher.ts";
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 1_000, heartbeatFailCount: 1 };
 const encoder = new TextEncoder();
 
-/** A publisher before a machine, with nothing between the two that takes time. */
+/** A publisher that commits directly to a machine. */
 class World {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
   readonly machine = new Machine({ ...SETTINGS, publishMemory: 10_000 });
   readonly publisher: Publisher;
-  /** What became of the next commits, where it is not what the machine says. */
+  /** Overrides for the results of the next commits. */
   failure: NotCommitted | undefined;
   /** What commits wait for. */
   agreement: Promise<void> | undefined;
@@ -82,7 +82,7 @@ class World {
     return operations.map((operation) => this.machine.apply(operation, ++this.#index, this.clock.now()));
   }
 
-  /** The answer's error, empty for an acknowledgement; or why there was no answer. */
+  /** The reply's error, empty for an ack; or why there was no reply. */
   async publish(subject: string, fields: Partial<PubMsg> = {}): Promise<string> {
     const message = PubMsg.encode({ clientId: "me", guid: "g", subject, ...fields });
     const answered = this.client.request("_STAN.pub.cid.x", message, 1_000);

@@ -1,4 +1,4 @@
-/** Clients: connecting with the check for a client of the same id, pings, heartbeats, closing. */
+/** Handles client sessions: connect with its check for a duplicate client id, ping, heartbeat and close. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
@@ -26,11 +26,11 @@ import { decoded, replyTo } from "./inbound.ts";
 import type { Publisher } from "./publisher.ts";
 import { refusedClose, refusedConnect } from "./refusal_lines.ts";
 
-/** How long the old client of a contested id may take to answer. */
+/** How long the existing client with the same id may take to reply. */
 const DUPLICATE_CHECK_TIMEOUT: Millis = 500;
 const EMPTY = new Uint8Array(0);
 
-/** Why a request failed: the text for the client, or `elsewhere` when the next leader has the request too, and answers. */
+/** Why a request failed: the text for the client, or `elsewhere` if the next leader has the request and will reply. */
 type Failure = { readonly text: string } | "elsewhere";
 
 export interface SessionDependencies {
@@ -38,7 +38,7 @@ export interface SessionDependencies {
   readonly journal: Journal;
   readonly publisher: Publisher;
   readonly outbound: Outbound;
-  /** Whether other servers have the requests too, and the next leader carries them out. */
+  /** Whether followers buffer the requests, so that the next leader can replay them. */
   readonly clustered: boolean;
   readonly bus: MessageBus;
   readonly clock: Clock;
@@ -52,7 +52,7 @@ export interface SessionDependencies {
 
 export class Sessions {
   readonly #parts: SessionDependencies;
-  /** Ids that are being connected: further connects for them are refused at once. */
+  /** The ids with a connect in flight. Further connects for them are refused at once. */
   readonly #connecting = new Set<string>();
   readonly #evicting = new Set<string>();
 
@@ -78,7 +78,9 @@ export class Sessions {
       .finally(() => this.#connecting.delete(clientId));
   }
 
-  /** The client was registered, maybe by a leader that could not say so. One that has gone again needs no answer. */
+  /**
+   * Repeats the reply to an executed connect, which an earlier leader may not have sent, unless the client has left.
+   */
   connectedBefore(message: Inbound): void {
     const request = decoded(ConnectRequest, message);
     const client = this.#parts.machine.state.clients.get(request?.clientId ?? "");
@@ -91,7 +93,7 @@ export class Sessions {
     const request = decoded(Ping, message);
     if (request === undefined) return;
     const reply = replyTo(message)!;
-    // Clients whose pings were lost with an old leader should not lose another.
+    // The ping is queued, because a client that lost pings with the old leader should not lose another.
     this.#parts.outbound.replyWhenLeased(() => this.#answerPing(request, reply));
   }
 
@@ -123,12 +125,12 @@ export class Sessions {
     });
   }
 
-  /** The client was closed, maybe by a leader that could not say so. */
+  /** Repeats the reply to an executed close, which an earlier leader may not have sent. */
   closedBefore(message: Inbound): void {
     this.#parts.outbound.answer(replyTo(message), EMPTY);
   }
 
-  /** Asks a client for a sign of life, as soon as this server may speak; the machine is told what came of it. */
+  /** Sends a heartbeat to a client as soon as this server holds the lease, and passes the result to the machine. */
   heartbeat(clientId: string): void {
     const client = this.#parts.machine.state.clients.get(clientId);
     if (client !== undefined) this.#parts.outbound.whenLeased(() => void this.#askHeartbeat(client));
@@ -141,7 +143,7 @@ export class Sessions {
     const answer = await bus.request(client.heartbeatInbox, EMPTY, heartbeatTimeout);
     if (!isCurrent()) return;
     const answered = answer.kind === "reply";
-    // Silence means nothing when this server itself was not there to hear.
+    // A missed heartbeat does not count while this server lacks the lease.
     if (!answered && !outbound.holdsLease) return this.heartbeat(client.id);
     machine.heartbeat(client.id, answered, clock.now());
     outbound.perform(machine.takeEffects());
@@ -157,20 +159,17 @@ export class Sessions {
     });
   }
 
-  /**
-   * Registers the client, closing one that held the id and does not answer. Answers with what went wrong, if anything
-   * did.
-   */
+  /** Registers the client, replacing an unresponsive one with the same id. Returns the failure, if any. */
   async #register(admitted: Connect): Promise<Failure | undefined> {
     const { machine, outbound, bus, earlyRequests } = this.#parts;
     const old = machine.state.clients.get(admitted.clientId);
     if (old !== undefined) {
       const { leaderEpoch } = outbound;
       const answer = await bus.request(old.heartbeatInbox, EMPTY, DUPLICATE_CHECK_TIMEOUT);
-      // Whoever led meanwhile has taken the request in: what it connected must not be closed by the same request.
+      // Another leader has replayed this request, which must not close the connection that it created there.
       if (outbound.leaderEpoch !== leaderEpoch) return "elsewhere";
       if (answer.kind === "reply") return { text: Text.clientIdRegistered };
-      // It asked again itself, having missed an answer, and may have subscribed since: replaced, it would lose that.
+      // The same connection retried after a lost reply. Replacing it would drop the subscriptions it has made since.
       if (isSameConnection(machine.state.clients.get(admitted.clientId), admitted)) return undefined;
     }
     const failure = await this.#commit({ ...admitted, replace: old !== undefined });
@@ -181,24 +180,24 @@ export class Sessions {
     return failure;
   }
 
-  /** Without a lease another server may lead, which knows better. */
+  /** Refuses only while holding the lease, because another leader may have newer state. */
   #refused(reply: Uint8Array | undefined, request: ConnectRequest | undefined, error: string): void {
     const { outbound, log, refusals } = this.#parts;
     outbound.replyWhenLeased(() => {
-      // Whoever is there already may be the same client, which did not hear the first answer.
+      // The registered client may be the same one, retrying after a lost reply.
       if (error !== Text.clientIdRegistered) refusals.error(() => refusedConnect(request, error));
       else if (log.debugging) log.debug(`[Client:${request!.clientId}] Connect failed; already connected`);
       this.#refuse(reply, ConnectResponse.encode({ error }));
     });
   }
 
-  /** `heartbeatInbox`: only the connection that has it; empty: whichever holds the id. */
+  /** A non-empty `heartbeatInbox` restricts the disconnect to the connection with that inbox. */
   #disconnect(clientId: string, heartbeatInbox = ""): Promise<Failure | undefined> {
     this.#parts.journal.flushReports();
     return this.#commit({ kind: "disconnect", clientId, heartbeatInbox });
   }
 
-  /** Who leaves does so behind its last publishes; who comes has sent none. */
+  /** A disconnect is committed after the client's last publishes. A connecting client has sent none. */
   async #commit(operation: Operation): Promise<Failure | undefined> {
     const { journal, publisher, clustered } = this.#parts;
     if (operation.kind === "disconnect") publisher.flushClient(operation.clientId);
@@ -235,7 +234,7 @@ export class Sessions {
   }
 }
 
-/** Connections that name no id of their own cannot be told apart. */
+/** Connections without a connection id cannot be told apart. */
 function isSameConnection(client: Client | undefined, { connId, heartbeatInbox }: Connect): boolean {
   return client !== undefined && connId.length > 0 && client.heartbeatInbox === heartbeatInbox &&
     latin1(client.connId) === latin1(connId);

@@ -1,4 +1,4 @@
-/** How clients come to be registered, in virtual time. */
+/** Client registration, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -44,7 +44,7 @@ class World {
     this.client.subscribe("answers", ({ buffer, payloadStart, payloadEnd }) => {
       this.answers.push(ConnectResponse.decode(buffer.subarray(payloadStart, payloadEnd)).error || "welcome");
     });
-    // Is there, but says nothing.
+    // The client is subscribed but does not reply.
     this.client.subscribe("hb", () => {});
   }
 
@@ -56,7 +56,7 @@ class World {
   }
 }
 
-Deno.test("a silent client that asks again over the same connection keeps what it has", async () => {
+Deno.test("an unresponsive client that retries on the same connection keeps its state", async () => {
   const world = new World();
   await world.connect("one");
   const registered = world.machine.state.clients.get("me");
@@ -65,7 +65,7 @@ Deno.test("a silent client that asks again over the same connection keeps what i
   assert.equal(world.machine.state.clients.get("me"), registered);
 });
 
-Deno.test("a silent client gives its id to another connection", async () => {
+Deno.test("an unresponsive client loses its id to another connection", async () => {
   const world = new World();
   await world.connect("one");
   const registered = world.machine.state.clients.get("me");

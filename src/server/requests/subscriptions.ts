@@ -37,7 +37,7 @@ export interface SubscriptionDependencies {
   readonly deliverer: Deliverer;
   readonly recorder: Recorder;
   readonly outbound: Outbound;
-  /** Whether other servers have the requests too, and the next leader carries them out. */
+  /** Whether followers buffer the requests, so that the next leader can replay them. */
   readonly clustered: boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -45,12 +45,12 @@ export interface SubscriptionDependencies {
   readonly info: () => ServerInfo;
   readonly nuid: Nuid;
   readonly replaceDurable: boolean;
-  /** Set with partitioning: which channels are this server's. */
+  /** With partitioning, tells which channels this server owns. */
   readonly partitions: { owns(channel: string): boolean } | undefined;
   readonly earlyRequests: EarlyRequests | undefined;
 }
 
-/** Answers with an error, and logs it. */
+/** Replies with an error, and logs it. */
 type Refuse = (error: string) => void;
 
 export class Subscriptions {
@@ -71,7 +71,9 @@ export class Subscriptions {
     this.#subscribe(request, reply, refuse).catch((error: unknown) => this.#failed(refuse, error));
   }
 
-  /** The subscription was made, maybe by a leader that could not say so. One that has ended again needs no answer. */
+  /**
+   * Repeats the reply to an executed subscribe, which an earlier leader may not have sent, if the subscription exists.
+   */
   subscribedBefore(message: Inbound): void {
     const request = decoded(SubscriptionRequest, message);
     const channel = this.#parts.machine.state.channels.get(request?.subject ?? "");
@@ -81,7 +83,7 @@ export class Subscriptions {
     }
   }
 
-  /** The subscription was ended, maybe by a leader that could not say so. */
+  /** Repeats the reply to an executed unsubscribe or close, which an earlier leader may not have sent. */
   endedBefore(message: Inbound): void {
     this.#parts.outbound.answer(replyTo(message), EMPTY);
   }
@@ -105,13 +107,13 @@ export class Subscriptions {
       .catch((error: unknown) => this.#failed(refuse, error));
   }
 
-  /** With partitioning, requests for channels of other servers get no answer from this one. */
+  /** With partitioning, requests for other servers' channels get no reply. */
   #isOurs(channel: string | undefined): boolean {
     const { partitions } = this.#parts;
     return partitions === undefined || channel === undefined || !isChannelName(channel) || partitions.owns(channel);
   }
 
-  /** Whether the request has to wait for its client, which may be late where requests can overtake connects. */
+  /** Returns whether the request overtook its client's connect, in which case it is queued or refused. */
   #isEarly(message: Inbound, request: SubscriptionRequest | undefined, refuse: Refuse): boolean {
     const { earlyRequests, machine } = this.#parts;
     if (earlyRequests === undefined || request === undefined || request.clientId === "") return false;
@@ -144,19 +146,19 @@ export class Subscriptions {
     if (outcome.kind === "subscribed") this.#begin(channel, outcome, reply);
   }
 
-  /** The client hears of its subscription first, and only then gets messages. */
+  /** Sends the reply before the first message. */
   #begin(channel: string, outcome: Extract<Outcome, { kind: "subscribed" }>, reply: Uint8Array | undefined): void {
     const { machine, outbound } = this.#parts;
     if (!outbound.leading) return;
     this.#parts.outbound.answer(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
     const subscription = machine.state.channels.get(channel)?.subscriptions.get(outcome.subscriptionId);
-    // All of it waits for the lease: redeliveries that are refused would come an ack wait later, behind newer messages.
+    // The whole start waits for the lease. Refused redeliveries would come an ack wait later, after newer messages.
     if (subscription !== undefined) outbound.whenLeased(() => this.#start(subscription, outcome.ackInbox));
   }
 
   /**
-   * Gives out what a durable left pending, then what is new: at once, so that it leaves in one write with the answer.
-   * Clients count on the first messages being there when subscribing has come to its end.
+   * Delivers a durable's pending messages, then new ones, in the same write as the reply. Clients expect the first
+   * messages to have arrived when the subscribe call returns.
    */
   #start(subscription: Subscription, ackInbox: string): void {
     const { machine, outbound, deliverer, clock } = this.#parts;
@@ -166,12 +168,12 @@ export class Subscriptions {
     deliverer.batchEnded();
   }
 
-  /** What the channel's store says about the position that the request asks for. */
+  /** Looks up the requested start position in the channel's store. */
   async #bounds(request: SubscriptionRequest | undefined): Promise<{ first: Sequence; sequenceAtTime: Sequence }> {
     const { machine, recorder, clock } = this.#parts;
     const messages = request === undefined ? undefined : recorder.channels.get(request.subject)?.messages;
     if (messages === undefined) return { first: 0, sequenceAtTime: 0 };
-    // Where the subscription comes after the deletion, what this channel begins with is none of the next one's business.
+    // A subscription that is committed after the deletion belongs to a new channel, where this `first` is invalid.
     const isGoing = machine.state.channels.get(request!.subject)?.deleting === true;
     const first = isGoing ? 0 : messages.first;
     const time = startTime(request!, clock.wall());
@@ -190,7 +192,7 @@ export class Subscriptions {
     else throw error;
   }
 
-  /** Refuses without agreement: only with a lease, for else another server may lead, which knows better. */
+  /** Refuses without a commit, and so only while holding the lease: another leader may have newer state. */
   #refuseNow(refuse: Refuse, error: string): void {
     this.#parts.outbound.replyWhenLeased(() => refuse(error));
   }
