@@ -1,4 +1,4 @@
-/** Which node carries out what clients ask of a cluster, in virtual time. */
+/** Which node of a cluster executes client requests, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";

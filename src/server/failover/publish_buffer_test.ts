@@ -1,4 +1,4 @@
-/** Publish requests that are held back until somebody leads, in virtual time. */
+/** Publishes that are buffered until this node leads, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -13,15 +13,15 @@ class World {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
-  /** What the publisher was told, as `payload reply`. */
+  /** The publishes passed to the publisher, as `payload reply`. */
   readonly told: string[] = [];
   /** What the machine remembers of publishes that were applied. */
   known: KnownPublishes = { keys: { has: () => false }, since: -Infinity, until: Infinity };
-  /** What the publisher was told to expect again. */
+  /** The publishes whose retries the publisher expects. */
   readonly expected: (KnownPublishes | undefined)[] = [];
   /** Whether the machine remembers any. */
   remembers = false;
-  /** When the publisher has answered what it was told. */
+  /** Resolves when the publisher has replied. */
   readonly answered = Promise.resolve();
   readonly ledger = new RequestLedger();
   readonly buffer: PublishBuffer;
@@ -53,7 +53,7 @@ class World {
     await this.clock.settle();
   }
 
-  /** What beginning to lead brings, without what was told before. */
+  /** Releases the buffer and returns only the publishes that this replays. */
   release(): string[] {
     this.told.length = 0;
     this.buffer.release(false);

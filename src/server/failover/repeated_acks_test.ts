@@ -1,10 +1,10 @@
-/** Acknowledgements given again by a new leader, in virtual time. */
+/** Acks repeated by a new leader, in virtual time. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import { repeatAcks } from "./repeated_acks.ts";
 
-/** Messages of which each is known by where it begins. */
+/** Messages that are identified by their start offsets. */
 function numbered(first: number, count: number): PackedMessages {
   const bounds = Int32Array.from({ length: count * MARKS }, (_, i) => first + Math.floor(i / MARKS));
   return { count, bytes: new Uint8Array(0), bounds };

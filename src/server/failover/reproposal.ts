@@ -48,7 +48,7 @@ export async function repropose(
     }
     log.warn(`${what}not in the log, which must have lost its end: they are agreed upon again`);
     const create: Operation = { kind: "create channel", channel: name, ...first > 1 ? { last: first - 1 } : {} };
-    if (known === undefined && !await agree([create], parts, stopped)) continue;
+    if (known === undefined && !await commitWithRetry([create], parts, stopped)) continue;
     await reproposeFrom(name, from, messages, parts, stopped);
   }
 }
@@ -78,7 +78,7 @@ async function reproposeFrom(
         toldUntil = to;
       }
     }
-    if (batch.next === next || !await agree(batch.publishes, parts, stopped)) return;
+    if (batch.next === next || !await commitWithRetry(batch.publishes, parts, stopped)) return;
     next = batch.next;
   }
 }
@@ -132,7 +132,7 @@ class Batch {
  * Returns whether all operations took effect. It retries while the log is busy, because later publishes would take
  * their sequences.
  */
-async function agree(
+async function commitWithRetry(
   operations: readonly Operation[],
   { journal, clock, log }: ReproposalDependencies,
   stopped: () => boolean,

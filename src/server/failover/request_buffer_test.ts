@@ -1,4 +1,4 @@
-/** Requests that are held back until somebody leads, in virtual time. */
+/** Requests that are buffered until this node leads, in virtual time. */
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -59,7 +59,7 @@ class World {
     await this.clock.settle();
   }
 
-  /** What beginning to lead brings. */
+  /** Releases the buffer and returns the resulting calls. */
   release(): string[] {
     this.told.length = 0;
     this.buffer.release();
