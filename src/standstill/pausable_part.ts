@@ -15,7 +15,7 @@ import { pausableNetwork } from "./pausable_network.ts";
 import { DiskStall } from "./disk_stall.ts";
 
 /** A shorter stall is not logged. */
-const WORTH_TELLING: Millis = 1000;
+const MIN_LOGGED_STALL: Millis = 1000;
 
 /** The process's own ports. */
 export interface Machine {
@@ -35,7 +35,7 @@ export class PausablePart {
   readonly #failed: (reason: string) => void;
   /** Called repeatedly during a stall, with its start time. Messages that it sends are not queued. */
   onStandstill: ((since: Millis) => void) | undefined;
-  #isTold = false;
+  #isLogged = false;
 
   /** `failed` is called if a queued change fails, after which the part cannot continue. */
   constructor(machine: Machine, failed: (reason: string) => void) {
@@ -62,8 +62,8 @@ export class PausablePart {
   }
 
   #hangs(since: Millis, path: string): void {
-    if (!this.#isTold && this.#machine.clock.now() - since >= WORTH_TELLING) {
-      this.#isTold = true;
+    if (!this.#isLogged && this.#machine.clock.now() - since >= MIN_LOGGED_STALL) {
+      this.#isLogged = true;
       this.#machine.log.error(
         `the disk does not answer, asked for ${
           JSON.stringify(path)
@@ -74,8 +74,8 @@ export class PausablePart {
   }
 
   #answers(since: Millis): void {
-    if (!this.#isTold) return;
-    this.#isTold = false;
+    if (!this.#isLogged) return;
+    this.#isLogged = false;
     const took = (this.#machine.clock.now() - since) / 1000;
     this.#machine.log.notice(`the disk answers again, after ${took.toFixed(1)} s`);
   }

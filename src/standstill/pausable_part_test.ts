@@ -24,7 +24,7 @@ class World {
     this.#file.writeAt(new Uint8Array(10), 0);
   }
 
-  /** The disk does not answer from now on, and somebody finds out. */
+  /** Stalls the disk and makes a call that detects the stall. */
   hang(): void {
     this.files.hangs = true;
     this.write();

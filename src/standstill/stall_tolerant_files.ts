@@ -19,7 +19,7 @@ import { PATIENCE, type Pending, StallTolerantFile } from "./stall_tolerant_file
 import type { DiskStall } from "./disk_stall.ts";
 
 /** The polling interval during a stall. */
-const LOOK_INTERVAL: Millis = 10;
+const POLL_INTERVAL: Millis = 10;
 const NOTHING = new Uint8Array(0);
 /** A background fsync counts as stalled after this long. Until then, the other nodes' disks cover its data. */
 const SYNC_TIMEOUT: Millis = 2000;
@@ -196,14 +196,14 @@ export class StallTolerantFiles implements Files {
     this.#changes.push(change);
     this.#since = this.#clock.now() - PATIENCE;
     this.stall.begin();
-    this.#look(path);
+    this.#poll(path);
   }
 
-  #look(path: string): void {
+  #poll(path: string): void {
     this.#events.hangs(this.#since, path);
-    this.#clock.wakeAt(this.#clock.now() + LOOK_INTERVAL, () => {
+    this.#clock.wakeAt(this.#clock.now() + POLL_INTERVAL, () => {
       this.#goOn(0);
-      if (this.#changes.length > 0) this.#look(path);
+      if (this.#changes.length > 0) this.#poll(path);
     });
   }
 
