@@ -1,16 +1,16 @@
-/** Where operators' orders arrive while this server leads. What carries them out is loaded with the first one. */
+/** Receives admin commands while this server leads. The code that executes them is loaded with the first one. */
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
 import { adminSubject } from "../protocol/administration.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { copyOf } from "./requests/mod.ts";
 import type { Administration, AdministrationDependencies } from "./admin/mod.ts";
 
-/** The folder `admin/`, loaded. */
+/** The lazily loaded `admin/` module. */
 export interface AdminModule {
   readonly Administration: new (parts: AdministrationDependencies) => Administration;
 }
 
-/** Orders that are carried out at a time. */
+/** The maximum number of commands in flight. */
 const IN_FLIGHT_MAX = 64;
 
 export class AdminEndpoint {
@@ -36,11 +36,11 @@ export class AdminEndpoint {
 
   open(): void {
     const subject = adminSubject(this.#clusterId, ">");
-    const orderStart = new TextEncoder().encode(subject).length - 1;
+    const commandStart = new TextEncoder().encode(subject).length - 1;
     this.#subscription ??= this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
       const command = new TextDecoder().decode(buffer.subarray(subjectStart + orderStart, subjectEnd));
-      // Whoever gets no answer asks again.
+      // Further commands are dropped; the sender retries.
       if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message));
     });
   }
@@ -60,7 +60,7 @@ export class AdminEndpoint {
     }
   }
 
-  /** `undefined`: the program's files are not what they were when it started. */
+  /** Returns `undefined` if loading fails, because the program's files have changed since it started. */
   async #enter(): Promise<Administration | undefined> {
     try {
       return await (this.#administration ??= this.#make());

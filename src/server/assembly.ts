@@ -1,4 +1,4 @@
-/** Puts the parts of a server together: each gets only what it works with. */
+/** Wires a server's components together. Each gets only the dependencies that it uses. */
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
 import type { Damage } from "../ports/store.ts";
@@ -36,7 +36,7 @@ import type { ServerDependencies } from "./server_dependencies.ts";
 import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
 
-/** What exists before the rest is put together. */
+/** The components that exist before assembly. */
 export interface Core {
   readonly machine: Machine;
   readonly recorder: Recorder;
@@ -47,7 +47,7 @@ export interface Core {
   readonly info: () => ServerInfo;
   readonly belongTo: (identity: string) => Awaitable<void>;
   readonly losses: Losses;
-  /** What the store found damaged. */
+  /** The corruption that the store found. */
   readonly damages: readonly Damage[] | undefined;
 }
 
@@ -61,7 +61,7 @@ export interface Assembled {
   readonly buffers: FailoverBuffers | undefined;
   /** Only in a cluster. */
   readonly clusterLimits: ClusterLimits | undefined;
-  /** These two are to be closed at the end. */
+  /** `reader` and `refusals` must be closed at shutdown. */
   readonly reader: MessageReader;
   readonly refusals: LimitedLog;
   readonly troubles: HealthMonitor;
@@ -147,7 +147,7 @@ export function assemble(parts: ServerDependencies, core: Core): Assembled {
   return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, troubles };
 }
 
-/** The store's folder and that of the cluster's log, one of those on the same disk. */
+/** Returns the directories of the store and the Raft log with their disk space, one per disk. */
 function placesOf(disk: ServerDependencies["disk"], { logPath = "" }: Journal): Place[] {
   if (disk === undefined) return [];
   const places = [disk.directory, logPath].filter((path) => path !== "").flatMap((path): Place[] => {

@@ -1,12 +1,14 @@
-/** Something that has to be on the disk before a server stores its first message. */
+/** Runs a durable preparation step before a server stores its first message. */
 import { type Journal, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 
-/** Calls `prepare` once, before the first commit with messages. While that fails, e.g. as the disk is full, nothing is published. */
+/**
+ * Calls `prepare` before the first commit with messages. While it fails, e.g. on a full disk, publishes are refused.
+ */
 export function beforeFirstPublish(journal: Journal, prepare: () => Awaitable<void>): void {
   const commit = journal.commit.bind(journal);
-  /** What comes meanwhile waits for it, too. */
+  /** Commits that arrive meanwhile wait for it too. */
   let preparing: Promise<void> | undefined;
   journal.commit = (operations) => {
     if (preparing === undefined && !operations.some(({ kind }) => kind === "publish")) return commit(operations);

@@ -1,4 +1,4 @@
-/** What has to be stored before the first message is. */
+/** The preparation step before the first message is stored. */
 import assert from "node:assert/strict";
 import type { Journal } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
@@ -18,7 +18,7 @@ function scene(prepare: (order: string[]) => Promise<void> | void) {
   return { order, commit };
 }
 
-Deno.test("what comes while a store notes something waits for that, in order", async () => {
+Deno.test("commits wait in order while the preparation is in flight", async () => {
   const written = Promise.withResolvers<void>();
   const { order, commit } = scene((order) => written.promise.then(() => void order.push("noted")));
   await commit("create channel");
@@ -30,7 +30,7 @@ Deno.test("what comes while a store notes something waits for that, in order", a
   assert.deepEqual(order, ["create channel", "noted", "publish", "publish", "subscribe", "publish"]);
 });
 
-Deno.test("while it cannot be noted messages are refused, and each tries again", async () => {
+Deno.test("publishes are refused while the preparation fails, and each retries it", async () => {
   let isFull = true;
   const { order, commit } = scene(async () => {
     if (isFull) throw new StoreFailed("full", "no room");

@@ -1,5 +1,5 @@
 /**
- * The process: takes requests, has them decided and agreed, does what follows.
+ * One streaming server: it receives requests, admits and commits them, and performs their effects.
  * Knows the ports, the protocol and the streaming machine.
  * Must not know which store, journal or NATS is plugged in.
  */

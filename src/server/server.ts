@@ -1,5 +1,5 @@
 /**
- * One streaming server: reads its store, puts its parts together, starts them, and stops them in the opposite order.
+ * One streaming server. It recovers its store, assembles and starts its components, and stops them in reverse order.
  */
 import type { Journal } from "../ports/journal.ts";
 import type { LimitedLog } from "../ports/limited_log.ts";
@@ -31,11 +31,11 @@ import type { HealthMonitor } from "./health_monitor.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
-/** How often a server looks whether something is wrong that no request would show. */
+/** The interval of the health checks for problems that no request would reveal. */
 const HEALTH_INTERVAL: Millis = 5_000;
-/** What was published in this time before a fail-over is acknowledged again after it. */
+/** Publishes from this long before a fail-over are acknowledged again after it. */
 const PUBLISH_MEMORY: Millis = 10_000;
-/** How long notes of deliveries and acks may wait for the disk: what a kill makes be delivered once more. */
+/** How long delivery and ack records may stay unflushed. A crash redelivers the messages of this window. */
 const SUBSCRIPTIONS_FLUSH_DELAY: Millis = 50;
 
 export class StreamingServer {
@@ -62,8 +62,7 @@ export class StreamingServer {
   #stopped: Promise<void> | undefined;
 
   /**
-   * Reads the store and puts a server together; {@link start} brings it to life. Rejects with StartFailed or
-   * StoreFailed.
+   * Recovers the store and assembles a server, which {@link start} then runs. Rejects with StartFailed or StoreFailed.
    */
   static async open(parts: ServerDependencies, serverId: string, startTime: Nanos): Promise<StreamingServer> {
     const nuid = new Nuid(parts.random);
@@ -72,7 +71,7 @@ export class StreamingServer {
     const account = await parts.claimStore?.(found) ?? info.account ?? "";
     const recovered = found && await finishCopies(found);
     const journal = await parts.journal(recovered, nuid);
-    // Alone, a node of a cluster keeps its name: it may go back.
+    // A cluster's node keeps its id while it runs standalone, because it may rejoin.
     const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
     const mode = parts.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
     const complete = { ...info, nodeId, mode, account };
@@ -141,7 +140,7 @@ export class StreamingServer {
     bus.onBatchEnd(() => this.#batchEnded());
   }
 
-  /** Joins the others, where there are any, and serves. Resolves when this server follows or leads. */
+  /** Joins the cluster, if any, and starts to serve. Resolves when this server follows or leads. */
   async start(): Promise<void> {
     this.#maintainLater();
     this.#checkHealth();
@@ -152,7 +151,7 @@ export class StreamingServer {
       beforeFirstPublish(this.journal, () => this.#note({ mode: "apart" }));
     }
     await this.journal.start(this.#replica);
-    // What was stored without the cluster is its own now.
+    // The messages that were stored in standalone mode now belong to the cluster.
     if (clustered && this.#info.mode === "apart") await this.#note({ mode: "clustered" });
   }
 
@@ -171,7 +170,7 @@ export class StreamingServer {
     return metaStepDown({ journal: this.journal, clock: this.#parts.clock, clusterName }, request);
   }
 
-  /** Who leads, as far as this server knows; one that cannot reach the others does not know. */
+  /** The leader, as far as this server knows; `unknown` if it cannot reach the others. */
   get leader(): Leader {
     const { journal } = this;
     if (this.machine.leading) return journal.mayServe ? "here" : "unknown";
@@ -190,28 +189,28 @@ export class StreamingServer {
     };
   }
 
-  /** What the store had and cannot give out any more, in words. */
+  /** Descriptions of the stored data that can no longer be read. */
   get losses(): readonly string[] {
     return this.#losses.texts;
   }
 
-  /** What is wrong with this server itself, and where it has how much room. */
+  /** This server's health problems and disk space. */
   get troubles(): Pick<HealthMonitor, "present" | "places"> {
     return this.#troubles;
   }
 
-  /** JetStream, for whoever lets clients in or tells about it; `undefined`: it is not served here. */
+  /** JetStream, for client admission and monitoring; `undefined` if it is disabled. */
   get jetstream(): Pick<JetStream, "page" | "inspector" | "ready"> | undefined {
     return this.#jetstream;
   }
 
-  /** What only metrics tell. */
+  /** The values that only the metrics page shows. */
   get measures(): { publishing: Histogram; removals: Removals; refusals: RefusalCounts } {
     const { publisher, recorder } = this;
     return { publishing: publisher.latency, removals: recorder.removals, refusals: publisher.refused.counts };
   }
 
-  /** Stops in order; clients are not told. Idempotent. */
+  /** Shuts down gracefully, without notifying clients. Idempotent. */
   stop(): Promise<void> {
     return this.#stopped ??= this.#stop();
   }
@@ -228,7 +227,7 @@ export class StreamingServer {
     await this.#parts.store.close();
   }
 
-  /** Whose messages the store holds is told by its own record, too: the cluster's log may get lost. */
+  /** Records the cluster's identity in the store too, because the Raft log may get lost. */
   #belongTo(identity: string): Awaitable<void> {
     if (this.#info.clusterIdentity !== identity) return this.#note({ clusterIdentity: identity });
   }
@@ -238,7 +237,7 @@ export class StreamingServer {
     return this.#parts.store.init(this.#info);
   }
 
-  /** What the turn's reads brought goes on its way: publishes first, so that deliveries see them. */
+  /** Processes this turn's input: publishes first, so that deliveries see them. */
   #batchEnded(): void {
     this.publisher.batchEnded();
     this.deliverer.batchEnded();

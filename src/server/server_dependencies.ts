@@ -1,4 +1,4 @@
-/** What a server is made of, and what it is told. */
+/** A server's settings and dependencies. */
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { Journal } from "../ports/journal.ts";
@@ -21,21 +21,21 @@ export interface ServerSettings extends MachineSettings {
   readonly clustered: boolean;
   readonly replaceDurable: boolean;
   readonly batchMessages: number;
-  /** How much may be in memory of what is under way; absent: what suits hosts that have enough of it. */
+  /** The memory limits for data in flight. The default suits hosts with ample memory. */
   readonly buffers?: BufferSizes;
   readonly limits: Pick<SetLimits, "maxChannels" | "channels">;
 }
 
-/** What a server is made of. */
+/** A server's dependencies. */
 export interface ServerDependencies {
   readonly settings: ServerSettings;
   readonly store: Store;
   readonly bus: MessageBus;
-  /** With partitioning: which channels are this server's. */
+  /** With partitioning, the channels that this server owns. */
   readonly partitions?: Partitions;
-  /** Loads what carries out the orders of operators; absent: there is none of it. */
+  /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
-  /** What serves JetStream clients; absent: they are not served. */
+  /** Creates the JetStream service; absent if JetStream is disabled. */
   readonly jetstream?:
     | ((parts: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)
     | undefined;
@@ -44,15 +44,15 @@ export interface ServerDependencies {
    * `undefined` if that is unknown. Rejects with StartFailed if the data would reach another account.
    */
   readonly claimStore?: (recovered: RecoveredState | undefined) => Promise<string | undefined>;
-  /** Where stores are shared: throws StoreFailed when the store is no longer this server's. */
+  /** For shared stores: throws StoreFailed if this server no longer owns the store. */
   readonly fence?: () => void;
-  /** Where messages are kept in files, and how much room there is at a path; absent: in no files. */
+  /** The store's directory and a query for disk space; absent unless messages are kept in files. */
   readonly disk?: { readonly directory: string; space(path: string): DiskSpace | undefined } | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Makes the journal once the store is read; with what was recovered of this server's identity. */
+  /** Creates the journal from the recovered state, once the store has been read. */
   readonly journal: (recovered: RecoveredState | undefined, nuid: Nuid) => Journal | Promise<Journal>;
-  /** The server cannot go on: told once, after it has fallen silent. */
+  /** Called when the server cannot continue. */
   readonly onFatal: (reason: string) => void;
 }

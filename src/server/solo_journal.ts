@@ -36,7 +36,7 @@ export class SoloJournal implements BaseJournal {
   #tail: Promise<unknown> | undefined;
   #stopped = false;
   readonly #gathers: boolean;
-  #gathering: Batch | undefined;
+  #openBatch: Batch | undefined;
 
   /**
    * `firstIndex` exceeds every index used before a restart, so that channel incarnations never repeat. `gathers`
@@ -64,26 +64,26 @@ export class SoloJournal implements BaseJournal {
   commit(operations: readonly Operation[]): Awaitable<readonly Outcome[]> {
     if (this.#tail === undefined) return this.#track(this.#apply(operations));
     if (this.#gathers && operations.every(({ kind }) => kind === "publish")) {
-      return this.#gather(operations, this.#tail);
+      return this.#addToBatch(operations, this.#tail);
     }
     // Later publishes must not join a batch that precedes this commit.
-    this.#gathering = undefined;
+    this.#openBatch = undefined;
     return this.#track(this.#tail.then(() => this.#apply(operations)));
   }
 
-  async #gather(operations: readonly Operation[], tail: Promise<unknown>): Promise<readonly Outcome[]> {
-    if (this.#gathering === undefined || this.#gathering.bytes >= MAX_BATCH_BYTES) {
-      const gathered: Operation[] = [];
+  async #addToBatch(operations: readonly Operation[], tail: Promise<unknown>): Promise<readonly Outcome[]> {
+    if (this.#openBatch === undefined || this.#openBatch.bytes >= MAX_BATCH_BYTES) {
+      const batched: Operation[] = [];
       const applied = tail.then(() => {
-        if (this.#gathering?.operations === gathered) this.#gathering = undefined;
-        return this.#apply(gathered);
+        if (this.#openBatch?.operations === batched) this.#openBatch = undefined;
+        return this.#apply(batched);
       });
-      this.#gathering = { operations: gathered, bytes: 0, outcomes: this.#track(applied) };
+      this.#openBatch = { operations: batched, bytes: 0, outcomes: this.#track(applied) };
     }
-    const { operations: all, outcomes } = this.#gathering;
+    const { operations: all, outcomes } = this.#openBatch;
     const first = all.length;
     all.push(...operations);
-    for (const each of operations) if (each.kind === "publish") this.#gathering.bytes += each.messages.bytes.length;
+    for (const each of operations) if (each.kind === "publish") this.#openBatch.bytes += each.messages.bytes.length;
     return (await outcomes).slice(first, first + operations.length);
   }
 

@@ -6,10 +6,10 @@ import type { Outcome } from "../protocol/outcomes.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { SoloJournal } from "./solo_journal.ts";
 
-/** A replica that notes what it is told, and applies as the test says. */
+/** A replica that records its calls and applies as the test specifies. */
 class Noting {
   readonly told: string[] = [];
-  /** What the next calls of apply answer; done at once when there is none. */
+  /** The results of the next calls of apply. Without one, a call completes at once. */
   readonly answers: (() => Awaitable<readonly Outcome[]>)[] = [];
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
@@ -110,7 +110,7 @@ Deno.test("a full store refuses its batch and the next one goes on", async () =>
   assert.deepEqual(fatal, []);
 });
 
-Deno.test("a failing disk refuses the batch and is told", async () => {
+Deno.test("a disk failure refuses the batch and is reported as fatal", async () => {
   for (const code of ["io", "corrupt"] as const) {
     const replica = new Noting();
     const fatal: StoreFailed[] = [];
@@ -122,7 +122,7 @@ Deno.test("a failing disk refuses the batch and is told", async () => {
   }
 });
 
-Deno.test("what is no failure of the store is thrown on as it is", async () => {
+Deno.test("an error that is not a store failure is rethrown", async () => {
   const replica = new Noting();
   const fatal: StoreFailed[] = [];
   const journal = await started(replica, fatal);
@@ -134,7 +134,7 @@ Deno.test("what is no failure of the store is thrown on as it is", async () => {
   assert.deepEqual(fatal, []);
 });
 
-Deno.test("stopping lets what is under way finish, refuses the rest and then follows", async () => {
+Deno.test("stop finishes the commit in flight, refuses the rest and then steps down", async () => {
   const replica = new Noting();
   const journal = await started(replica);
   const slow = Promise.withResolvers<readonly Outcome[]>();
