@@ -39,7 +39,7 @@ export class AdminEndpoint {
     const commandStart = new TextEncoder().encode(subject).length - 1;
     this.#subscription ??= this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
-      const command = new TextDecoder().decode(buffer.subarray(subjectStart + orderStart, subjectEnd));
+      const command = new TextDecoder().decode(buffer.subarray(subjectStart + commandStart, subjectEnd));
       // Further commands are dropped; the sender retries.
       if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message));
     });

@@ -32,7 +32,7 @@ export async function commit(
       return await journal.commit(operations);
     } catch (error) {
       if (!(error instanceof NotCommitted && error.code === "busy") || clock.now() >= end) throw error;
-      await sleep(clock, PAUSE);
+      await sleep(clock, RETRY_INTERVAL);
     }
   }
 }
