@@ -18,7 +18,7 @@ import { type Context, correctTime } from "./core/mod.ts";
 import { connect, disconnect, settleOriginal, subscribe, unsubscribe } from "./stan/mod.ts";
 import { deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 
-/** Never throws: what cannot be done is a refusal, and the same one on every node. */
+/** Never throws. An operation that cannot be applied returns a refusal, the same on every node. */
 export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {
   switch (operation.kind) {
     case "publish": {

@@ -1,4 +1,6 @@
-/** Applying a committed entry never throws, whatever a release let into the log, and every replica has the same result. */
+/**
+ * Applying a committed entry never throws, whatever a release let into the log, and every replica has the same result.
+ */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
 import { rounds } from "../../tests/support/series.ts";
@@ -105,7 +107,7 @@ function apply(machine: Machine, entry: Uint8Array, index: number) {
   return machine.apply(operation, index, 0);
 }
 
-Deno.test("odd stream entries are applied without an exception, and alike by a replica that took a snapshot", () => {
+Deno.test("invalid stream entries apply without an exception, with the same result after a snapshot", () => {
   for (let seed = 1; seed <= rounds(60, 2_000); seed++) {
     const random = new SeededRandom(seed);
     const [leader, follower] = [new Machine(SETTINGS), new Machine(SETTINGS)];

@@ -1,18 +1,18 @@
 /**
- * A rolling hash over what was applied and what became of it: replicas that applied the same operations have the same
- * one, unless one of them went wrong. It covers the outcomes of operations, not the bytes of messages, which have
- * checksums of their own, nor deliveries, which followers hear of later.
+ * A rolling hash of the applied operations and their outcomes. Replicas that applied the same operations have the same
+ * digest unless one has diverged. It covers neither message bytes, which have their own checksums, nor deliveries,
+ * which followers learn of later.
  */
 import { MARKS, type Operation, type PackedMessages } from "../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../protocol/outcomes.ts";
 import type { Channel, State } from "./core/mod.ts";
 
 /**
- * Names this way of counting: digests of another one are not compared. Raise it with any change that gives other
- * numbers.
+ * The version of the digest algorithm. Digests of different versions are not compared. Increase it with any change that
+ * gives different values.
  */
 export const DIGEST_SCHEME = 1;
-/** The digest of a state of which it is not known how it came about; it stays so until the next `set limits`. */
+/** The digest of a state with an unknown history. It stays unknown until the next `set limits`. */
 export const UNKNOWN_DIGEST = 0;
 /** The digest of the empty state. */
 export const FIRST_DIGEST = 1;
@@ -38,8 +38,8 @@ const KINDS = {
 } as const satisfies Record<Operation["kind"], number>;
 
 /**
- * The digest after `operation` was applied to `state` with this outcome, 1 to 2^32 - 1; unknown stays unknown. A new
- * leader's `set limits` begins anew with all of the state, so that a change in how this is counted heals by itself.
+ * Returns the digest, 1 to 2^32 - 1, after `operation` was applied to `state`. An unknown digest stays unknown. A new
+ * leader's `set limits` recomputes it from the whole state, so replicas converge after a change of the algorithm.
  */
 export function digestAfter(state: State, operation: Operation, outcome: Outcome): number {
   if (operation.kind === "set limits") return digestOf(state);
@@ -52,11 +52,12 @@ export function digestAfter(state: State, operation: Operation, outcome: Outcome
   const channel = "channel" in operation ? state.channels.get(operation.channel) : undefined;
   if (channel === undefined) hash = mix(hash, state.clients.size);
   else hash = mixChannel(hash, channel);
-  // A sum: a node whose store is full for one channel applies what is for others first.
-  return settled(state.digest + hash);
+  // The sum is commutative, because a node whose store is full for one channel applies other channels' operations
+  // first.
+  return nonZero(state.digest + hash);
 }
 
-/** The digest of all that replicas have in common at every moment. */
+/** Returns the digest of the state that is identical on all replicas at every log index. */
 function digestOf(state: State): number {
   let hash = mix(FIRST_DIGEST, state.clients.size);
   for (const client of state.clients.values()) hash = mixText(hash, client.id);
@@ -65,7 +66,7 @@ function digestOf(state: State): number {
     hash = mixChannel(mixText(hash, channel.name), channel);
     for (const id of channel.subscriptions.keys()) hash = mix(hash, id);
   }
-  return settled(hash);
+  return nonZero(hash);
 }
 
 function mixChannel(hash: number, channel: Channel): number {
@@ -97,6 +98,6 @@ function mix(hash: number, value: number): number {
   return hash ^ (hash >>> 13) ^ (hash << 7);
 }
 
-function settled(hash: number): number {
+function nonZero(hash: number): number {
   return hash >>> 0 === UNKNOWN_DIGEST ? FIRST_DIGEST : hash >>> 0;
 }

@@ -35,7 +35,7 @@ function after(operations: readonly Operation[], machine = new Machine(settings)
   return machine;
 }
 
-Deno.test("replicas that applied the same have the same digest, whoever packed the batch", () => {
+Deno.test("replicas that applied the same operations have the same digest, however the batch was packed", () => {
   const operations = [connect, create, publish([10, 20], 7), publish([1], 0)];
   const leader = after(operations);
   const follower = after(decodeOperations(encodeOperations(operations)));
@@ -43,7 +43,7 @@ Deno.test("replicas that applied the same have the same digest, whoever packed t
   assert.equal(follower.state.digest, leader.state.digest);
 });
 
-Deno.test("anything applied otherwise, left out or applied twice makes another digest", () => {
+Deno.test("a changed, skipped or repeated operation changes the digest", () => {
   const digests = [
     [connect, create, publish([10, 20], 0)],
     [connect, create, publish([10, 21], 0)],
@@ -67,7 +67,7 @@ Deno.test("the digest is part of the snapshot", () => {
   assert.equal(after([publish([3], 0)], other).state.digest, after([publish([3], 0)], machine).state.digest);
 });
 
-Deno.test("an unknown digest stays unknown until limits are agreed upon, which counts all of the state", () => {
+Deno.test("an unknown digest stays unknown until a committed set limits recomputes it from the whole state", () => {
   const limits: Operation = { kind: "set limits", maxChannels: 7, channels: DEFAULT_LIMITS.channels };
   const known = after([connect, create, publish([10], 0)]);
   const unknown = new Machine(settings);

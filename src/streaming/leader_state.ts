@@ -1,4 +1,4 @@
-/** What only a leader knows, rebuilt when this server begins to lead and forgotten when it stops. */
+/** Leader-only state: it is rebuilt when this server becomes leader, and discarded when it steps down. */
 import type { DeliveryFact } from "../protocol/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../protocol/units.ts";
 import {
@@ -36,19 +36,19 @@ import {
 } from "./stan/mod.ts";
 import { numberPending, releaseAllRemoved } from "./consumers/mod.ts";
 
-/** When a message was stored; 0n when it is gone. */
+/** Returns a message's timestamp, or 0n if the message was removed. */
 export type TimestampOf = (channel: string, sequence: Sequence) => Nanos;
 
-/** How a server begins to lead. */
+/** The inputs for becoming leader. */
 export interface Beginning {
   readonly now: Millis;
   readonly wall: Nanos;
   readonly timestampOf: TimestampOf;
-  /** What the leader before sent last may be lost. */
+  /** Whether the previous leader's last deliveries may have been lost. */
   readonly unfinished: boolean;
 }
 
-/** Begins to lead: listens first, then what is overdue, then new messages. */
+/** Becomes leader: subscribes to the ack inboxes, redelivers overdue messages, then delivers new ones. */
 export function lead(context: Context, { now, wall, timestampOf, unfinished }: Beginning): void {
   context.leading = true;
   const { state, settings } = context;
@@ -98,7 +98,7 @@ function prepareChannel(context: Context, channel: Channel, now: Millis): void {
   }
 }
 
-/** What counts for a leader alone begins afresh; how often messages were delivered is known to all where that has a limit. */
+/** Resets a group's leader-only state. Redelivery counts are kept if they are replicated. */
 function forgetGroup({ limits }: Channel, group: QueueGroup): void {
   group.onHold = false;
   if (group.consumer === undefined && limits.maxDeliver === undefined) group.redeliveries.clear();
@@ -115,8 +115,9 @@ function prepareConsumer(context: Context, consumer: Consumer): void {
 }
 
 /**
- * A consumer's pending messages keep their deadlines: a follower has tracked them, and a standalone server has stored them.
- * Where neither holds, after a snapshot or in a store of an earlier release, the wait counts from the message's timestamp.
+ * A consumer's pending messages keep their deadlines: a follower has tracked them, and a standalone server has stored
+ * them. Where neither holds, after a snapshot or in a store of an earlier release, the wait counts from the message's
+ * timestamp.
  */
 function resumeAckWaits(
   context: Context,
@@ -151,9 +152,9 @@ function waitOf(subscription: Subscription, sequence: Sequence): Millis {
 }
 
 /**
- * Pending messages are due an ack wait after they were stored; what is overdue goes out now, to the same subscription.
- * Where they may be `lost` all do at once: nothing new comes before them. Members of a group get nothing in order, and
- * wait.
+ * A pending message is due one ack wait after it was stored, and overdue ones are redelivered now to the same
+ * subscription. With `lost`, all are due immediately, so that no new message overtakes them. Group members have no
+ * ordering guarantee and keep the normal wait.
  */
 function rebuildDeadlines(
   context: Context,
@@ -176,9 +177,9 @@ function rebuildDeadlines(
       context.acked(subscription, sequence);
       continue;
     }
-    // Never later than an ack wait from now: the clock that gave the message its time may have been ahead.
+    // A deadline is at most one ack wait from now, because the clock that stamped the message may have been ahead.
     const isLast = isCounted(subscription) && isExhausted(subscription, sequence);
-    // Whoever has been sent it for the last time gets another whole wait to acknowledge it.
+    // The last allowed delivery gets another full ack wait.
     const deadline = isLast
       ? now + ackWait(subscription)
       : isDue || reassigned.has(sequence)
@@ -195,7 +196,7 @@ function rebuildDeadlines(
   if (pending.size > 0) armAtMost(context, subscription, earliest);
 }
 
-/** Stops leading. Says nothing: a muted server has no deadlines and no subscriptions. */
+/** Steps down. It emits no effects, because a passive server has no timers and no NATS subscriptions. */
 export function follow(context: Context): void {
   context.leading = false;
   for (const client of context.state.clients.values()) {
@@ -216,9 +217,9 @@ export function follow(context: Context): void {
 }
 
 /**
- * Follower: takes in what the leader did some time ago. Those who left a group come last, what they are done with
- * before what they were sent: a message that moved to one of them is taken from its former holder, who may have left as
- * well, by the same report, and has to find its successor after that.
+ * Follower: applies the leader's delivery reports. Reports about former group members come last, their acks before
+ * their deliveries. The reason is that one report can move a message to a former member and take it from its previous
+ * holder, which may have left too; the message must be reassigned after that.
  */
 export function learn(context: Context, facts: readonly DeliveryFact[], now: Millis): void {
   const ofFormer: [Channel, DeliveryFact][] = [];
@@ -283,7 +284,7 @@ function learnRepeated(subscription: Subscription, fact: DeliveryFact): void {
   }
 }
 
-/** A new leader's word replaces whatever was believed. */
+/** A new leader's complete report replaces the local delivery state. */
 function learnAll(subscription: Subscription, sent: readonly Sequence[], lastSent: Sequence): void {
   subscription.pending.clear();
   for (const sequence of sent) subscription.pending.set(sequence, 0);
@@ -291,10 +292,7 @@ function learnAll(subscription: Subscription, sent: readonly Sequence[], lastSen
   if (subscription.group !== undefined) subscription.group.lastSent = lastSent;
 }
 
-/**
- * Leader: tells a durable that waits for its client what it was sent in a former life, and what of that is not
- * acknowledged.
- */
+/** Leader: restores an offline durable's position and pending messages. */
 export function restorePending(
   context: Context,
   subscription: Subscription,
@@ -311,7 +309,7 @@ export function restorePending(
   if (isDone) context.acked(subscription, lastSent);
 }
 
-/** What this server knows of all deliveries, for replicas that may believe something else. */
+/** Returns the complete delivery state, for replicas whose own may differ. */
 export function statement(state: State): DeliveryFact[] {
   const facts: DeliveryFact[] = [];
   for (const channel of state.channels.values()) {
@@ -330,7 +328,7 @@ export function statement(state: State): DeliveryFact[] {
   return facts;
 }
 
-/** How often messages were delivered, where that has a limit: a consumer's outlet tells it for all of the group. */
+/** Returns the replicated redelivery counts. A consumer's subscription reports them for its whole group. */
 function repeatedBy(subscription: Subscription): Pick<DeliveryFact, "redeliveries" | "delivered"> {
   const { consumer, group } = subscription;
   if (consumer !== undefined) {
@@ -340,7 +338,7 @@ function repeatedBy(subscription: Subscription): Pick<DeliveryFact, "redeliverie
   return redeliveries.length === 0 ? {} : { redeliveries };
 }
 
-/** The subscription is gone: if it was a member of a group, the group is meant. */
+/** Returns the groups of which the fact's subscription is a former member. */
 function groupsLeftBy(channel: Channel, { subscriptionId }: DeliveryFact): QueueGroup[] {
   return [...channel.groups.values()].filter((group) => group.formerIds.includes(subscriptionId));
 }

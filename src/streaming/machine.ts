@@ -1,6 +1,6 @@
 /**
- * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed in, and
- * what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
+ * The state machine: the only API that changes the streaming state. It is synchronous and does no I/O. Time is passed
+ * in, and what must happen is returned as effects. Standalone servers and cluster nodes run the same machine.
  */
 import type { DeliveryFact, Operation, PackedMessages, Publish } from "../protocol/operations.ts";
 import type { Outcome, Refusal } from "../protocol/outcomes.ts";
@@ -101,8 +101,8 @@ export class Machine {
   // Replicated: the same calls in the same order on every replica.
 
   /**
-   * Applies the operation committed at `index`. A new channel and the messages of a publish are already in the store; what
-   * else must be stored is returned as effects.
+   * Applies the operation committed at `index`. A new channel and the messages of a publish are already in the store;
+   * what else must be stored is returned as effects.
    */
   apply(operation: Operation, index: number, now: Millis): Outcome {
     const context = this.#changing.operation(operation);
@@ -118,8 +118,8 @@ export class Machine {
   }
 
   /**
-   * Whether `create channel` will be accepted: asked before the channel's store is made. Fine when it exists already.
-   * May be asked for several operations before they are applied in the same order.
+   * Checks whether `create channel` will be accepted, before the channel's store is created. An existing channel is
+   * allowed. It may be called for several operations before they are applied in the same order.
    */
   mayCreate(channel: string): Refusal | { readonly kind: "allowed" } {
     return planChannel(this.#changing.unreplicated, channel) ?? ALLOWED;
@@ -133,24 +133,24 @@ export class Machine {
   /**
    * The first of a publish's two phases: returns the messages to store, if its first one gets the sequence after `last`.
    *
-   *     judge → the store appends and flushes → apply
-   *                                           → unjudge, if the store is full
+   *     stage → the store appends and flushes → apply
+   *                                           → unstage, if the store is full
    *
-   * Judging stages the publish: the stream's index, message ids and source positions include it at once, because the next
+   * The stream's index, message ids and source positions include a staged publish immediately, because the next
    * publish of the same flush depends on them. `Channel.last` does not, so consumers cannot reach a staged message. Every
-   * publish is judged once, in log order, and no other operation is applied while one is staged.
+   * publish is staged once, in log order, and no other operation is applied while one is staged.
    */
   stage(publish: Publish, last: Sequence): PackedMessages {
     if (this.refusalOf(publish) !== undefined) return { ...publish.messages, count: 0 };
     return stage(this.#changing.operation(publish), publish, last);
   }
 
-  /** Rolls back a staged publish that the store did not take; the newest first. It may be judged again. */
+  /** Rolls back a staged publish that the store did not take; the newest first. It may be staged again. */
   unstage(publish: Publish): void {
     unstage(this.#changing.operation(publish), publish);
   }
 
-  /** Follower: what the leader reported at one time. */
+  /** Follower: applies one delivery report of the leader. */
   learn(facts: readonly DeliveryFact[], now: Millis = 0): void {
     learn(this.#changing.channelsOf(facts), facts, now);
   }
@@ -161,8 +161,8 @@ export class Machine {
   }
 
   /**
-   * Begins a snapshot of the current state, the recent publishes and each channel's first message. It is written in steps
-   * while the state changes. There is one at a time.
+   * Begins a snapshot of the current state, the recent publishes and each channel's first message. It is written in
+   * steps while the state changes. There is one at a time.
    */
   beginSnapshot(now: Millis, firstOf: FirstOf = () => 0): SnapshotWriter {
     const recent = this.#changing.unreplicated.recentPublishes.newest(now);
@@ -173,7 +173,7 @@ export class Machine {
     this.#changing.writer = undefined;
   }
 
-  /** Throws when the bytes are no snapshot; the state is untouched then. */
+  /** Throws if the bytes are not a valid snapshot, and leaves the state unchanged in that case. */
   restore(snapshot: Uint8Array, now: Millis): void {
     const context = this.#changing.everything();
     const restored = restoreSnapshot(context.state, snapshot);
@@ -183,8 +183,8 @@ export class Machine {
   // Leader only.
 
   /**
-   * Rebuilds what only a leader knows and asks for listens, heartbeats, idle timers and redeliveries. `unfinished`: what the
-   * leader before sent last may be lost.
+   * Rebuilds the leader-only state, and requests ack subscriptions, heartbeats, idle timers and redeliveries.
+   * `unfinished`: the previous leader's last deliveries may have been lost.
    */
   lead(now: Millis, wall: Nanos, timestampOf: TimestampOf, unfinished = false): void {
     lead(this.#changing.everything(), { now, wall, timestampOf, unfinished });
@@ -200,27 +200,27 @@ export class Machine {
     this.#changing.unreplicated.recentPublishes.maintain(now);
   }
 
-  /** Which publishes were applied here lately: at least as far back as the setting `publishMemory` asks. */
+  /** Returns the recently applied publishes, covering at least the last `publishMemory` milliseconds. */
   knownPublishes(now: Millis): KnownPublishes {
     return this.#changing.unreplicated.recentPublishes.known(now);
   }
 
-  /** Whether any were. */
+  /** Whether any publish was applied recently. */
   hasKnownPublishes(now: Millis): boolean {
     return !this.#changing.unreplicated.recentPublishes.isEmpty(now);
   }
 
-  /** What this server knows of all deliveries: a new leader tells it to replicas that may believe something else. */
+  /** Returns the complete delivery state, which a new leader sends to replicas whose own may differ. */
   statement(): DeliveryFact[] {
     return statement(this.state);
   }
 
-  /** Forgets what only a leader knows. */
+  /** Discards the leader-only state. */
   follow(): void {
     follow(this.#changing.everything());
   }
 
-  /** The client has been told that it is subscribed: redelivers what a durable left pending, then delivers. */
+  /** The client has its subscribe reply: redelivers a durable's pending messages, then delivers new ones. */
   started(subscription: Subscription, now: Millis): void {
     if (!this.leading || subscription.offline) return;
     const context = this.#changing.subscription(subscription);
@@ -232,8 +232,8 @@ export class Machine {
   }
 
   /**
-   * Gives out what can be given out now on a channel. `first` is the store's first sequence. Bounded work per call;
-   * asks to be called again by "more".
+   * Runs one delivery round on a channel. `first` is the store's first sequence. The work per call is bounded; a "more"
+   * effect requests another call.
    */
   deliver(channel: string, first: Sequence, now: Millis): void {
     const known = this.state.channels.get(channel);
@@ -242,7 +242,7 @@ export class Machine {
     deliver(this.#changing.channel(known), known, now);
   }
 
-  /** A durable that waits for its client was sent messages up to `lastSent` before, and has not acknowledged `pending`. */
+  /** Restores an offline durable's position (`lastSent`) and pending messages. */
   restorePending(subscription: Subscription, lastSent: Sequence, pending: readonly Sequence[]): void {
     if (this.leading) restorePending(this.#changing.subscription(subscription), subscription, lastSent, pending);
   }
@@ -263,8 +263,8 @@ export class Machine {
   }
 
   /**
-   * Begins to rebuild an indexed stream from a standalone server's store, whose first message is `first`. Returns `undefined`
-   * when the index is complete.
+   * Begins to rebuild an indexed stream from a standalone server's store, whose first message is `first`. Returns
+   * `undefined` when the index is complete.
    */
   replay(name: string, first: Sequence = 0, summary?: StreamSummary): Replay | undefined {
     const channel = this.state.channels.get(name);
@@ -279,8 +279,8 @@ export class Machine {
   }
 
   /**
-   * Records a stream's removals so far, for a compaction or a clean stop. Returns `false` while its contents include staged
-   * publishes or are incomplete.
+   * Records a stream's removals so far, for a compaction or a clean stop. Returns `false` while its contents include
+   * staged publishes or are incomplete.
    */
   checkpoint(channel: Channel): boolean {
     checkpoint(this.#changing.channel(channel), channel);
@@ -331,7 +331,7 @@ export class Machine {
     if (this.leading) postpone(this.#changing.consumer(consumer), consumer, sequence, wait, now);
   }
 
-  /** Everybody's acks that had come have been read: they count from now on where members of a group are compared. */
+  /** Called after all received acks were read. From now on they count in the load of group members. */
   ageAcks(): void {
     const { withFreshAcks } = this.#changing.unreplicated;
     for (const member of withFreshAcks) member.freshAcks = 0;
@@ -348,7 +348,7 @@ export class Machine {
     undelivered(this.#changing.subscription(subscription), subscription, sequences, now);
   }
 
-  /** Messages that were given out a while ago go out only now. */
+  /** Restarts the ack wait of messages whose sending was delayed. */
   sentLate(subscription: Subscription, sequences: readonly Sequence[], now: Millis): void {
     this.#changing.subscription(subscription);
     if (this.leading) sentLate(subscription, sequences, now);
@@ -376,7 +376,7 @@ export class Machine {
     if (client !== undefined) heartbeat(this.#changing.unreplicated, client, answered, now);
   }
 
-  /** The client pinged: if it misses heartbeats it is asked again at once. */
+  /** Handles a ping: a client that missed heartbeats gets the next one immediately. */
   pinged(client: Client, now: Millis): void {
     pinged(this.#changing.unreplicated, client, now);
   }
@@ -387,9 +387,7 @@ export class Machine {
     if (known !== undefined) keepChannel(this.#changing.channel(known), known, now);
   }
 
-  /**
-   * The store refused the record of a subscription just attached: a new one disappears, a resumed one is offline again.
-   */
+  /** Undoes a subscribe whose record the store refused: a new subscription is removed, a resumed one goes offline. */
   revoke(subscription: Subscription, now: Millis): void {
     revoke(this.#changing.subscription(subscription), subscription, now);
   }

@@ -24,7 +24,7 @@ const POSITIONS = [
 type Entry = { readonly operation: Operation; readonly index: number } | { readonly facts: readonly DeliveryFact[] };
 
 /** A driver, its follower where there is one, and what its subscribers may expect. */
-class World {
+class Simulation {
   readonly driver: MachineDriver;
   readonly ledger = new Ledger();
   /** Clients that do not answer heartbeats. */
@@ -32,10 +32,10 @@ class World {
   /** Clients that left their last heartbeat unanswered. */
   readonly silent = new Set<string>();
   follower: MachineDriver | undefined;
-  /** Of subscriptions, whatever they were. */
+  /** The conditions in which subscriptions were seen. */
   readonly conditions: Set<string>;
   readonly log: Entry[] = [];
-  /** Whether the next operation reaches followers before what was done before it. */
+  /** Whether the next operation reaches followers before the reports of earlier deliveries. */
   overtakes = false;
   readonly #reports = new DeliveryReports(
     new VirtualClock(),
@@ -51,7 +51,7 @@ class World {
     this.settle();
   }
 
-  /** Ends the snapshot that is being written: it must be the state as it was when it began. Begins another one. */
+  /** Finishes the current snapshot, checks that it equals the state at its start, and begins another. */
   snapshot(): void {
     this.#endSnapshot();
     for (const driver of [this.driver, this.follower]) {
@@ -70,7 +70,7 @@ class World {
 
   readonly #written: { readonly at: Uint8Array; readonly writing: SnapshotWriter }[] = [];
 
-  /** Whether the store is that of the present machine: an earlier leader's may say something else. */
+  /** Whether the store belongs to the current machine. A previous leader's store may differ. */
   get ownStore(): boolean {
     return this.follower === undefined;
   }
@@ -84,7 +84,7 @@ class World {
     return online[i % Math.max(1, online.length)];
   }
 
-  /** Answers heartbeats, lets the rounds run and holds the outcome against the ledger. */
+  /** Replies to heartbeats, runs the delivery rounds and checks the outcome against the ledger. */
   settle(): void {
     for (const client of this.driver.heartbeats.splice(0)) {
       const isDeaf = this.deaf.has(client);
@@ -99,23 +99,23 @@ class World {
   }
 
   /** A group or durable that is known already keeps its expectation; others get one from their start. */
-  subscribe(wish: Required<Pick<Wish, "client" | "group" | "durable" | "position" | "sequence">> & Wish): void {
+  subscribe(options: Required<Pick<Wish, "client" | "group" | "durable" | "position" | "sequence">> & Wish): void {
     const { driver } = this;
     const stored = driver.channels.get("foo")!;
-    const name = this.nameOf(wish);
-    const known = this.#known(wish);
-    const start = startAfter(wish.position, wish.sequence, stored.first, stored.times.length);
+    const name = this.nameOf(options);
+    const known = this.#known(options);
+    const start = startAfter(options.position, options.sequence, stored.first, stored.times.length);
     const expected: Expectation = known ??
       {
         name,
-        isGroup: wish.group !== "",
+        isGroup: options.group !== "",
         startAfter: start,
         seen: new Set(),
         acked: new Set(),
         forgiven: new Set(),
         highest: 0,
       };
-    const operation = driver.admit(wish);
+    const operation = driver.admit(options);
     if (typeof operation === "string") return;
     this.ledger.attach(operation.inbox, expected);
     const outcome = driver.applyOnly(operation);
@@ -123,7 +123,7 @@ class World {
     const subscription = [...driver.channel().byAckInbox.values()].find((each) =>
       each.ackInbox === operation.ackInbox
     )!;
-    if (wish.start !== false) driver.machine.started(subscription, driver.now);
+    if (options.start !== false) driver.machine.started(subscription, driver.now);
     this.settle();
   }
 
@@ -132,13 +132,13 @@ class World {
     return durable === "" ? "plain" : `${client}-${durable}`;
   }
 
-  /** The expectation of the group or durable that this wish joins or resumes. */
-  #known(wish: Wish): Expectation | undefined {
+  /** Returns the expectation of the group or durable that these options join or resume. */
+  #known(options: Wish): Expectation | undefined {
     const channel = this.driver.channel();
-    const name = this.nameOf(wish);
-    const existing = wish.group !== ""
+    const name = this.nameOf(options);
+    const existing = options.group !== ""
       ? channel.groups.get(name)?.members[0] ?? channel.groups.get(name)?.placeholder
-      : channel.durables.get(`${wish.client}-foo-${wish.durable}`);
+      : channel.durables.get(`${options.client}-foo-${options.durable}`);
     return existing === undefined ? undefined : this.ledger.of(existing.inbox);
   }
 
@@ -184,7 +184,7 @@ class World {
   }
 
   /**
-   * The follower takes over; the last `lost` reports never reached it, nor did those gathered. A fresh node follows it.
+   * The follower takes over without the last `lost` reports and the unsent ones. A new node follows it.
    */
   changeLeader(lost: number): void {
     if (lost > 0) this.#reports.drop();
@@ -201,7 +201,7 @@ class World {
     this.settle();
   }
 
-  /** Everything works again and everybody acks until nothing comes any more. */
+  /** Clears all faults and acks until nothing more is delivered. */
   finish(): void {
     this.#endSnapshot();
     const { driver, ledger } = this;
@@ -253,26 +253,26 @@ const USUAL_CONDITIONS = [
 ];
 
 /** One step of a run; `what` shows in counterexamples. */
-class Step implements fc.Command<object, World> {
-  constructor(readonly what: string, readonly act: (world: World) => void) {}
+class Step implements fc.Command<object, Simulation> {
+  constructor(readonly what: string, readonly act: (sim: Simulation) => void) {}
   check(): boolean {
     return true;
   }
-  run(_model: object, world: World): void {
-    this.act(world);
-    world.settle();
+  run(_model: object, sim: Simulation): void {
+    this.act(sim);
+    sim.settle();
   }
   toString(): string {
     return this.what;
   }
 }
 
-function step<T>(name: string, values: fc.Arbitrary<T>, act: (world: World, value: T) => void): fc.Arbitrary<Step> {
-  return values.map((value) => new Step(`${name}(${JSON.stringify(value)})`, (world) => act(world, value)));
+function step<T>(name: string, values: fc.Arbitrary<T>, act: (sim: Simulation, value: T) => void): fc.Arbitrary<Step> {
+  return values.map((value) => new Step(`${name}(${JSON.stringify(value)})`, (sim) => act(sim, value)));
 }
 
 const small = fc.nat({ max: 30 });
-const wishes = fc.record({
+const optionSets = fc.record({
   client: fc.constantFrom(...CLIENTS),
   group: fc.constantFrom("", "", "g", "h"),
   durable: fc.constantFrom("", "d"),
@@ -285,47 +285,47 @@ const wishes = fc.record({
 
 const steps = [
   step("publish", fc.integer({ min: 1, max: 12 }), ({ driver }, count) => driver.publish(count)),
-  step("subscribe", wishes, (world, wish) => {
-    if (!world.driver.machine.state.clients.has(wish.client)) world.driver.connect(wish.client);
-    world.subscribe(wish);
+  step("subscribe", optionSets, (sim, options) => {
+    if (!sim.driver.machine.state.clients.has(options.client)) sim.driver.connect(options.client);
+    sim.subscribe(options);
   }),
   step("start", small, ({ driver, online }, i) => {
     const waiting = online.filter((each) => !each.initialised);
     const chosen = waiting[i % Math.max(1, waiting.length)];
     if (chosen !== undefined) driver.machine.started(chosen, driver.now);
   }),
-  step("ack", fc.record({ sub: small, which: small, count: fc.integer({ min: 1, max: 6 }) }), (world, value) => {
-    const subscription = world.pick(value.sub);
+  step("ack", fc.record({ sub: small, which: small, count: fc.integer({ min: 1, max: 6 }) }), (sim, value) => {
+    const subscription = sim.pick(value.sub);
     const pending = [...subscription?.pending.keys() ?? []];
     for (let i = 0; i < value.count && pending.length > 0; i++) {
       const [sequence] = pending.splice((value.which + 7 * i) % pending.length, 1);
       if (subscription!.unsent.has(sequence!)) continue;
-      world.acknowledge(subscription!, sequence!);
+      sim.acknowledge(subscription!, sequence!);
     }
   }),
-  step("ack for another member", fc.record({ sub: small, other: small }), (world, { sub, other }) => {
-    const subscription = world.pick(sub);
+  step("ack for another member", fc.record({ sub: small, other: small }), (sim, { sub, other }) => {
+    const subscription = sim.pick(sub);
     const members = subscription?.group?.members ?? [];
     const member = members[other % Math.max(1, members.length)];
     const [sequence] = member?.pending.keys() ?? [];
-    if (sequence !== undefined && !member!.unsent.has(sequence)) world.acknowledge(subscription!, sequence);
+    if (sequence !== undefined && !member!.unsent.has(sequence)) sim.acknowledge(subscription!, sequence);
   }),
   step(
     "advance",
     fc.constantFrom(1, 15, 120, 700, 1_100, 3_000, 9_000),
-    (world, millis) => checkNextAttempts(world, millis),
+    (sim, millis) => checkNextAttempts(sim, millis),
   ),
-  step("leave", fc.record({ sub: small, remove: fc.boolean(), overtakes: fc.boolean() }), (world, value) => {
-    const subscription = world.pick(value.sub);
-    world.overtakes = value.overtakes;
-    if (subscription !== undefined) world.driver.unsubscribe(subscription, value.remove);
+  step("leave", fc.record({ sub: small, remove: fc.boolean(), overtakes: fc.boolean() }), (sim, value) => {
+    const subscription = sim.pick(value.sub);
+    sim.overtakes = value.overtakes;
+    if (subscription !== undefined) sim.driver.unsubscribe(subscription, value.remove);
   }),
   step(
     "disconnect",
     fc.record({ client: fc.constantFrom(...CLIENTS), overtakes: fc.boolean() }),
-    (world, value) => {
-      world.overtakes = value.overtakes;
-      world.driver.disconnect(value.client);
+    (sim, value) => {
+      sim.overtakes = value.overtakes;
+      sim.driver.disconnect(value.client);
     },
   ),
   step("replace", fc.constantFrom(...CLIENTS), ({ driver }, client) => driver.connect(client, { replace: true })),
@@ -336,13 +336,13 @@ const steps = [
   ),
 ];
 
-const snapshot = step("snapshot", fc.constant(0), (world) => world.snapshot());
+const snapshot = step("snapshot", fc.constant(0), (sim) => sim.snapshot());
 
 const faults = [
-  step("break", small, (world, i) => {
-    const { broken } = world.driver;
-    const inbox = world.pick(i)?.inbox;
-    world.ledger.anyBroken = true;
+  step("break", small, (sim, i) => {
+    const { broken } = sim.driver;
+    const inbox = sim.pick(i)?.inbox;
+    sim.ledger.anyBroken = true;
     if (broken.size > 1) broken.clear();
     else if (inbox !== undefined) broken.add(inbox);
   }),
@@ -363,34 +363,34 @@ const faults = [
 ];
 
 const restart = step("restart", fc.constantFrom(0, 100, 5_000), ({ driver }, later) => void driver.restart(later));
-const changeLeader = step("change leader", fc.nat({ max: 8 }), (world, lost) => world.changeLeader(lost));
-const sync = step("sync", fc.constant(0), (world) => world.sync());
+const changeLeader = step("change leader", fc.nat({ max: 8 }), (sim, lost) => sim.changeLeader(lost));
+const sync = step("sync", fc.constant(0), (sim) => sim.sync());
 
-/** Answers the conditions in which subscriptions were. */
+/** Returns the conditions in which subscriptions were seen. */
 function explore(clustered: boolean, choice: readonly fc.Arbitrary<Step>[], runs: number): Set<string> {
   const conditions = new Set<string>();
   const seed = Number(Deno.env.get("MODEL_SEED") ?? 20);
   fc.assert(
     fc.property(fc.commands([...choice], { maxCommands: 60, size: "max" }), (commands) => {
-      const world = new World(clustered, conditions);
-      fc.modelRun(() => ({ model: {}, real: world }), commands);
-      world.finish();
+      const sim = new Simulation(clustered, conditions);
+      fc.modelRun(() => ({ model: {}, real: sim }), commands);
+      sim.finish();
     }),
     { numRuns: runs, seed },
   );
   return conditions;
 }
 
-Deno.test("model: alone, with restarts, nobody misses, waits for, or is flooded with messages", () => {
+Deno.test("model: standalone, with restarts, no subscriber loses messages, stalls or is flooded", () => {
   const conditions = explore(false, [...steps, ...steps, restart, snapshot], rounds(100, 1_000));
   assert.deepEqual([...conditions].sort(), USUAL_CONDITIONS);
 });
 
-Deno.test("model: alone, when inboxes fail, messages cannot be read, or are gone, nobody misses one that is there", () => {
+Deno.test("model: standalone, failing inboxes and unreadable or removed messages lose no stored message", () => {
   const conditions = explore(false, [...steps, ...steps, ...faults, restart, snapshot], rounds(100, 1_000));
   assert.ok(conditions.has("send_failed"));
 });
 
-Deno.test("model: replicas end equal, and a new leader leaves nobody out", () => {
+Deno.test("model: replicas end equal, and a new leader serves every subscription", () => {
   explore(true, [...steps, ...steps, sync, changeLeader, snapshot, snapshot], rounds(100, 1_000));
 });

@@ -1,7 +1,4 @@
-/**
- * The state of a server that starts on a store: clients, channels and subscriptions as they were, and what in the store
- * has to be put right.
- */
+/** Rebuilds clients, channels and subscriptions from a store at startup, and lists the repairs that the store needs. */
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import { DEFAULT_LIMITS, type ResolvedLimits } from "../protocol/limits.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
@@ -42,11 +39,11 @@ export interface StoredChannel {
   readonly lastTimestamp: Nanos;
   readonly subscriptions: readonly { readonly state: SubscriptionState; readonly pending: readonly Sequence[] }[];
   readonly highestSubscriptionId: number;
-  /** What was kept beside the subscriptions, by key; absent: nothing. */
+  /** The channel's metadata records, by key; absent if there are none. */
   readonly notes?: ReadonlyMap<string, string>;
 }
 
-/** What has to be changed in the store so that it says what was recovered; in order. */
+/** A change that makes the store match the recovered state. Repairs must be applied in order. */
 export type Repair =
   | { readonly kind: "forget"; readonly channel: string; readonly id: number }
   | { readonly kind: "update"; readonly channel: string; readonly state: SubscriptionState }
@@ -54,7 +51,7 @@ export type Repair =
   | { readonly kind: "acked"; readonly channel: string; readonly id: number; readonly sequences: readonly Sequence[] };
 
 export interface Recovery {
-  /** For {@link Machine}; leading it brings redeliveries and timers. */
+  /** The state for {@link Machine}. Redeliveries and timers start when it becomes leader. */
   readonly state: State;
   readonly repairs: readonly Repair[];
   /** Lines for the log. */
@@ -119,7 +116,7 @@ function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string
 
 const NO_NOTES: ReadonlyMap<string, string> = new Map();
 
-/** How often messages were delivered again that still wait for their acks. */
+/** Restores the redelivery counts of pending messages. */
 function recoverRedeliveries(channel: Channel, notes: ReadonlyMap<string, string>): void {
   if (notes.size === 0) return;
   for (const subscription of channel.subscriptions.values()) {
@@ -143,8 +140,8 @@ function recoverSingle(work: Work, channel: Channel, stored: Stored): void {
 }
 
 /**
- * What was noted of messages that never reached the disk does not count: their sequences will be given to others, which
- * would never be delivered.
+ * Discards the delivery state of messages that never reached the disk. Their sequences will be reused, and the new
+ * messages would otherwise never be delivered.
  */
 function keepPending(work: Work, subscription: Subscription, stored: Stored): void {
   const { channel } = subscription;
@@ -166,8 +163,8 @@ function forget(work: Work, channel: Channel, id: number): void {
 }
 
 /**
- * A group's members need their clients. A durable member without one is a ghost: its messages go to the others, or,
- * when it is all that is left of the group, it keeps the group's place.
+ * Recovers the members whose clients exist. A durable member without its client is a ghost: its messages go to the
+ * other members, or it becomes the placeholder if nothing else is left of the group.
  */
 function recoverGroup(
   work: Work,
@@ -198,14 +195,17 @@ function recoverGroup(
     );
   }
   if (kept.length > 0) rebuildGroup(work, channel, name, kept, members.length === 0, records);
-  // Placeholders beside the one kept are stale: what they have pending was settled under another record.
-  const settled = new Set(members.length > 0 ? [] : placeholders);
+  // The other placeholders are stale: their pending messages were handled under another record.
+  const stale = new Set(members.length > 0 ? [] : placeholders);
   const left = records.filter((each) => !kept.includes(each));
-  if (kept.length > 0) reassign(work, channel, name, left.filter((each) => !settled.has(each)));
+  if (kept.length > 0) reassign(work, channel, name, left.filter((each) => !stale.has(each)));
   for (const { state } of left) forget(work, channel, state.id);
 }
 
-/** The record without a client is the outlet. Where another server has given it to somebody there is a new one. */
+/**
+ * The record without a client is the consumer's subscription. If another server has given that record to a client, a
+ * new one is created.
+ */
 function recoverConsumer(
   work: Work,
   channel: Channel,
@@ -254,16 +254,16 @@ function rebuildGroup(
     const state = isEmpty ? { ...stored.state, clientId: "" } : stored.state;
     const subscription = subscriptionOf(channel, group, { ...state, isClosed: false });
     keepPending(work, subscription, stored);
-    const behind = stored === kept[0] && kept.every((each) => each.state.lastSent < group.lastSent);
-    if (behind) subscription.lastSent = group.lastSent;
+    const lagsGroup = stored === kept[0] && kept.every((each) => each.state.lastSent < group.lastSent);
+    if (lagsGroup) subscription.lastSent = group.lastSent;
     attachRestored(work.state, channel, subscription);
-    if (isGhost || behind) {
+    if (isGhost || lagsGroup) {
       work.repairs.push({ kind: "update", channel: channel.name, state: recordOf(subscription) });
     }
   }
 }
 
-/** Messages of records that are not kept go to the first one that is. */
+/** Reassigns the pending messages of discarded records to the placeholder or the first member. */
 function reassign(work: Work, channel: Channel, name: string, left: readonly Stored[]): void {
   const group = channel.groups.get(name)!;
   const successor = group.placeholder ?? group.members[0]!;

@@ -39,7 +39,7 @@ function member(id: number, clientId: string, lastSent = 0): Partial<Subscriptio
   return { id, clientId, queueGroup: "d:g", isDurable: true, lastSent };
 }
 
-Deno.test("a channel comes back with its numbering", () => {
+Deno.test("a recovered channel keeps its numbering", () => {
   const { state, repairs, warnings } = recoverState([], [stored(7)]);
   const channel = state.channels.get("foo")!;
   assert.deepEqual(
@@ -95,7 +95,7 @@ Deno.test("a durable member without its client is a ghost, reported once; the ot
   assert.deepEqual(recoverState(clients, [stored(9, [member(1, "a", 6), [4, 5, 6]])]).warnings, []);
 });
 
-Deno.test("a ghost that is all there is of its group keeps the group's place", () => {
+Deno.test("a ghost that is its group's only record becomes the placeholder", () => {
   const { state, repairs, warnings } = recoverState([], [stored(9, [member(1, "gone", 6), [5]])]);
   const group = state.channels.get("foo")!.groups.get("d:g")!;
   assert.equal(group.lastSent, 6);
@@ -109,7 +109,7 @@ Deno.test("a ghost that is all there is of its group keeps the group's place", (
   assert.deepEqual([again.warnings, again.repairs], [[], []]);
 });
 
-Deno.test("of several placeholders the one that got furthest is kept, with a warning", () => {
+Deno.test("the placeholder with the highest position is kept, with a warning", () => {
   const { state, repairs, warnings } = recoverState([], [
     stored(9, [member(1, "", 4), [4]], [member(2, "", 6), [6]], [member(3, "", 5), [5]]),
   ]);
@@ -123,7 +123,7 @@ Deno.test("of several placeholders the one that got furthest is kept, with a war
   ]);
 });
 
-Deno.test("a member of a group that is not durable goes with its client, without a warning", () => {
+Deno.test("a non-durable member without its client is removed without a warning", () => {
   const { state, repairs, warnings } = recoverState([], [stored(9, [{ queueGroup: "g", clientId: "gone" }, [1]])]);
   assert.equal(state.channels.get("foo")!.groups.size, 0);
   assert.deepEqual(repairs, [{ kind: "forget", channel: "foo", id: 1 }]);

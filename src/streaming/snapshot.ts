@@ -1,7 +1,7 @@
 /**
- * The replicated state as bytes, and back. Protobuf, declared below. What only a leader knows is left out, so replicas
- * that applied the same operations and facts write the same bytes; recent publishes, which a snapshot for another node
- * takes along, are the exception.
+ * Encodes and decodes the replicated state as protobuf. Leader-only state is omitted, so replicas that applied the same
+ * operations and delivery reports write the same bytes. The exception is the recent publishes, which a snapshot for
+ * another node includes.
  */
 import { limitsFrom, limitsWritten } from "../protocol/limits.ts";
 import { MARKS, type PackedMessages } from "../protocol/operations.ts";
@@ -53,7 +53,7 @@ export type FirstOf = (channel: string) => Sequence;
 
 /** A snapshot that this version cannot read is refused rather than misread. */
 const VERSION = 1;
-/** Of a recent publish: guid, reply and client. */
+/** The fields of a recent publish: guid, reply subject and client. */
 const PARTS = MARKS - 2;
 
 const LimitsSnapshot = message({
@@ -71,7 +71,7 @@ const LimitsSnapshot = message({
 const SubscriptionSnapshot = message({
   id: uint64(1),
   clientId: string(2),
-  /** Place of its group among the channel's groups, from 1; 0 for none. */
+  /** The 1-based index of its group among the channel's groups; 0 for none. */
   group: uint64(3),
   inbox: string(4),
   ackInbox: string(5),
@@ -83,11 +83,11 @@ const SubscriptionSnapshot = message({
   offline: bool(11),
   pending: packed(12),
   /**
-   * Of those pending, what a former member left and the leader has not reported as sent: more may yet be heard of that
-   * member.
+   * The pending messages that came from a former member and that the leader has not reported as sent. Late reports
+   * about that member may still release them.
    */
   reassigned: packed(13),
-  /** How often those pending were delivered again, where that has a limit: pairs of sequence and count. */
+  /** Pairs of sequence and redelivery count of the pending messages, if the channel has a delivery limit. */
   redeliveries: packed(14),
 });
 
@@ -96,7 +96,7 @@ const ConsumerSnapshot = message({
   /** In JSON. */
   config: string(2),
   created: int64(3),
-  /** The id of its outlet. */
+  /** The id of the consumer's subscription. */
   sub: uint64(4),
   delivered: uint64(5),
   /** Pairs of sequence and count. */
@@ -121,19 +121,17 @@ const ChannelSnapshot = message({
   lastSubscriptionId: uint64(6),
   groups: repeated(7, GroupSnapshot),
   subscriptions: repeated(8, SubscriptionSnapshot),
-  /** The first message that the limits had left; 0: not known. */
+  /** The first message that the limits retained; 0 if unknown. */
   first: uint64(9),
   /** One at most. */
   streams: repeated(10, StreamSnapshot),
 });
-/**
- * A channel as it stands in a snapshot. Messages are named, from `first` and `expiredBefore` to `last`, not contained.
- */
+/** A channel in a snapshot. It holds no messages, only their range: from `first` and `expiredBefore` to `last`. */
 export type ChannelSnapshot = Message<typeof ChannelSnapshot>;
 
 /**
- * Publishes applied shortly before, which clients may ask for again: the lengths of guid, reply and client of each, and
- * these themselves one after the other.
+ * Recent publishes, which clients may retry: the lengths of each one's guid, reply subject and client, and their
+ * concatenated bytes.
  */
 const RecentSnapshot = message({ lengths: packed(1), bytes: bytes(2) });
 
@@ -143,40 +141,40 @@ const StateSnapshot = message({
   limits: repeated(3, LimitsSnapshot),
   clients: repeated(4, ClientInfo),
   channels: repeated(5, ChannelSnapshot),
-  /** See `digest.ts`; 0 in snapshots of releases that did not count it. */
+  /** See `digest.ts`; 0 in snapshots of releases without a digest. */
   digest: uint64(6),
   digestScheme: uint64(7),
-  /** No part of what replicas agree on: each remembers by its own clock. None from releases that left them out. */
+  /** Not replicated: each node retains them by its own clock. Snapshots of older releases have none. */
   recent: repeated(8, RecentSnapshot),
   padding: bytes(15),
 });
 /** A decoded snapshot. */
 export type StateSnapshot = Message<typeof StateSnapshot>;
 
-/** What a snapshot takes along besides the state. */
+/** What a snapshot includes besides the state. */
 interface Along {
-  /** Publishes applied lately; they are copied at once. */
+  /** The recent publishes. They are copied immediately. */
   readonly recent?: readonly PackedMessages[];
   readonly firstOf?: FirstOf;
 }
 
 /**
- * Writes the state as it was when this began, in steps; meanwhile it may change, provided that {@link before} is told
- * of each channel ahead of its first change. Protobuf's fields may stand one after the other, so the pieces make the
- * same bytes as all at once.
+ * Writes a point-in-time snapshot in steps. The state may change meanwhile, provided that {@link before} is called for
+ * each channel before its first change. Protobuf fields can be concatenated, so the pieces give the same bytes as a
+ * single encoding.
  */
 export class SnapshotWriter {
   readonly #pieces: Uint8Array[] = [];
   readonly #clients: readonly Client[];
   readonly #channels: readonly Channel[];
-  /** Where each channel's piece will stand, until it is written. */
+  /** The piece index of each channel that is not written yet. */
   readonly #left = new Map<Channel, number>();
-  /** The first messages in the store, by place in {@link #channels}. */
+  /** Each channel's first stored message, in the order of {@link #channels}. */
   readonly #firsts: readonly Sequence[];
   readonly #digest: number;
   #nextClient = 0;
   #nextChannel = 0;
-  /** Channels of which the index is yet to be written, and where they stand. */
+  /** The channels whose subject index is not written yet, with their piece indexes. */
   readonly #indexes: { readonly place: number; readonly channel: ChannelSnapshot; readonly index: IndexWriting }[] = [];
 
   constructor(state: State, { recent = [], firstOf = () => 0 }: Along = {}) {
@@ -195,7 +193,7 @@ export class SnapshotWriter {
     this.#channels.forEach((channel, i) => this.#left.set(channel, this.#clients.length + 1 + i));
   }
 
-  /** The channel is about to change: what it is now is written first. */
+  /** Captures a channel that is about to change, unless it is already written. */
   before(channel: Channel): void {
     const place = this.#left.get(channel);
     if (place === undefined) return;
@@ -207,7 +205,7 @@ export class SnapshotWriter {
     else this.#indexes.push({ place, channel: snapshot, index: new IndexWriting(index) });
   }
 
-  /** Writes one client or channel more, or some of an index; `false` when all are written. */
+  /** Writes one client, one channel or part of an index. Returns `false` when everything is written. */
   step(): boolean {
     if (this.#nextClient < this.#clients.length) {
       const client = this.#clients[this.#nextClient++]!;
@@ -227,7 +225,7 @@ export class SnapshotWriter {
     return true;
   }
 
-  /** The snapshot. All is written. */
+  /** Returns the snapshot. {@link step} must have returned `false`. */
   finish(): Uint8Array {
     this.#pieces.push(StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME }));
     let size = 0;
@@ -278,7 +276,7 @@ function consumerSnapshot({ name, config, created, sub, group, lastOnlyUpTo, del
   return { name, config: JSON.stringify(config), created, sub: sub.id, delivered, redeliveries, lastOnlyUpTo };
 }
 
-/** A member's own position is left out: it depends on who held what when, and its group's is what counts. */
+/** Omits a member's own position, which depends on the assignment history. Only the group's position matters. */
 function subscriptionSnapshot(subscription: Subscription, groups: readonly QueueGroup[]) {
   const { id, clientId, inbox, ackInbox, maxInFlight, durableName, isDurable, offline } = subscription;
   const { ackWaitInSecs } = recordOf(subscription);
@@ -300,7 +298,7 @@ function subscriptionSnapshot(subscription: Subscription, groups: readonly Queue
   };
 }
 
-/** Guid, reply and client of each message stand one behind the other in a slab. */
+/** A slab holds each message's guid, reply subject and client contiguously. */
 function recentSnapshot({ count, bytes, bounds }: PackedMessages): Message<typeof RecentSnapshot> {
   const lengths: number[] = [];
   for (let at = 0; at < count * MARKS; at += MARKS) {
@@ -309,7 +307,7 @@ function recentSnapshot({ count, bytes, bounds }: PackedMessages): Message<typeo
   return { lengths, bytes: bytes.subarray(0, lengths.reduce((sum, length) => sum + length, 0)) };
 }
 
-/** The publishes of a snapshot's {@link StateSnapshot.recent}; what does not fit together is left out. */
+/** Decodes {@link StateSnapshot.recent}, and skips entries whose lengths exceed the bytes. */
 export function recentPublishes({ recent }: StateSnapshot): PackedMessages[] {
   return recent.map(({ lengths, bytes }) => {
     const bounds = new Int32Array(Math.floor(lengths.length / PARTS) * MARKS);
@@ -336,8 +334,8 @@ export function decodeSnapshot(snapshot: Uint8Array): StateSnapshot {
 }
 
 /**
- * Replaces the content of `state` by a snapshot's, and gives this back as decoded. Throws as {@link decodeSnapshot};
- * `state` is untouched then.
+ * Replaces the contents of `state` with a snapshot, and returns the decoded snapshot. Throws like {@link
+ * decodeSnapshot}, and leaves `state` unchanged in that case.
  */
 export function restoreSnapshot(state: State, snapshot: Uint8Array): StateSnapshot {
   const decoded = decodeSnapshot(snapshot);
@@ -404,9 +402,7 @@ function restoredConsumer(channel: Channel, group: QueueGroup, from: Message<typ
   }
 }
 
-/**
- * Puts a subscription that was read back where it belongs: its channel, group or durables, and its client if online.
- */
+/** Registers a restored subscription with its channel, its group or the durables, and its client if it is online. */
 export function attachRestored(state: State, channel: Channel, subscription: Subscription): void {
   channel.subscriptions.set(subscription.id, subscription);
   const { group } = subscription;

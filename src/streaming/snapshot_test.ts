@@ -6,7 +6,7 @@ import { decodeSnapshot } from "./snapshot.ts";
 
 const SETTINGS = { heartbeatInterval: 30_000, heartbeatTimeout: 10_000, heartbeatFailCount: 10 };
 
-/** A leader with something of everything. */
+/** A leader with every kind of state. */
 function busy(): MachineDriver {
   const driver = new MachineDriver();
   for (const client of ["a", "b", "c"]) driver.connect(client);
@@ -26,7 +26,7 @@ function busy(): MachineDriver {
   return driver;
 }
 
-Deno.test("a snapshot tells where the messages of each channel began when it was begun", () => {
+Deno.test("a snapshot records each channel's first message as of the snapshot's start", () => {
   const { machine } = busy();
   const firsts = new Map([["foo", 7]]);
   const writing = machine.beginSnapshot(0, (channel) => firsts.get(channel) ?? 0);
@@ -53,7 +53,7 @@ Deno.test("a snapshot restored gives the same snapshot again", () => {
   assert.ok(channel.groups.get("d:q")!.placeholder !== undefined);
 });
 
-Deno.test("restoring replaces what was there, in place", () => {
+Deno.test("a restore replaces the state in place", () => {
   const driver = busy();
   const snapshot = driver.machine.snapshot();
   const { state } = driver.machine;
@@ -64,7 +64,7 @@ Deno.test("restoring replaces what was there, in place", () => {
   assert.ok(!state.clients.has("x") && !state.channels.has("later"));
 });
 
-Deno.test("what is no snapshot, or another version's, is refused and changes nothing", () => {
+Deno.test("invalid bytes and snapshots of another version are refused and change nothing", () => {
   const driver = busy();
   const before = driver.machine.snapshot();
   assert.throws(() => driver.machine.restore(new Uint8Array([0x0a, 0x7f]), 0), /Malformed|wire type/);
@@ -73,7 +73,7 @@ Deno.test("what is no snapshot, or another version's, is refused and changes not
   assert.throws(() => decodeSnapshot(new Uint8Array(0)), /snapshot version 0/);
 });
 
-Deno.test("a restored leader goes on: pending comes again, new messages follow", () => {
+Deno.test("a restored leader redelivers pending messages, then delivers new ones", () => {
   const driver = new MachineDriver();
   driver.connect();
   driver.sub({ inFlight: 2 });
@@ -90,7 +90,7 @@ Deno.test("a restored leader goes on: pending comes again, new messages follow",
   assert.deepEqual(driver.received(), [3, 3]);
 });
 
-Deno.test("what an earlier leader stored with a clock that was hours ahead comes again within an ack wait", () => {
+Deno.test("a message stamped by a clock that was hours ahead is redelivered within an ack wait", () => {
   const driver = new MachineDriver();
   driver.connect();
   driver.sub({ inFlight: 2 });
@@ -105,7 +105,7 @@ Deno.test("what an earlier leader stored with a clock that was hours ahead comes
   assert.deepEqual(driver.received(), ["1#1", "2#1"]);
 });
 
-/** A follower that applies what the leader committed, and hears of deliveries later. */
+/** A follower that applies what the leader committed, and learns of deliveries later. */
 function follow(fact: (learn: (some: readonly DeliveryFact[]) => void) => void): [MachineDriver, MachineDriver] {
   const leader = new MachineDriver();
   const follower = new MachineDriver({}, false);
@@ -153,7 +153,7 @@ Deno.test("facts about a member that arrive after it left belong to its group", 
   const late = leader.facts.splice(0);
   leader.close(former);
   const after = leader.facts.splice(0);
-  // Of a subscription that is gone a report holds one fact.
+  // A report has one fact per removed subscription.
   for (const fact of [...late, ...after]) learn([fact]);
   assert.deepEqual(follower.machine.snapshot(), leader.machine.snapshot());
 });
@@ -176,7 +176,7 @@ function pendingOf({ machine }: MachineDriver): (readonly number[])[] {
   );
 }
 
-Deno.test("what a follower reassigned by itself is known as such after a restart: the former member's late ack ends it", () => {
+Deno.test("a follower's own reassignment survives a restart, so the former member's late ack still counts", () => {
   let learn: (some: readonly DeliveryFact[]) => void = () => {};
   const [leader, follower] = follow((each) => learn = each);
   for (const client of ["a", "b"]) leader.connect(client);
@@ -192,7 +192,7 @@ Deno.test("what a follower reassigned by itself is known as such after a restart
   assert.deepEqual(pendingOf(follower), [[2]]);
 });
 
-Deno.test("what a follower reassigned by itself comes at once when it begins to lead", () => {
+Deno.test("a follower redelivers the messages that it reassigned as soon as it becomes leader", () => {
   let learn: (some: readonly DeliveryFact[]) => void = () => {};
   const [leader, follower] = follow((each) => learn = each);
   for (const client of ["a", "b"]) leader.connect(client);
@@ -206,7 +206,7 @@ Deno.test("what a follower reassigned by itself comes at once when it begins to 
   assert.deepEqual(follower.received(successor.inbox), ["1#1"]);
 });
 
-Deno.test("a message that is reported as sent to one member is not with another any more", () => {
+Deno.test("a message reported as sent to one member is no longer pending for another", () => {
   let learn: (some: readonly DeliveryFact[]) => void = () => {};
   const [leader, follower] = follow((each) => learn = each);
   leader.connect();
@@ -219,7 +219,7 @@ Deno.test("a message that is reported as sent to one member is not with another 
   assert.deepEqual(pending, [[], [1, 2]]);
 });
 
-Deno.test("a late ack of a former member does not end what its successor was given since", () => {
+Deno.test("a former member's late ack does not release a message that was sent to its successor since", () => {
   let learn: (some: readonly DeliveryFact[]) => void = () => {};
   const [leader, follower] = follow((each) => learn = each);
   leader.connect("a");
@@ -240,7 +240,7 @@ Deno.test("a late ack of a former member does not end what its successor was giv
   assert.deepEqual([...successor!.pending.keys()], [1], "it was moved, not acked");
 });
 
-Deno.test("a message that moved to a member which has left since stays with the group, in whatever order that is told", () => {
+Deno.test("a message that moved to a member that has left since stays with the group, in any report order", () => {
   for (const formerFirst of [true, false]) {
     let learn: (some: readonly DeliveryFact[]) => void = () => {};
     const [leader, follower] = follow((each) => learn = each);
@@ -296,7 +296,7 @@ Deno.test("facts about an earlier incarnation or an unknown subscription are ign
   assert.deepEqual(driver.machine.snapshot(), before);
 });
 
-Deno.test("a follower keeps no time and says nothing", () => {
+Deno.test("a follower sets no timers and sends nothing", () => {
   const [leader, follower] = follow(() => {});
   leader.connect();
   leader.sub();

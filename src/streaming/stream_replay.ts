@@ -1,4 +1,6 @@
-/** Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact. */
+/**
+ * Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact.
+ */
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import {

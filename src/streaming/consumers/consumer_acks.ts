@@ -24,11 +24,12 @@ export interface AckedDelivery {
 const UNREPORTED_MAX = 64 * DELIVERY_BATCH;
 
 /**
- * Returns whether the delivery has taken place. No other ack may count: it would cover messages that nobody has received.
+ * Returns whether the delivery has taken place. No other ack may count: it would cover messages that nobody has
+ * received.
  *
  * After a takeover an ack can be the first evidence of deliveries that the previous leader did not report. First
- * deliveries are in order, so that leader also sent every earlier message. They all become pending here, and their acks,
- * which may be in flight, count.
+ * deliveries are in order, so that leader also sent every earlier message. They all become pending here, and their
+ * acks, which may be in flight, count.
  */
 export function learnDelivered(context: Context, consumer: Consumer, acked: AckedDelivery, now: Millis): boolean {
   const { sub, group, dispatch: { takeover } } = consumer;
@@ -58,7 +59,10 @@ function messagesUpTo(consumer: Consumer, last: Sequence): Sequence[] {
   return sequences.filter((sequence) => sequence <= last && isLeft(stream!, sequence));
 }
 
-/** Ack policy `all`: acknowledges every pending message up to `last`. `number`: the consumer sequence in the ack, if any. */
+/**
+ * Ack policy `all`: acknowledges every pending message up to `last`. `number`: the consumer sequence in the ack, if
+ * any.
+ */
 export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequence, number?: number): void {
   const { sub, group, dispatch } = consumer;
   const from = dispatch.pendingFloor;

@@ -1,4 +1,4 @@
-/** A consumer that begins anew somewhere else, while its JetStream clients go on. */
+/** Resets a consumer to a new start position while its JetStream clients stay attached. */
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
 import type { RestartConsumer } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
@@ -7,7 +7,9 @@ import { type Context, DispatchState, forgetCounts, storeAckState, storeDelivere
 import { configureSub, consumerInUse, newConsumerSub } from "./consumers.ts";
 import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
 
-/** Group and outlet are replaced: what followers are told late of the former ones does not concern these. */
+/**
+ * Replaces the consumer's group and subscription, so that late delivery reports about the old ones do not affect them.
+ */
 export function restartConsumer(context: Context, operation: RestartConsumer, now: Millis): Outcome {
   const channel = context.state.channels.get(operation.channel);
   const consumer = channel?.consumers.get(operation.consumer);

@@ -1,7 +1,7 @@
 /**
- * Consumers: how JetStream clients take part in queue groups. All of a consumer's clients together are one member of its
- * group, the outlet, which takes as many messages as they ask for; so they share position, pending messages and turns with
- * the group's other members.
+ * Consumers attach JetStream clients to queue groups. All clients of a consumer together are one member of its group,
+ * the consumer's subscription, which takes as many messages as they request. They therefore share the position, the
+ * pending messages and the load balancing with the group's other members.
  */
 import { Text } from "../../protocol/errors.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, SECOND } from "../../protocol/jetstream/mod.ts";
@@ -38,12 +38,15 @@ import { newGroup, positionBefore, shareDurable, storeRecord } from "../stan/mod
 import { releaseAllRemoved } from "./removed_messages.ts";
 
 const DONE: Outcome = { kind: "done" };
-/** What stands for "as many as there are" in records of subscriptions. */
+/** The value for "no limit" in subscription records. */
 const UNLIMITED = 2 ** 31 - 1;
 
-/** The group of a consumer that a JetStream client makes: members join it as durable of this name in a group of this name. */
+/**
+ * Returns the group name for a consumer that a JetStream client creates. STAN clients join a durable consumer by using
+ * its name as both durable name and queue group.
+ */
 export function consumerGroup(consumer: string, isDurable: boolean): string {
-  // No STAN client can name the other one.
+  // No STAN client can name the group of an ephemeral consumer.
   return isDurable ? `${consumer}:${consumer}` : `:${consumer}`;
 }
 
@@ -66,7 +69,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
     group = newGroup(operation.group, positionBefore(startIn(channel, operation.start, config), channel.last));
     channel.groups.set(group.name, group);
   }
-  // The place that an empty durable group keeps is what JetStream clients take.
+  // The placeholder of an empty durable group becomes the consumer's subscription.
   const { placeholder } = group;
   const sub = placeholder ?? newConsumerSub(channel, group);
   const { consumer: name, created } = operation;
@@ -74,7 +77,7 @@ export function setConsumer(context: Context, operation: SetConsumer, now: Milli
   const consumer = attachConsumer(channel, group, sub, { name, config, created, delivered: 0, lastOnlyUpTo });
   consumer.since = now;
   sub.initialised = context.leading;
-  // As of a member that comes back: what was left pending comes first.
+  // As for a resumed member, the pending messages are redelivered first.
   if (context.leading) { for (const sequence of pendingInOrder(sub)) queueRedelivery(consumer, sequence, now); }
   storeRecord(context, sub, placeholder === undefined ? "create" : "update");
   storeConsumer(context, consumer);
@@ -101,7 +104,9 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   armAtMost(context, sub, dispatch.deadlines.next);
 }
 
-/** The consumer's filters are about to change, so an interest stream must check whether its messages are still needed. */
+/**
+ * The consumer's filters are about to change, so an interest stream must check whether its messages are still needed.
+ */
 function releaseInterest(context: Context, consumer: Consumer): void {
   const { channel, pending } = consumer.sub;
   if (!context.leading || channel.stream!.config.retention !== "interest") return;
@@ -127,7 +132,7 @@ function isByLastOfSubjects({ stream }: Channel, { deliver_policy: policy }: Con
   return stream!.index !== undefined && policy === "last_per_subject";
 }
 
-/** Where the last message counts, that is the last one which is for the consumer. */
+/** Resolves a "last" start position to the last message that matches the consumer's filters. */
 function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start {
   const { index } = channel.stream!;
   if (index === undefined || start.kind !== "last") return start;
@@ -144,7 +149,7 @@ function startIn(channel: Channel, start: Start, config: ConsumerConfig): Start 
   return { kind: "sequence", sequence: last || index.first || channel.last + 1 };
 }
 
-/** A new outlet for a group. */
+/** Creates the subscription for a group's consumer. */
 export function newConsumerSub(channel: Channel, group: QueueGroup): Subscription {
   const sub = subscriptionOf(channel, group, {
     id: ++channel.lastSubscriptionId,
@@ -163,7 +168,7 @@ export function newConsumerSub(channel: Channel, group: QueueGroup): Subscriptio
   return sub;
 }
 
-/** Makes a group's member the one that stands for the clients of its consumer. */
+/** Creates a consumer and makes the given group member its subscription. */
 export function attachConsumer(
   channel: Channel,
   group: QueueGroup,
@@ -234,7 +239,7 @@ export function resumeConsumers(context: Context, channel: Channel): void {
   }
 }
 
-/** Gives a group that was read back the consumer that notes tell of; `sub`: the record that was kept for it. */
+/** Restores a recovered group's consumer from its metadata records. `sub`: its recovered subscription. */
 export function restoreConsumer(
   channel: Channel,
   group: QueueGroup,
@@ -256,7 +261,7 @@ export function restoreConsumer(
   if (ackState !== undefined) consumer.storedAckState = JSON.parse(ackState) as AckState;
 }
 
-/** Why its group cannot end. */
+/** Returns the error text for a consumer whose group still has STAN members. */
 export function consumerInUse({ name }: Consumer): string {
   return `consumer "${name}" is in use by streaming clients`;
 }

@@ -1,4 +1,6 @@
-/** Streaming members and JetStream clients on one group, in random plays: nobody misses a message, or gets one after its ack. */
+/**
+ * Random histories of STAN members and JetStream clients in one group: no message is lost or delivered after its ack.
+ */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { inboxOf, MachineDriver } from "../../../tests/support/machine_driver.ts";
@@ -15,9 +17,9 @@ const SETTINGS = { heartbeatInterval: 1_000_000_000, heartbeatTimeout: 100, hear
 
 class Play {
   readonly driver: MachineDriver;
-  /** Follows the driver where there is one. */
+  /** The driver's follower, if there is one. */
   readonly follower: MachineDriver | undefined;
-  /** Of whose ack every later leader knows. */
+  /** The messages whose ack every later leader knows of. */
   readonly settled = new Set<number>();
   readonly acked = new Set<number>();
   readonly seen = new Set<number>();
@@ -61,7 +63,7 @@ class Play {
     return this.consumer.group.members.filter((member) => member !== this.consumer.sub);
   }
 
-  /** Tells the follower, by way of the log, all that was done so far. */
+  /** Replicates everything so far to the follower through the log. */
   #report(): void {
     this.#takeFacts();
     this.#reports.flush();
@@ -72,7 +74,7 @@ class Play {
     for (const news of this.driver.news.splice(0)) this.#reports.add(...news);
   }
 
-  /** Looks at what came since the last call. */
+  /** Checks the deliveries since the last call. */
   look(): void {
     this.driver.settle();
     for (const { inbox, sequence, number } of this.driver.deliveries.splice(0)) {
@@ -99,7 +101,7 @@ class Play {
     else {
       this.#takeFacts();
       this.#reports.drop();
-      // Of numbers that nobody heard of some may be given again.
+      // Consumer sequences that were not reported may be reused.
       this.#highestNumber = 0;
     }
     this.sync();
@@ -121,7 +123,9 @@ class Play {
     machine.takeEffects();
   }
 
-  /** All ask and acknowledge until nothing comes any more: then everything was acknowledged, and replicas are equal. */
+  /**
+   * Pulls and acks until nothing is delivered, then checks that everything is acknowledged and the replicas are equal.
+   */
   finish(): void {
     const { driver, consumer } = this;
     for (let quiet = 0; quiet < 5; quiet++) {
@@ -147,7 +151,7 @@ class Play {
   }
 }
 
-/** All that replicas agree on. The number of a consumer's last delivery is known as far as it was reported. */
+/** The replicated state. A follower knows the last consumer sequence only as far as it was reported. */
 function stateOf({ machine }: MachineDriver): unknown {
   const snapshot = decodeSnapshot(machine.snapshot());
   for (const { consumers } of snapshot.channels.flatMap(({ groups }) => groups)) consumers[0]!.delivered = 0;
@@ -172,7 +176,7 @@ function step<T>(name: string, values: fc.Arbitrary<T>, act: (play: Play, value:
   return values.map((value) => new Step(`${name}(${JSON.stringify(value)})`, (play) => act(play, value)));
 }
 
-/** One of the group's members, the outlet among them, and one of its pending messages. */
+/** Picks a group member, possibly the consumer's subscription, and one of its pending messages. */
 function pick({ consumer }: Play, member: number, message: number): [Subscription, number | undefined] {
   const { members } = consumer.group;
   const subscription = members[member % members.length]!;
@@ -217,7 +221,7 @@ function explore(clustered: boolean, choice: readonly fc.Arbitrary<Step>[], sing
   );
 }
 
-Deno.test("model: alone, with restarts, members and JetStream clients share a group's messages", () => {
+Deno.test("model: standalone, with restarts, STAN members and JetStream clients share a group's messages", () => {
   explore(false, [...steps, ...steps, restart]);
 });
 
@@ -225,7 +229,7 @@ Deno.test("model: replicas end equal, and a new leader delivers nothing whose ac
   explore(true, [...steps, ...steps, changeLeader]);
 });
 
-Deno.test("model: alone, the client of a durable and JetStream clients share its messages", () => {
+Deno.test("model: standalone, the client of a durable and JetStream clients share its messages", () => {
   explore(false, [...steps, ...steps, restart], true);
 });
 

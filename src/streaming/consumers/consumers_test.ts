@@ -22,7 +22,7 @@ Deno.test("JetStream clients get as many messages as they ask for, and the rest 
   assert.equal(consumer.delivered, 7);
 });
 
-Deno.test("what is due again comes first when somebody asks, with its count", () => {
+Deno.test("an overdue message is redelivered first on the next pull, with its count", () => {
   const driver = streaming(3);
   const consumer = driver.consumer("c", { ack_wait: SECOND / 2 });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
@@ -41,7 +41,7 @@ Deno.test("max_ack_pending holds new messages back until acks come", () => {
   assert.deepEqual(driver.received(), [3]);
 });
 
-Deno.test("streaming clients join as durable and group of the consumer's name, and take turns with JetStream clients", () => {
+Deno.test("STAN clients join a consumer by its name as durable and group, and share its messages", () => {
   const driver = streaming();
   const consumer = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
@@ -52,7 +52,7 @@ Deno.test("streaming clients join as durable and group of the consumer's name, a
   assert.equal(member.group, consumer.group);
 });
 
-Deno.test("what one side has acknowledged the other never sees; what it left behind the other gets", () => {
+Deno.test("a message acked by one side is not delivered to the other, and an unacked one is", () => {
   const driver = streaming();
   const consumer = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
@@ -68,7 +68,7 @@ Deno.test("what one side has acknowledged the other never sees; what it left beh
   assert.deepEqual(driver.received(back.inbox).slice(0, 1), ["4#2"]);
 });
 
-Deno.test("an ack of a JetStream client counts for a message that a streaming client was sent", () => {
+Deno.test("a JetStream ack counts for a message that was sent to a STAN client", () => {
   const driver = streaming();
   const consumer = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
@@ -77,7 +77,7 @@ Deno.test("an ack of a JetStream client counts for a message that a streaming cl
   assert.equal(member.pending.size, 0);
 });
 
-Deno.test("a consumer goes on where a durable group without members stopped", () => {
+Deno.test("a consumer resumes at the position of an empty durable group", () => {
   const driver = streaming(3);
   const member = driver.sub({ durable: "d", group: "g", position: StartPosition.first });
   driver.ack(member, 1, 3);
@@ -88,7 +88,7 @@ Deno.test("a consumer goes on where a durable group without members stopped", ()
   assert.deepEqual(driver.pull(consumer, 10), ["2#1", 4]);
 });
 
-Deno.test("after max_deliver deliveries a message does not come again", () => {
+Deno.test("a message is not redelivered after max_deliver deliveries", () => {
   const driver = streaming(1);
   const consumer = driver.consumer("c", { ack_wait: SECOND, max_deliver: 2 });
   driver.pull(consumer, 5);
@@ -112,7 +112,7 @@ Deno.test("backoff says how long each delivery waits for its ack", () => {
   assert.deepEqual(at, [1, 4, 7]);
 });
 
-Deno.test("a refused message comes again at once, or after the wait that was asked for", () => {
+Deno.test("a NAK redelivers a message immediately, or after the requested delay", () => {
   const driver = streaming(2);
   const consumer = driver.consumer("c");
   assert.deepEqual(driver.pull(consumer, 9), [1, 2]);
@@ -124,7 +124,7 @@ Deno.test("a refused message comes again at once, or after the wait that was ask
   assert.deepEqual(driver.received(), ["2#1"]);
 });
 
-Deno.test("who works on a message can have more time for it", () => {
+Deno.test("an in-progress ack restarts the ack wait", () => {
   const driver = streaming(1);
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   driver.pull(consumer, 9);
@@ -138,20 +138,20 @@ Deno.test("who works on a message can have more time for it", () => {
   assert.deepEqual(driver.received(), ["1#1"]);
 });
 
-Deno.test("without acks nothing is pending, and nothing comes again", () => {
+Deno.test("with ack policy none, nothing is pending or redelivered", () => {
   const driver = streaming(3);
   const consumer = driver.consumer("c", { ack_policy: "none" });
   assert.deepEqual(driver.pull(consumer, 9), [1, 2, 3]);
   assert.equal(consumer.sub.pending.size, 0);
 });
 
-Deno.test("a consumer of subjects that a channel does not have gets none of its messages", () => {
+Deno.test("a consumer whose filters exclude the channel's subject gets no messages", () => {
   const driver = streaming(2);
   assert.deepEqual(driver.pull(driver.consumer("other", { filter_subject: "bar" }), 9), []);
   assert.deepEqual(driver.pull(driver.consumer("any", { filter_subject: "*" }), 9), [1, 2]);
 });
 
-Deno.test("an ack of all frees everything up to its message", () => {
+Deno.test("with ack policy all, an ack releases all messages up to its own", () => {
   const driver = streaming(4);
   const consumer = driver.consumer("c", { ack_policy: "all" });
   driver.pull(consumer, 9);
@@ -173,7 +173,7 @@ Deno.test("position, pending messages and delivery counts of a consumer outlive 
   assert.equal(consumer.delivered, 7);
 });
 
-Deno.test("a consumer is found again where another server has given its place to a client", () => {
+Deno.test("a consumer is recovered after another server gave its record to a client", () => {
   const driver = streaming(3);
   driver.pull(driver.consumer("c"), 2);
   const [stored] = driver.channels.get("foo")!.subscriptions.values();
@@ -185,7 +185,7 @@ Deno.test("a consumer is found again where another server has given its place to
   assert.equal(driver.channel().consumers.get("c")!.group.members.length, 2);
 });
 
-Deno.test("a consumer that streaming clients use is not deleted", () => {
+Deno.test("a consumer that STAN clients use is not deleted", () => {
   const driver = streaming();
   driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
@@ -205,7 +205,7 @@ Deno.test("a stream brings its own limits, and is not deleted for being idle", (
   assert.equal(driver.channel().limits.maxAge, 1_000_000_000n);
 });
 
-Deno.test("a streaming client that comes to a consumer gets what JetStream clients left behind", () => {
+Deno.test("a STAN client that joins a consumer gets the messages that JetStream clients left unacked", () => {
   const driver = streaming(2);
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);
@@ -215,7 +215,7 @@ Deno.test("a streaming client that comes to a consumer gets what JetStream clien
   assert.deepEqual(driver.received(member.inbox), ["1#1", "2#1"]);
 });
 
-Deno.test("a new leader gives streaming clients what JetStream clients left behind", () => {
+Deno.test("a new leader gives STAN clients the messages that JetStream clients left unacked", () => {
   const driver = streaming(2);
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 2), [1, 2]);

@@ -28,7 +28,10 @@ import { isLeft } from "../streams/mod.ts";
 import { countUp, offerQueued, reportDone } from "../stan/mod.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 
-/** At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first sequence. */
+/**
+ * At most `limit` messages to offer next, in order: queued redeliveries, then new ones. `first`: the store's first
+ * sequence.
+ */
 export function nextDeliveries(context: Context, consumer: Consumer, limit: number, first: Sequence): Sequence[] {
   const { sub, dispatch } = consumer;
   const { channel } = sub;

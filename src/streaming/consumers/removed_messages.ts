@@ -1,6 +1,6 @@
 /**
- * Invariant: a message that has left its stream is not ack-pending, so it never counts against `max_ack_pending`. Only the
- * leader releases such messages; followers learn of that like of any ack.
+ * Invariant: a message that has left its stream is not ack-pending, so it never counts against `max_ack_pending`. Only
+ * the leader releases such messages; followers learn of that like of any ack.
  */
 import type { Operation } from "../../protocol/operations.ts";
 import { covers, overlap } from "../../protocol/subjects.ts";
@@ -69,7 +69,9 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
   }
 }
 
-/** Checks every pending message of a consumer whose removals were not tracked: after a takeover, or with new filters. */
+/**
+ * Checks every pending message of a consumer whose removals were not tracked: after a takeover, or with new filters.
+ */
 export function releaseAllRemoved(context: Context, consumer: Consumer): void {
   const { stream } = consumer.sub.channel;
   if (stream!.index?.isComplete === false) return;

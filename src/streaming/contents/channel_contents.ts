@@ -1,8 +1,9 @@
 /**
- * The contents of a stream that is also a STAN channel: every sequence from the first to the last, except the deleted ones.
+ * The contents of a stream that is also a STAN channel: every sequence from the first to the last, except the deleted
+ * ones.
  *
- * Only the deleted sequences are replicated. Each node takes the first sequence and the sizes of existing messages from its
- * own store, so the outcome of an operation must not depend on them.
+ * Only the deleted sequences are replicated. Each node takes the first sequence and the sizes of existing messages from
+ * its own store, so the outcome of an operation must not depend on them.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { matches } from "../../protocol/subjects.ts";

@@ -1,10 +1,10 @@
 /**
- * Ids that publishers gave to a stream's messages, for as long as a repetition is to be known. What is forgotten depends on
- * agreed times and numbers alone, so that all replicas judge alike.
+ * The message ids that a stream keeps for deduplication. Eviction depends only on replicated times and counts, so all
+ * replicas detect the same duplicates.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 
-/** With more than these the oldest are forgotten. */
+/** Beyond this many ids, the oldest are evicted. */
 export const IDS_MAX = 1_000_000;
 
 export interface StoredId {
@@ -15,9 +15,9 @@ export interface StoredId {
 }
 
 export class MessageIds {
-  /** In the order of their times. */
+  /** Oldest first. */
   readonly #stored = new Map<string, StoredId>();
-  /** The newest message that was given an id, however long ago. */
+  /** The newest message that had an id, even if it is outside the duplicate window. */
   newest: Pick<StoredId, "id" | "sequence"> = { id: "", sequence: 0 };
 
   /** When the newest id was added (wall time). */
@@ -27,12 +27,12 @@ export class MessageIds {
     return this.#stored.size;
   }
 
-  /** Under which sequence the message of this id was stored; `undefined`: nobody knows. */
+  /** Returns the sequence of the message with this id, or `undefined` if the id is unknown. */
   find(id: string): Sequence | undefined {
     return this.#stored.get(id)?.sequence;
   }
 
-  /** The id of the stream's last message, whose sequence is given; empty when it has none. */
+  /** Returns the id of the stream's last message, whose sequence is `last`; empty if it has none. */
   lastId(last: Sequence): string {
     return this.newest.sequence === last ? this.newest.id : "";
   }
@@ -48,7 +48,7 @@ export class MessageIds {
     this.#stored.delete(id);
   }
 
-  /** Forgets what is older than `oldest`. */
+  /** Evicts the ids that are older than `oldest`. */
   forgetBefore(oldest: Millis): void {
     for (const { id, time } of this.#stored.values()) {
       if (time >= oldest) return;
@@ -56,7 +56,7 @@ export class MessageIds {
     }
   }
 
-  /** All of them, the oldest first. */
+  /** Iterates oldest first. */
   [Symbol.iterator](): IterableIterator<StoredId> {
     return this.#stored.values();
   }

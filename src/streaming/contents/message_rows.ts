@@ -1,7 +1,7 @@
 /**
- * A stream's messages in the order of their sequences: of each its subject, its size and the next message of the same subject,
- * in pages of numbers. A removed message leaves an empty row until its page is squeezed, so that what is left stays compact
- * however many were removed.
+ * A stream's messages in sequence order, in pages of typed arrays. Each row holds a message's subject, its size and a
+ * link to the next message of the same subject. A removed message leaves an empty row until its page is compacted, so
+ * memory use follows the number of live messages.
  */
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -10,25 +10,28 @@ const PAGE_ROWS = 4096;
 const SMALLEST_PAGE = 16;
 const OFFSET_MAX = 2 ** 32 - 1;
 
-/** Of each row: the subject's number, 0 in an empty one; the size; how far the next message of the subject is, 0 without one. */
+/**
+ * The cells of a row: the subject id (0 in an empty row), the size, and the distance to the subject's next message (0
+ * if there is none).
+ */
 const SUBJECT = 0;
 const SIZE = 1;
 const NEXT = 2;
 const CELLS = 3;
-/** The next message of the subject is further away than a cell can say. */
+/** Marks a distance that does not fit in a cell. */
 const FAR = 2 ** 32 - 1;
 
-/** Whether to go on with the next message. */
+/** Returns whether to continue with the next message. */
 export type RowVisitor = (sequence: Sequence, subject: number, size: number) => boolean;
 
 export class MessageRows {
   #pages: Page[] = [];
-  /** What follows on messages whose rows say that it is far. */
+  /** The next sequence for each row whose distance is {@link FAR}. */
   readonly #far = new Map<Sequence, Sequence>();
   #page = NO_PAGE;
   #row = 0;
 
-  /** `sequence` follows on all others; `subject`: from 1. The message is found then. */
+  /** Appends a message and makes it the current row. `sequence` must be the highest, and `subject` at least 1. */
   push(sequence: Sequence, subject: number, size: number): void {
     let page = this.#pages.at(-1);
     page?.forgetFrom(sequence);
@@ -40,7 +43,7 @@ export class MessageRows {
     this.#row = page.used - 1;
   }
 
-  /** Takes a message back in that was removed. It is found then. */
+  /** Reinserts a removed message and makes it the current row. */
   putBack(sequence: Sequence, subject: number, size: number): void {
     const place = this.#placeOf(sequence);
     const page = this.#pages[place];
@@ -48,27 +51,27 @@ export class MessageRows {
     this.find(sequence);
   }
 
-  /** Makes a row where there is none any more: in the page before it, or at the front of the one behind. */
+  /** Recreates a row that compaction dropped: in the preceding page, at the front of the next, or in a new page. */
   #insert(place: number, sequence: Sequence, subject: number, size: number): void {
     const row = new Page(sequence, 1);
     row.push(sequence, subject, size, 0);
-    const [before, behind] = [this.#pages[place], this.#pages[place + 1]];
+    const [before, after] = [this.#pages[place], this.#pages[place + 1]];
     if (before !== undefined && before.left < PAGE_ROWS && sequence - before.base <= OFFSET_MAX) {
       const parts = [before.part(0, sequence), row, before.part(sequence, Infinity)];
       this.#pages[place] = joined(parts);
-    } else if (behind !== undefined && behind.left < PAGE_ROWS && behind.last - sequence <= OFFSET_MAX) {
-      this.#pages[place + 1] = joined([row, behind]);
+    } else if (after !== undefined && after.left < PAGE_ROWS && after.last - sequence <= OFFSET_MAX) {
+      this.#pages[place + 1] = joined([row, after]);
     } else this.#pages.splice(place + 1, 0, row);
   }
 
-  /** What is here now, to be looked through whatever becomes of this; where messages lead on to is not told. */
+  /** Returns a copy-on-write view that later changes do not affect. Its `next` links are not valid. */
   share(): MessageRows {
     const shared = new MessageRows();
     shared.#pages = this.#pages.map((page) => page.share());
     return shared;
   }
 
-  /** All of it, for {@link fromPieces}. */
+  /** Serializes the rows for {@link fromPieces}. */
   *pieces(): Iterable<Uint8Array> {
     const pages = this.#pages.flatMap((page) => page.measures);
     yield pieceOf(Float64Array.from([this.#far.size, ...[...this.#far].flat()]));
@@ -88,12 +91,12 @@ export class MessageRows {
     return rows;
   }
 
-  /** The first message that is left; 0: none is. */
+  /** The first live message; 0 if there is none. */
   get first(): Sequence {
     return this.#pages[0]?.first ?? 0;
   }
 
-  /** There is none behind this one, which may have gone itself. */
+  /** No message follows this sequence, which may itself be removed. */
   get last(): Sequence {
     return this.#pages.at(-1)?.last ?? 0;
   }
@@ -111,7 +114,7 @@ export class MessageRows {
     }
   }
 
-  /** Finds the message, for the calls below; `false`: there is none. */
+  /** Makes the message the current row, which the accessors below use. Returns `false` if it does not exist. */
   find(sequence: Sequence): boolean {
     const page = this.#pages[this.#placeOf(sequence)];
     if (page === undefined) return false;
@@ -122,7 +125,7 @@ export class MessageRows {
     return true;
   }
 
-  /** Of the message that was found. */
+  /** The subject id of the current row. */
   get subject(): number {
     return this.#page.cells[this.#row * CELLS + SUBJECT]!;
   }
@@ -131,7 +134,7 @@ export class MessageRows {
     return this.#page.cells[this.#row * CELLS + SIZE]!;
   }
 
-  /** The next message of its subject; 0: there is none. */
+  /** The next message of the current row's subject; 0 if there is none. */
   get next(): Sequence {
     const distance = this.#page.cells[this.#row * CELLS + NEXT]!;
     if (distance === 0) return 0;
@@ -149,7 +152,7 @@ export class MessageRows {
     cells[cell] = Math.min(distance, FAR);
   }
 
-  /** Removes the message that was found. */
+  /** Removes the current row. */
   removeFound(): void {
     this.next = 0;
     const page = this.#page;
@@ -157,12 +160,13 @@ export class MessageRows {
     if (page.left > 0 && (page.left * 2 >= page.used || page.used <= SMALLEST_PAGE)) return;
     const place = this.#placeOf(page.base);
     if (page.left === 0) this.#pages.splice(place, 1);
-    else this.#squeeze(place);
+    else this.#compact(place);
   }
 
   /**
-   * Looks for a message of the subject from before `sequence` back, in so many rows at most. Answers how far it came: the message
-   * is found then where it is of the subject; 0: there is nothing before.
+   * Scans at most `most` rows backwards from before `sequence` for a message of `subject`. Returns the sequence at
+   * which the scan stopped, which becomes the current row and may have another subject. Returns 0 if the scan ran out
+   * of rows.
    */
   goBack(sequence: Sequence, subject: number, most: number): Sequence {
     let place = this.#placeOf(sequence);
@@ -180,13 +184,13 @@ export class MessageRows {
     return 0;
   }
 
-  /** The page that has the sequence, if any; -1: it comes before all. */
+  /** Returns the index of the page that would hold `sequence`; -1 if it precedes all pages. */
   #placeOf(sequence: Sequence): number {
     const pages = this.#pages;
     let low = 0;
     let high = pages.length;
     if (high === 0) return -1;
-    // Without gaps it is where its sequence says.
+    // Without gaps, the page index follows from the sequence.
     const guess = Math.floor((sequence - pages[0]!.base) / PAGE_ROWS);
     if (guess >= 0 && guess < high && pages[guess]!.base <= sequence) {
       if (guess + 1 === high || pages[guess + 1]!.base > sequence) return guess;
@@ -200,8 +204,8 @@ export class MessageRows {
     return low - 1;
   }
 
-  /** Takes the empty rows out of a page, and joins it with the one before where both are small. */
-  #squeeze(place: number): void {
+  /** Drops a page's empty rows, and merges it with the previous page if both are small. */
+  #compact(place: number): void {
     const page = this.#pages[place]!;
     const before = this.#pages[place - 1];
     if (before !== undefined && before.left + page.left <= PAGE_ROWS / 2 && page.last - before.base <= OFFSET_MAX) {
@@ -210,20 +214,20 @@ export class MessageRows {
   }
 }
 
-/** Numbers that stand for a page among {@link MessageRows.pieces}. */
+/** The number of header values per page in {@link MessageRows.pieces}. */
 const MEASURES = 5;
 
 class Page {
-  /** {@link CELLS} numbers of each row. */
+  /** {@link CELLS} numbers per row. */
   cells: Uint32Array;
-  /** How far each row's sequence is from the first one's; `undefined`: each follows on the one before. */
+  /** Each row's sequence minus `base`; `undefined` if the sequences are consecutive. */
   #offsets: Uint32Array | undefined;
   /** Rows in use, empty ones included. */
   used = 0;
-  /** Rows that are not empty, and the first one of them. */
+  /** The number of live rows, and the index of the first one. */
   left = 0;
   #first = 0;
-  /** Another one reads the rows there are now: nothing but {@link NEXT} may change in these. */
+  /** A view shares `cells`, so only {@link NEXT} may change in the existing rows without a copy. */
   #isShared = false;
 
   /** `base`: the sequence of the first row. */
@@ -279,7 +283,7 @@ class Page {
     this.#write(row, subject, size, next);
   }
 
-  /** Gives up the rows from `sequence` on, which are empty: what was there has been taken back, and comes again. */
+  /** Drops the rows from `sequence` on. They are empty: a rollback freed their sequences for reuse. */
   forgetFrom(sequence: Sequence): void {
     if (this.last < sequence) return;
     this.#own();
@@ -304,7 +308,7 @@ class Page {
     this.#offsets = offsets;
   }
 
-  /** `false`: there is no empty row for it any more. */
+  /** Returns `false` if the message's empty row no longer exists. */
   putBack(sequence: Sequence, subject: number, size: number): boolean {
     const row = this.rowFrom(sequence);
     if (row === this.used || this.sequenceAt(row) !== sequence) return false;
@@ -321,7 +325,7 @@ class Page {
     if (this.left > 0) { while (this.cells[this.#first * CELLS] === 0) this.#first++; }
   }
 
-  /** The first message that is left: there is one. */
+  /** The first live message. The page must have one. */
   get first(): Sequence {
     return this.sequenceAt(this.#first);
   }
@@ -349,14 +353,14 @@ class Page {
     return low;
   }
 
-  /** A page of those rows alone that are in this range. */
+  /** Returns a page with only the live rows in `[from, to)`. */
   part(from: Sequence, to: Sequence): Page {
     const part = new Page(Math.max(from, this.base), this.left + 1);
     this.copyTo(part, from, to);
     return part;
   }
 
-  /** Adds what is left in this range to another page. */
+  /** Appends the live rows in `[from, to)` to another page. */
   copyTo(into: Page, from = 0, to = Infinity): void {
     const { cells } = this;
     for (let row = this.rowFrom(from); row < this.used; row++) {
@@ -370,7 +374,7 @@ class Page {
 
 const NO_PAGE = new Page(0, 0);
 
-/** One page of what is left in these. */
+/** Merges the live rows of `pages` into one page. */
 function joined(pages: readonly Page[]): Page {
   const base = pages.find(({ left }) => left > 0)!.first;
   const whole = new Page(base, pages.reduce((sum, { left }) => sum + left, 0));

@@ -1,4 +1,7 @@
-/** The sizes of consecutive messages, in pages. A full page takes 0 to 4 bytes per message, by how much its sizes differ. */
+/**
+ * The sizes of consecutive messages, in pages. A full page takes 0 to 4 bytes per message, by how much its sizes
+ * differ.
+ */
 import type { Sequence } from "../../protocol/units.ts";
 
 const PAGE_SIZE = 512;
@@ -34,7 +37,9 @@ export class MessageSizes {
     return previous;
   }
 
-  /** Gives one size to all sequences from `from` up to, not including, `to`. Returns the sum of their previous sizes. */
+  /**
+   * Gives one size to all sequences from `from` up to, not including, `to`. Returns the sum of their previous sizes.
+   */
   fill(from: Sequence, to: Sequence, size: number): number {
     let previous = 0;
     for (let sequence = from; sequence < to;) {

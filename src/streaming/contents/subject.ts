@@ -1,14 +1,13 @@
-/** One subject of a stream, and the messages that are left of it. */
+/** One subject of a stream and its live messages. */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { SubjectIndex } from "./subject_index.ts";
 
-/** A look at the index, for as long as there are messages of the subject. */
+/** A view of the index, valid while the subject has messages. */
 export class Subject {
   readonly #index: SubjectIndex;
 
-  /** `id`: the subject's number. */
   constructor(index: SubjectIndex, readonly id: number) {
     this.#index = index;
   }
@@ -34,19 +33,19 @@ export class Subject {
     return this.#index.table.last(this.id);
   }
 
-  /** The last message up to this one; 0: there is none. */
+  /** Returns the last message at or before `sequence`, or 0. */
   lastUpTo(sequence: Sequence): Sequence {
     if (sequence >= this.last) return this.last;
     return this.#index.lastBefore(this.id, sequence + 1);
   }
 
-  /** The first message from this one on; 0: there is none. */
+  /** Returns the first message at or after `sequence`, or 0. */
   firstFrom(sequence: Sequence): Sequence {
     if (sequence <= this.first) return this.first;
     return sequence > this.last ? 0 : this.#index.nextTo(this.#index.lastBefore(this.id, sequence));
   }
 
-  /** All that are left, from the first to the last. */
+  /** The live messages in ascending order. */
   get sequences(): Sequence[] {
     const sequences: Sequence[] = [];
     for (let each = this.first; each > 0; each = this.#index.nextTo(each)) sequences.push(each);

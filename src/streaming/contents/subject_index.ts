@@ -1,6 +1,6 @@
 /**
- * The contents of an indexed stream, by sequence and by subject. The index is replicated, so every node decides retention
- * alike.
+ * The contents of an indexed stream, by sequence and by subject. The index is replicated, so every node decides
+ * retention alike.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
@@ -21,7 +21,9 @@ export interface IndexWatcher {
   restored(): void;
 }
 
-/** A search alternates between this many steps along a subject's chain and this many rows, which cost about the same. */
+/**
+ * A search alternates between this many steps along a subject's chain and this many rows, which cost about the same.
+ */
 const STEPS = 16;
 const ROWS = 512;
 /** From this size on, replacing the index is cheaper than removing every message. */
@@ -107,7 +109,7 @@ export class SubjectIndex implements StreamContents {
     return this.table.size;
   }
 
-  /** `undefined`: it has no messages. */
+  /** Returns `undefined` if the subject has no messages. */
   subject(name: string | ByteRun): Subject | undefined {
     const id = this.table.find(runOf(name));
     return id === 0 ? undefined : new Subject(this, id);
@@ -183,14 +185,14 @@ export class SubjectIndex implements StreamContents {
     this.bytes += size;
   }
 
-  /** All messages that are left, in order. */
+  /** Returns all live messages in ascending order. */
   sequences(): Sequence[] {
     const sequences: Sequence[] = [];
     this.#rows.visit(0, (sequence) => sequences.push(sequence) > 0);
     return sequences;
   }
 
-  /** What a message counts in {@link bytes}; 0: there is none. */
+  /** Returns the size that a message counts in {@link bytes}; 0 if there is no such message. */
   sizeAt(sequence: Sequence): number {
     return this.#rows.find(sequence) ? this.#rows.size : 0;
   }
@@ -249,7 +251,7 @@ export class SubjectIndex implements StreamContents {
     for (const watcher of this.watchers) watcher.restored();
   }
 
-  /** `undefined`: there is no such message. */
+  /** Returns `undefined` if there is no such message. */
   subjectAt(sequence: Sequence): Subject | undefined {
     return this.#rows.find(sequence) ? new Subject(this, this.#rows.subject) : undefined;
   }
@@ -265,8 +267,8 @@ export class SubjectIndex implements StreamContents {
   }
 
   /**
-   * A subject's last message before `sequence`; 0: there is none. Searched from its first one on and from `sequence` back by turns,
-   * as either may be near.
+   * Returns a subject's last message before `sequence`, or 0. The search alternates between following the subject's
+   * chain forwards and scanning rows backwards from `sequence`, because either end may be near.
    */
   lastBefore(id: number, sequence: Sequence): Sequence {
     const rows = this.#rows;

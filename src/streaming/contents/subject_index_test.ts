@@ -19,7 +19,7 @@ function remove(index: SubjectIndex, sequence: number): [string, number] {
   return [decodeText(bytes, start, end), size];
 }
 
-/** All that an index tells has to be what a plain list tells. */
+/** Every query of the index must return the same as a plain list. */
 function compare(index: SubjectIndex, list: readonly Known[]): void {
   assert.deepEqual(index.sequences(), list.map(({ sequence }) => sequence));
   assert.deepEqual([index.size, index.first], [list.length, list[0]?.sequence ?? 0]);
@@ -40,7 +40,7 @@ function compare(index: SubjectIndex, list: readonly Known[]): void {
   }
 }
 
-Deno.test("an index tells what a list of all messages tells, whatever was added, removed and put back", () => {
+Deno.test("an index matches a plain list under random additions, removals and reinsertions", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "add", "skip", "remove", "remove oldest", "put back"),
     name: fc.constantFrom(...NAMES),
@@ -82,7 +82,7 @@ Deno.test("an index tells what a list of all messages tells, whatever was added,
   );
 });
 
-Deno.test("messages behind one that was put back are found", () => {
+Deno.test("messages after a reinserted one are found", () => {
   const index = new SubjectIndex();
   for (let sequence = 1; sequence <= 40; sequence++) index.add(sequence, "a", sequence);
   index.remove(2);

@@ -1,13 +1,16 @@
 /**
- * The subjects of which a stream has messages, by numbers from 1, which are given out again when a subject has gone. Their bytes
- * stand one behind the other, and a hash finds them: a million subjects take no more than these and some numbers each.
+ * Interns the subjects that have messages in a stream. Ids start at 1 and are reused after a subject is deleted. The
+ * names share one buffer and are found through a hash table, so a subject costs only its bytes and a few numbers.
  */
 import { type ByteRun, copyBytes, sameBytes } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { fromHalves, type Offset, type Sequence } from "../../protocol/units.ts";
 import { TokenHashes } from "./token_hashes.ts";
 
-/** Of each subject: where its bytes are, how many messages it has, and the first and the last of them, each in two halves. */
+/**
+ * The cells of a subject: the location and hash of its name, its message count, and its first and last sequence in two
+ * cells each.
+ */
 const START = 0;
 const LENGTH = 1;
 const HASH = 2;
@@ -26,22 +29,22 @@ const SMALLEST_BYTES = 256;
 
 export class SubjectTable {
   #cells = new Uint32Array(SMALLEST * CELLS);
-  /** The highest number that was ever given out. */
+  /** The highest id ever allocated. */
   #highest = 0;
-  /** A number that is free; its `START` names the next one. 0: none is. */
+  /** The head of the free list of ids, which is linked through `START`; 0 if the list is empty. */
   #free = 0;
-  /** Numbers by hash; their count is a power of two, and half of them at least are 0. */
+  /** Ids by hash, with open addressing. The length is a power of two, and at least half of the slots are 0. */
   #slots = new Uint32Array(2 * SMALLEST);
-  /** Only added to: who was given a run of them may keep it. */
+  /** Append-only, so a caller may keep a run of these bytes. */
   #bytes = new Uint8Array(SMALLEST_BYTES);
   #used: Offset = 0;
-  /** Bytes of subjects that have gone. */
+  /** The bytes of deleted subjects. */
   #idle = 0;
-  /** How many there are. */
+  /** The number of subjects. */
   size = 0;
-  /** Another one reads the names there are now. */
+  /** A view shares `#cells`. */
   #isShared = false;
-  /** Nobody who does not know it can choose subjects that get in each other's way. */
+  /** A secret hash seed, so that publishers cannot choose subjects that collide. */
   readonly #seed: number;
   /** Built by the first wildcard lookup that profits from it. */
   #tokens: TokenHashes | undefined;
@@ -54,7 +57,7 @@ export class SubjectTable {
     return this.#highest;
   }
 
-  /** The names as they are now, to be asked for by their numbers whatever becomes of this. */
+  /** Returns a copy-on-write view for looking up the current names by id. */
   share(): SubjectTable {
     const shared = new SubjectTable(this.#seed);
     shared.#cells = this.#cells;
@@ -63,14 +66,14 @@ export class SubjectTable {
     return shared;
   }
 
-  /** Before other names take the place of those there are. */
+  /** Copies the cells if a view shares them. It must be called before an existing name's cells change. */
   #own(): Uint32Array {
     if (this.#isShared) this.#cells = this.#cells.slice();
     this.#isShared = false;
     return this.#cells;
   }
 
-  /** All of it, for {@link fromPieces}. */
+  /** Serializes the table for {@link fromPieces}. */
   *pieces(): Iterable<Uint8Array> {
     yield pieceOf(Float64Array.of(this.#seed, this.#highest, this.#free, this.#idle, this.size));
     yield pieceOf(this.#cells.subarray(0, (this.#highest + 1) * CELLS));
@@ -93,12 +96,12 @@ export class SubjectTable {
     return table;
   }
 
-  /** 0: there is none of that name. */
+  /** Returns the subject's id, or 0 if it is not in the table. */
   find({ bytes, start, end }: ByteRun): number {
     return this.#slots[this.#slotOf(bytes, start, end, this.#hash(bytes, start, end))]!;
   }
 
-  /** The number of the subject of that name: a new one where there is none. */
+  /** Returns the subject's id, and adds the subject if it is new. */
   take({ bytes, start, end }: ByteRun): number {
     const hash = this.#hash(bytes, start, end);
     const slot = this.#slotOf(bytes, start, end, hash);
@@ -110,7 +113,7 @@ export class SubjectTable {
     if (id === this.#free) this.#free = this.#own()[at + START]!;
     this.#cells.fill(0, at, at + CELLS);
     const place = this.#keep(bytes, start, end);
-    // Whoever makes room may have changed these.
+    // Growing the name buffer may have replaced `#cells`.
     const cells = this.#cells;
     cells[at + START] = place;
     cells[at + LENGTH] = end - start;
@@ -132,7 +135,7 @@ export class SubjectTable {
     this.size--;
   }
 
-  /** All that have messages. */
+  /** Returns the ids of the subjects that have messages. */
   *ids(): Iterable<number> {
     for (let id = 1; id <= this.#highest; id++) if (this.count(id) > 0) yield id;
   }
@@ -193,7 +196,7 @@ export class SubjectTable {
     return (hash ^ hash >>> 15) >>> 0;
   }
 
-  /** The slot that has the subject, or that it would get. */
+  /** Returns the slot that holds the subject, or the free slot that it would take. */
   #slotOf(bytes: Uint8Array, start: Offset, end: Offset, hash: number): number {
     const slots = this.#slots;
     const cells = this.#cells;
@@ -207,7 +210,7 @@ export class SubjectTable {
     }
   }
 
-  /** Takes the subject out of its slot, and moves those up that had found slots taken. */
+  /** Clears the subject's slot, and shifts back the entries that had probed past it. */
   #empty(id: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -235,14 +238,14 @@ export class SubjectTable {
   }
 
   #keep(bytes: Uint8Array, start: Offset, end: Offset): Offset {
-    if (this.#used + end - start > this.#bytes.length) this.#makeRoom(end - start);
+    if (this.#used + end - start > this.#bytes.length) this.#growBytes(end - start);
     const at = this.#used;
     this.#used = copyBytes(bytes, start, end, this.#bytes, at);
     return at;
   }
 
-  /** Room for so many bytes more, without those of subjects that have gone. */
-  #makeRoom(more: number): void {
+  /** Reallocates the name buffer with space for `more` bytes, and drops the names of deleted subjects. */
+  #growBytes(more: number): void {
     const cells = this.#own();
     const before = this.#bytes;
     const left = this.#used - this.#idle;
@@ -261,7 +264,7 @@ export class SubjectTable {
   }
 }
 
-/** By how much what is full becomes larger. */
+/** The growth factor of the buffers. */
 const GROWTH = 1.5;
 
 function enlarged(cells: Uint32Array, least: number): Uint32Array<ArrayBuffer> {

@@ -10,7 +10,7 @@ function runOf(name: string): ByteRun {
   return { bytes, start: 2, end: bytes.length - 2 };
 }
 
-Deno.test("a table finds exactly the subjects that are in it, however many came and went", () => {
+Deno.test("a table finds exactly its subjects under random additions and deletions", () => {
   const steps = fc.array(fc.record({ first: fc.nat(300), count: fc.nat(100), isAdded: fc.boolean() }), {
     maxLength: 30,
   });
@@ -38,17 +38,17 @@ Deno.test("a table finds exactly the subjects that are in it, however many came 
           }
         }
         assert.equal(table.size, known.size);
-        const told = Array.from(table.ids(), (id) => {
+        const listed = Array.from(table.ids(), (id) => {
           const { bytes, start, end } = table.name(id);
           return [decodeText(bytes, start, end), id];
         });
-        assert.deepEqual(new Map(told as [string, number][]), known);
+        assert.deepEqual(new Map(listed as [string, number][]), known);
         for (const [name, id] of known) {
           const i = Number(name.split(".").at(-1));
           assert.deepEqual([table.count(id), table.first(id), table.last(id)], [i + 1, 2 ** 40 + i, 2 ** 41 + i]);
         }
       }
-      // Who had been given the name of a subject still has it.
+      // A name that was returned earlier stays valid.
       for (const [{ bytes, start, end }, name] of kept) assert.equal(decodeText(bytes, start, end), name);
     }),
     { seed: 30, numRuns: rounds(30, 2_000) },

@@ -1,6 +1,6 @@
 /**
- * A hash byte for each of the first eight tokens of every subject. A wildcard lookup compares two words per subject, and reads
- * the names of only those whose hashes equal the pattern's literal tokens.
+ * A hash byte for each of the first eight tokens of every subject. A wildcard lookup compares two words per subject,
+ * and reads the names of only those whose hashes equal the pattern's literal tokens.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 

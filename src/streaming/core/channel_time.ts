@@ -1,4 +1,4 @@
-/** The times of a channel's messages: they do not go back, unless a clock was ahead. */
+/** Message timestamps. They never decrease within a channel, except to correct a clock that was ahead. */
 import { Text } from "../../protocol/errors.ts";
 import { MessageParts } from "../../protocol/message_headers.ts";
 import { type CorrectTime, type PackedMessages, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
@@ -7,9 +7,12 @@ import type { Nanos } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import type { Channel, Stream } from "./state.ts";
 
-/** The newest message may be so much younger than the clock says before its time is taken for wrong. */
+/** The newest timestamp may be this far ahead of the clock before it is considered wrong. */
 const MAX_AHEAD: Nanos = 60_000_000_000n;
-/** The beginning of 2025, before this program was written: a clock that shows less, as one without a battery may, is wrong itself. */
+/**
+ * The start of 2025, before this program was written. A clock that shows an earlier time, as one without a battery may,
+ * is itself wrong.
+ */
 const EARLIEST_NOW: Nanos = 1_735_689_600_000_000_000n;
 
 type Times = Pick<Channel, "lastTimestamp">;
@@ -28,8 +31,9 @@ export interface Timestamps {
 }
 
 /**
- * Returns the timestamps of the messages that a publish stores. In a stream every message has its own, so that a start time
- * selects it. A mirror keeps its source's timestamps, which can be equal, and its placeholders do not advance the time.
+ * Returns the timestamps of the messages that a publish stores. In a stream every message has its own, so that a start
+ * time selects it. A mirror keeps its source's timestamps, which can be equal, and its placeholders do not advance the
+ * time.
  */
 export function timestampsOf(
   end: Times,
@@ -53,12 +57,15 @@ function startsWithPlaceholder({ bytes, bounds }: PackedMessages): boolean {
   return parts.subjectStart === parts.subjectEnd;
 }
 
-/** Whether a clock that was ahead of `now` gave the newest message its time: then {@link correctTime} has to come first. */
+/**
+ * Whether the newest timestamp came from a clock that was ahead of `now`. If so, {@link correctTime} must precede the
+ * next publish.
+ */
 export function isAhead({ lastTimestamp }: Times, now: Nanos): boolean {
   return lastTimestamp - now > MAX_AHEAD && now > EARLIEST_NOW;
 }
 
-/** Messages published from now on get their own times again. */
+/** Resets the channel's newest timestamp, so that later messages get their actual publish time again. */
 export function correctTime(context: Context, { channel: name, time }: CorrectTime): Outcome {
   const channel = context.state.channels.get(name);
   if (channel === undefined) return refused(Text.unknownChannel);

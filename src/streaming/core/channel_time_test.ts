@@ -1,4 +1,4 @@
-/** Which times messages get when clocks are set. */
+/** Message timestamps when the clock changes. */
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { isAhead, publishTime } from "./channel_time.ts";
@@ -7,7 +7,7 @@ const NOW = BigInt(Date.UTC(2027, 0, 1)) * 1_000_000n;
 const SECOND = 1_000_000_000n;
 const YEAR = 31_536_000n * SECOND;
 
-Deno.test("small steps back are waited out, a clock that was far ahead is corrected", () => {
+Deno.test("a small clock step back is tolerated, and a clock that was far ahead is corrected", () => {
   const after = (ahead: bigint) => ({ lastTimestamp: NOW + ahead });
   assert.equal(publishTime(after(-5n), NOW), NOW);
   assert.equal(publishTime(after(5n), NOW), NOW + 5n);

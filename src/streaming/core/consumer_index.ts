@@ -1,6 +1,6 @@
 /**
- * The consumers of an indexed stream, by filter. It routes each change of the subject index to the consumers whose filters
- * match, so that a publish or a removal costs nothing for the others.
+ * The consumers of an indexed stream, by filter. It routes each change of the subject index to the consumers whose
+ * filters match, so that a publish or a removal costs nothing for the others.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";

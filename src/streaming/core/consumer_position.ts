@@ -23,8 +23,9 @@ export type ConsumerPosition = Pick<Consumer, "config" | "delivered" | "numbers"
 };
 
 /**
- * The sequence after which the consumer's next new message lies. The stored cursor never passes the end of the stream, so
- * a start sequence beyond the end applies here until the first delivery. Mirrors and sources start at the end instead.
+ * The sequence after which the consumer's next new message lies. The stored cursor never passes the end of the stream,
+ * so a start sequence beyond the end applies here until the first delivery. Mirrors and sources start at the end
+ * instead.
  */
 export function cursorOf({ config, delivered, group, wasReset }: ConsumerPosition): Sequence {
   const waitsForStart = delivered === 0 && wasReset !== true && config.direct !== true && group.members.length < 2;

@@ -35,8 +35,9 @@ export function storeDelivered(context: Context, consumer: Consumer): void {
 }
 
 /**
- * Recovery adds the distance that the cursor has moved to the stored consumer sequence. This function stores the sequence
- * again if that sum would be wrong: after a redelivery, or when the cursor passed messages that the receivers did not get.
+ * Recovery adds the distance that the cursor has moved to the stored consumer sequence. This function stores the
+ * sequence again if that sum would be wrong: after a redelivery, or when the cursor passed messages that the receivers
+ * did not get.
  */
 export function keepDelivered(context: Context, consumer: Consumer): void {
   const { delivered, group, noted } = consumer;

@@ -1,4 +1,4 @@
-/** What the parts of the machine work with: the state, whether this server leads, and where effects go. */
+/** The context that the machine's functions share: the state, the leader flag and the effect queue. */
 import type { Publish } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Effect } from "./effects.ts";
@@ -13,35 +13,35 @@ export interface MachineSettings {
   /** A client that misses more heartbeats than this in a row is closed. */
   readonly heartbeatFailCount: number;
   /**
-   * Whether an earlier leader may have delivered messages of which no follower heard: then what was stored before this
-   * server began to lead goes out flagged as possibly redelivered. False when absent.
+   * Whether a previous leader may have delivered messages without reporting them. If so, messages stored before this
+   * server became leader are flagged as possibly redelivered. False when absent.
    */
   readonly flagUncertain?: boolean;
   /**
-   * How long published messages are remembered, to acknowledge them again when this server begins to lead. 0 when
+   * How long publishes are remembered, so that this server can acknowledge them again when it becomes leader. 0 when
    * absent.
    */
   readonly publishMemory?: number;
   /**
-   * `false` on a standalone server. It has no Raft log, so it writes checkpoints, and no older peers, so the current rules apply
-   * to every stream. True when absent.
+   * `false` on a standalone server. It has no Raft log, so it writes checkpoints, and no older peers, so the current
+   * rules apply to every stream. True when absent.
    */
   readonly clustered?: boolean;
   /** Whether debug lines are logged. False when absent. */
   readonly debugging?: boolean;
 }
 
-/** Messages that one call hands to one subscription or group at most. */
+/** The most messages that one call assigns to one subscription or group. */
 export const DELIVERY_BATCH = 1024;
 
 export class Context {
   readonly state: State;
   readonly settings: MachineSettings;
   leading = false;
-  /** Channels that may be created, by lower-cased name, and were not yet. */
+  /** Channels whose creation was allowed but is not applied yet, by lower-cased name. */
   readonly planned = new Map<string, string>();
   readonly recentPublishes: RecentPublishes;
-  /** Of publishes with conditions that are about to be applied. */
+  /** The results of the precondition checks of staged publishes. */
   readonly stagedPublishes = new Map<Publish, StagedPublish>();
   /** Members of groups that have fresh acks. */
   readonly withFreshAcks: Subscription[] = [];
@@ -81,7 +81,7 @@ export class Context {
     this.emit({ kind: "log", level, text });
   }
 
-  /** Logs a line that is put together only where debug lines are logged. */
+  /** Logs a debug line. `text` is called only if debug logging is on. */
   debug(text: () => string): void {
     if (this.settings.debugging === true) this.log("debug", text());
   }

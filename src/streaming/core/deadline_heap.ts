@@ -1,8 +1,8 @@
 /**
  * The ack deadlines of one consumer, earliest first. Delayed NAKs and backoff make deadlines arrive in any order.
  *
- * Entries are never removed singly. An entry is live while `pending` holds the same deadline for its sequence; the others
- * are dropped when they reach the top, or when they outnumber the live ones.
+ * Entries are never removed singly. An entry is live while `pending` holds the same deadline for its sequence; the
+ * others are dropped when they reach the top, or when they outnumber the live ones.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 

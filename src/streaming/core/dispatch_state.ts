@@ -21,8 +21,9 @@ export class DispatchState {
   /** Whether the stored ack state is current, has changed since the last checkpoint tick, or had changed before it. */
   ackState: "stored" | "changed" | "idle" = "stored";
   /**
-   * Set if an earlier leader served the consumer: the end of the stream, and the last consumer sequence that this server
-   * knew of, when it took over. That leader may have made deliveries beyond the cursor, but only within these bounds.
+   * Set if an earlier leader served the consumer: the end of the stream, and the last consumer sequence that this
+   * server knew of, when it took over. That leader may have made deliveries beyond the cursor, but only within these
+   * bounds.
    */
   takeover: { readonly last: Sequence; readonly delivered: number } | undefined;
 

@@ -1,7 +1,6 @@
 /**
- * What the machine wants done. It never does anything itself: it returns these, in an order that matters (what is
- * remembered comes before what is said). The outbound performs them while this server speaks, and drops those that
- * speak while it is passive.
+ * The side effects that the machine requests; it performs none itself. Their order matters: state is recorded before
+ * anything is sent. `Outbound` performs them, and drops those that send while this server is passive.
  */
 import type { PackedMessages } from "../../protocol/operations.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
@@ -9,14 +8,13 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, Client, Consumer, Subscription } from "./state.ts";
 
 export type Effect =
-  // Remembered: performed on every replica, in order, the leader's and the followers'. An operation's own come before its
-  // outcome is told.
+  // Storage effects. Every replica performs them in order, and an operation's effects precede its reply.
   /** Write this client's record, or replace it. */
   | { readonly kind: "store client"; readonly client: Client }
   | { readonly kind: "forget client"; readonly clientId: string }
   /**
-   * Write the subscription's record: a new one, or changed fields (pending is kept); `forget` deletes it with its
-   * pending.
+   * Create the subscription's record, or update it and keep its pending messages. `forget` deletes the record and the
+   * pending messages.
    */
   | {
     readonly kind: "store subscription";
@@ -24,29 +22,26 @@ export type Effect =
     readonly channel: string;
     readonly state: SubscriptionState;
   }
-  /** Keep this text under its key beside the channel's subscriptions; `undefined`: forget it. */
+  /** Store `text` as a channel metadata record. `undefined` deletes the record. */
   | { readonly kind: "note"; readonly channel: string; readonly key: string; readonly text: string | undefined }
-  /** Messages before this one are gone: the store may forget them, and has to where that was `ordered`. */
+  /** Messages before `first` are removed. The store may evict them, and must do so durably if `ordered` is set. */
   | { readonly kind: "trim"; readonly channel: string; readonly first: Sequence; readonly ordered: boolean }
-  /** Note, and report, how often these were delivered again so far: pairs of sequence and count, 0 to forget it. */
+  /** Store and report redelivery counts, as pairs of sequence and count. A count of 0 deletes the entry. */
   | { readonly kind: "repeated"; readonly subscription: Subscription; readonly counts: readonly number[] }
-  // Said and done: by the one who leads.
+  // Leader effects.
   /**
-   * Listen for acks on `subscription.ackInbox`; the subscription must be known to NATS before the client hears of it.
+   * Subscribe to acks on `subscription.ackInbox`. NATS must know this subscription before the client gets its reply.
    */
   | { readonly kind: "listen"; readonly subscription: Subscription }
   | { readonly kind: "unlisten"; readonly subscription: Subscription }
-  /**
-   * Note in the store, and report to followers, that these were delivered. Precedes the "deliver" for the same
-   * sequences.
-   */
+  /** Record these messages as delivered and report that to followers. Precedes the "deliver" for the same sequences. */
   | { readonly kind: "sent"; readonly subscription: Subscription; readonly sequences: readonly Sequence[] }
-  /** Note in the store, and report, that these are done with: acked, implicitly acked, or moved to another member. */
+  /** Record and report that these are no longer pending: acked, implicitly acked, or moved to another member. */
   | { readonly kind: "acked"; readonly subscription: Subscription; readonly sequences: readonly Sequence[] }
   /**
    * Read and publish these messages to `subscription.inbox`, in this order. Runs of adjacent sequences are read in one
-   * go. `counts[i]` is the redelivery count of `sequences[i]`; absent on first delivery. A message that is gone from
-   * the store is told to {@link Machine.missing}; one that could not be read or sent, to {@link Machine.undelivered}.
+   * call. `counts[i]` is the redelivery count of `sequences[i]`; absent on first delivery. Report a message that is not
+   * in the store to {@link Machine.missing}, and one that could not be read or sent to {@link Machine.undelivered}.
    */
   | {
     readonly kind: "deliver";
@@ -55,13 +50,13 @@ export type Effect =
     readonly counts?: readonly number[];
   }
   /**
-   * Call {@link Machine.deliver} for this channel once the input at hand is handled: room opened, or there is more to
-   * give out than one call does. Asked once until then.
+   * Call {@link Machine.deliver} for this channel after the current input is handled: a subscription has capacity
+   * again, or one call could not deliver everything. Emitted at most once until that call.
    */
   | { readonly kind: "more"; readonly channel: string }
   /**
-   * Acknowledge these publishes, perhaps again: an earlier leader may not have come to it. Their fields are left out;
-   * the bytes are valid until the next operation is applied.
+   * Acknowledge these publishes, possibly again, because the previous leader may not have. The message fields are
+   * omitted, and the bytes are valid until the next operation is applied.
    */
   | { readonly kind: "acknowledge"; readonly messages: PackedMessages }
   /**
@@ -69,13 +64,12 @@ export type Effect =
    * `Infinity` cancels.
    */
   | { readonly kind: "wake"; readonly key: WakeKey; readonly at: Millis }
-  /** Ask the client for a heartbeat on its inbox; tell {@link Machine.heartbeat} what came of it. */
+  /** Send a heartbeat request to the client's inbox, and pass the result to {@link Machine.heartbeat}. */
   | { readonly kind: "heartbeat"; readonly clientId: string }
   /** Propose to disconnect this client: it missed too many heartbeats. Publishes received before come first. */
   | { readonly kind: "evict client"; readonly clientId: string }
   /**
-   * Propose to delete this channel: no client has used it for its max_inactivity. Queued behind publishes received
-   * earlier.
+   * Propose to delete this channel: no client has used it for `max_inactivity`. Publishes received before come first.
    */
   | {
     readonly kind: "delete channel";
@@ -84,8 +78,8 @@ export type Effect =
     readonly last: Sequence;
   }
   /**
-   * The message was delivered as often as it may be: propose a copy in the channel's dead-letter channel that takes its place.
-   * Comes again while there is none.
+   * The message reached its delivery limit: propose a copy in the dead-letter channel to replace it. The effect repeats
+   * until the copy is stored.
    */
   | {
     readonly kind: "dead letter";
@@ -97,11 +91,11 @@ export type Effect =
   /** A line for the log. */
   | { readonly kind: "log"; readonly level: "notice" | "warn" | "error" | "debug"; readonly text: string };
 
-/** What matters to JetStream clients only. */
+/** The effects that concern only JetStream clients. */
 export type StreamEffect =
-  /** The channel has become a stream, is another one, or has gone. */
+  /** The channel's stream was created, updated or deleted. */
   | { readonly kind: "stream changed"; readonly channel: string }
-  /** It is new, or configured anew. */
+  /** The consumer was created or updated. */
   | { readonly kind: "consumer changed"; readonly consumer: Consumer }
   /** The consumer may have messages for its receivers: run a dispatch pass. */
   | { readonly kind: "dispatch"; readonly consumer: Consumer }
@@ -113,11 +107,11 @@ export type StreamEffect =
     readonly number: number;
     readonly deliveries: number;
   }
-  /** Whoever waits for its messages waits in vain. */
+  /** The consumer was deleted, so its waiting requests will get no messages. */
   | { readonly kind: "consumer deleted"; readonly consumer: Consumer }
-  /** A consumer needs the message no more: perhaps nobody does. */
+  /** A consumer no longer needs the message, so retention may be able to remove it. */
   | { readonly kind: "done with"; readonly channel: Channel; readonly sequence: Sequence }
-  /** The message was delivered as often as the consumer allows: it will not be again. */
+  /** The message reached the consumer's `max_deliver` and will not be redelivered. */
   | {
     readonly kind: "exhausted";
     readonly consumer: Consumer;

@@ -1,6 +1,6 @@
 /**
- * What releases without checkpoints recorded about removed messages. Recovery uses it once, writes a checkpoint, and deletes
- * these records.
+ * What releases without checkpoints recorded about removed messages. Recovery uses it once, writes a checkpoint, and
+ * deletes these records.
  */
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/mod.ts";

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import type { PackedMessages } from "../../protocol/operations.ts";
 import { PublishKeys } from "./publish_keys.ts";
 
-/** One message between bytes of others, with a reply subject of one byte. */
+/** One message surrounded by unrelated bytes, with a reply subject of one byte. */
 function message(client: Uint8Array, guid: Uint8Array): PackedMessages {
   const bytes = new Uint8Array([9, ...guid, 1, ...client, 9]);
   const reply = 1 + guid.length;
   return { count: 1, bytes, bounds: Int32Array.of(0, 1, reply, reply + 1, reply + 1 + client.length) };
 }
 
-Deno.test("PublishKeys knows just what was added, by client and guid, as a set of texts would", () => {
+Deno.test("PublishKeys behaves like a set of client and guid strings", () => {
   const part = (minLength: number) => fc.uint8Array({ minLength, maxLength: 3, max: 3 });
   fc.assert(fc.property(fc.array(fc.tuple(part(1), part(1), fc.boolean()), { maxLength: 300 }), (steps) => {
     const keys = new PublishKeys();
@@ -32,7 +32,7 @@ Deno.test("publishes without a client have no key", () => {
   assert.equal(keys.size, 0);
 });
 
-Deno.test("PublishKeys grows, and takes its bytes from within others", () => {
+Deno.test("PublishKeys grows, and copies keys out of larger buffers", () => {
   const keys = new PublishKeys();
   const bytes = new Uint8Array(16).fill(7);
   const view = new DataView(bytes.buffer);
@@ -50,7 +50,7 @@ Deno.test("PublishKeys grows, and takes its bytes from within others", () => {
   assert.ok(!keys.has(bytes, 0, 4, bytes, 8, 12));
 });
 
-Deno.test("PublishKeys holds each key once, and many of one guid or of one client are told apart as quickly as others", () => {
+Deno.test("PublishKeys holds each key once, and stays fast when many keys share a guid or a client", () => {
   const keys = new PublishKeys();
   const numbered = new Uint8Array(4);
   const view = new DataView(numbered.buffer);

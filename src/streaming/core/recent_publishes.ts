@@ -51,7 +51,7 @@ export class RecentPublishes {
   /** The apply time of the newest publish that was dropped. */
   #forgotten: Millis = -Infinity;
   /** The key set that was returned last, while it is still being extended. */
-  #told: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
+  #openKeys: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
 
   /** `span` is how long publishes are remembered; 0 disables this. */
   constructor(span: Millis) {
@@ -61,7 +61,7 @@ export class RecentPublishes {
   /** Remembers the guid, reply subject and client of each STAN publish. */
   add({ count, bytes, bounds }: PackedMessages, now: Millis): void {
     if (this.#span <= 0) return;
-    if (this.#told !== undefined) this.#tell({ count, bytes, bounds }, now);
+    if (this.#openKeys !== undefined) this.#extendKeys({ count, bytes, bounds }, now);
     let slab = this.#slabs[this.#slabs.length - 1];
     for (let i = 0; i < count; i++) {
       const from = i * MARKS;
@@ -102,7 +102,7 @@ export class RecentPublishes {
     return count > 0 && newest >= now - this.#span;
   }
 
-  /** A leader change is under way, so the recent publishes may be retried much later. */
+  /** A leader change is in progress, so the recent publishes may be retried much later. */
   keep(now: Millis): void {
     const recent = this.#slabs.filter((slab) => this.#isRecent(slab, now));
     for (const slab of recent.slice(-KEPT_SLABS)) slab.keptUntil = now + LATE_SPAN;
@@ -120,19 +120,19 @@ export class RecentPublishes {
   known(now: Millis): KnownPublishes {
     const keys = new PublishKeys();
     for (const slab of this.#slabs) if (slab.newest >= now - LATE_SPAN) keys.add(viewOf(slab));
-    this.#told = { keys, until: now + this.#span };
+    this.#openKeys = { keys, until: now + this.#span };
     return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + LATE_SPAN };
   }
 
-  #tell(messages: PackedMessages, now: Millis): void {
-    const { keys, until } = this.#told!;
-    if (now > until || keys.size > KEYS_MAX) this.#told = undefined;
+  #extendKeys(messages: PackedMessages, now: Millis): void {
+    const { keys, until } = this.#openKeys!;
+    if (now > until || keys.size > KEYS_MAX) this.#openKeys = undefined;
     else keys.add(messages);
   }
 
   /** Frees the expired slabs, except for a few. */
   maintain(now: Millis): void {
-    if (this.#told !== undefined && now > this.#told.until) this.#told = undefined;
+    if (this.#openKeys !== undefined && now > this.#openKeys.until) this.#openKeys = undefined;
     for (let i = 0; i < this.#slabs.length && this.#slabs.length > MIN_SLABS;) {
       const slab = this.#slabs[i]!;
       if (!this.#isReusable(slab, now)) i++;
@@ -151,10 +151,10 @@ export class RecentPublishes {
   #nextSlab(now: Millis): Slab {
     const { length } = this.#slabs;
     const isReusable = (slab: Slab) => this.#isReusable(slab, now);
-    const spare = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isReusable);
+    const reusable = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isReusable);
     let slab: Slab;
-    if (spare >= 0) {
-      [slab] = this.#slabs.splice(spare, 1) as [Slab];
+    if (reusable >= 0) {
+      [slab] = this.#slabs.splice(reusable, 1) as [Slab];
       this.#forgotten = Math.max(this.#forgotten, slab.newest);
       slab.count = slab.used = 0;
       slab.keptUntil = -Infinity;

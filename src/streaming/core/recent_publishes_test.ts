@@ -48,7 +48,7 @@ Deno.test("nothing is remembered longer than the span after the newest, or with 
   assert.deepEqual(texts(none.all(0)), []);
 });
 
-Deno.test("what is out of date gives its room back", () => {
+Deno.test("the memory of expired publishes is freed", () => {
   const recent = new RecentPublishes(1_000);
   const batch = messages(...Array.from({ length: 1000 }, (_, i) => `${i}`.padStart(2_000, "g")));
   for (let i = 0; i < 10; i++) recent.add(batch, i);
@@ -75,7 +75,7 @@ Deno.test("memory is bounded: the oldest are forgotten first", () => {
   assert.equal(texts(remembered.slice(-1)).pop(), "newest>reply.newest>me");
 });
 
-Deno.test("a new leader acknowledges what was applied lately, whoever led then", () => {
+Deno.test("a new leader acknowledges recent publishes, whichever node was leader then", () => {
   const settings = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 5_000 };
   const machine = new Machine(settings);
   machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
@@ -100,7 +100,7 @@ function publishing(machine: Machine, index: number, now: number, ...guids: stri
   machine.apply({ kind: "publish", channel: "foo", time: 1n, messages: messages(...guids) }, index, now);
 }
 
-Deno.test("a snapshot takes along what was published lately: who has the state by it knows that, too", () => {
+Deno.test("a snapshot carries the recent publishes to the node that restores it", () => {
   const machine = new Machine(REMEMBERING);
   machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
   publishing(machine, 2, 0, ...Array.from({ length: 5_000 }, (_, i) => `old ${i}`));
@@ -118,13 +118,13 @@ Deno.test("a snapshot takes along what was published lately: who has the state b
   const { keys } = other.knownPublishes(200);
   const known = () => [..."abcdef"].filter((guid) => keys.has(text("me"), 0, 2, text(guid), 0, 1));
   assert.deepEqual(known(), ["a", "c", "d"]);
-  // As long after the snapshot's arrival as after a publish.
+  // They are kept as long after the restore as after a publish.
   other.follow();
   other.lead(5_101, 1n, () => 0n);
   assert.ok(other.takeEffects().every(({ kind }) => kind !== "acknowledge"));
 });
 
-Deno.test("what was published lately makes a snapshot larger by a bound, and is no part of the state compared", () => {
+Deno.test("recent publishes add a bounded size to a snapshot, and are not part of the compared state", () => {
   const [machine, other] = [new Machine(REMEMBERING), new Machine(REMEMBERING)];
   for (const each of [machine, other]) each.apply({ kind: "create channel", channel: "foo" }, 1, 0);
   const guids = Array.from({ length: 1_000 }, (_, i) => `guid-of-22-characters-${i}`);
@@ -133,7 +133,7 @@ Deno.test("what was published lately makes a snapshot larger by a bound, and is 
   assert.ok(snapshot.length > 1_000_000 && snapshot.length < 2.2 * 1024 * 1024, `${snapshot.length} bytes`);
   const bare = machine.snapshot();
   assert.ok(bare.length < 100);
-  // What earlier releases wrote, who knew of no such part, and what they read of this one's.
+  // Compatibility in both directions with releases whose snapshots lack this field.
   const restored = new Machine(REMEMBERING);
   restored.restore(bare, 0);
   assert.deepEqual([restored.snapshot(), restored.knownPublishes(0).keys.has(text("me"), 0, 2, text("a"), 0, 1)], [
@@ -159,7 +159,7 @@ Deno.test("publishes are known by client and guid, those that are applied later 
   assert.deepEqual(known(), ["a", "c"]);
 });
 
-Deno.test("what was applied shortly before a change of leader stays known for minutes, whatever comes after it", () => {
+Deno.test("publishes applied shortly before a leader change stay known for minutes, whatever follows", () => {
   for (const changes of [true, false]) {
     const recent = new RecentPublishes(1_000);
     const flood = messages(...Array.from({ length: 4_000 }, (_, i) => `${i}`));

@@ -76,7 +76,10 @@ export function firstUndelivered(
   return next > channel.last ? undefined : next;
 }
 
-/** Up to this number of literal filters, a search follows each subject's chain of messages instead of scanning the stream. */
+/**
+ * Up to this number of literal filters, a search follows each subject's chain of messages instead of scanning the
+ * stream.
+ */
 const CHAINS_MAX = 32;
 
 /** A view of a subject index. Its owner reports every change of a matching subject. */
@@ -186,7 +189,10 @@ export class Selection {
     return count;
   }
 
-  /** Visits the messages after `after` whose subjects match, in order, until `visitor` returns `false` or `to` is passed. */
+  /**
+   * Visits the messages after `after` whose subjects match, in order, until `visitor` returns `false` or `to` is
+   * passed.
+   */
   #visit(after: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence = Infinity): void {
     const index = this.#index;
     const from = (after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1;

@@ -8,20 +8,20 @@ import { SubjectIndex } from "../contents/subject_index.ts";
 const SUBJECTS = ["a", "a.b", "a.c", "b"];
 const FILTERS = [[], [">"], ["a"], ["a", "b"], ["a.*", "b"], ["a", "none"], ["none.>"]];
 
-Deno.test("a selection finds and counts the messages that a consumer wants, whatever comes and goes meanwhile", () => {
+Deno.test("a selection finds and counts a consumer's messages under random additions and removals", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "add", "remove", "look", "look"),
     subject: fc.constantFrom(...SUBJECTS),
     place: fc.nat(100),
   });
-  const world = fc.record({
+  const scenario = fc.record({
     filters: fc.constantFrom(...FILTERS),
     begun: fc.array(fc.constantFrom(...SUBJECTS), { maxLength: 10 }),
     isLastOnly: fc.boolean(),
     steps: fc.array(step, { maxLength: 40 }),
   });
   fc.assert(
-    fc.property(world, ({ filters, begun, isLastOnly, steps }) => {
+    fc.property(scenario, ({ filters, begun, isLastOnly, steps }) => {
       const index = new SubjectIndex();
       let list = begun.map((subject, i) => ({ sequence: i + 1, subject }));
       for (const { sequence, subject } of list) index.add(sequence, subject, 1);

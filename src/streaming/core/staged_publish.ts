@@ -9,7 +9,7 @@ export interface StagedPublish {
   /** What is to be stored. */
   readonly stored: PackedMessages;
   readonly unstored: readonly Unstored[];
-  /** Other streams from which messages were copied, by their keys. */
+  /** The keys of the mirror or sources from which messages were copied. */
   readonly origins?: readonly string[];
   readonly previous?: readonly Sequence[];
   /** In an indexed stream: its first message after this publish, or the next sequence. */

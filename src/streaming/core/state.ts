@@ -1,6 +1,6 @@
 /**
- * Clients, channels and subscriptions as plain data. Maps are in order of insertion, which is part of the replicated
- * state; what only a leader knows is marked so, and is rebuilt when a server begins to lead.
+ * Clients, channels and subscriptions as plain data. The insertion order of the maps is part of the replicated state.
+ * Leader-only fields are marked, and are rebuilt when a server becomes leader.
  */
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
 import type { ConsumerConfig, StreamConfig } from "../../protocol/jetstream/mod.ts";
@@ -25,9 +25,9 @@ export interface Client {
   readonly subscriptions: Set<Subscription>;
   /** Leader only: heartbeats missed in a row. */
   missedHeartbeats: number;
-  /** Leader only: a heartbeat was asked for and nothing is known of it yet. */
+  /** Leader only: a heartbeat request is in flight. */
   awaitingHeartbeat: boolean;
-  /** Leader only: it pinged meanwhile, so ask again at once if it missed this one. */
+  /** Leader only: the client pinged during that request, so a missed heartbeat is retried immediately. */
   pinged: boolean;
 }
 
@@ -41,11 +41,11 @@ export interface Subscription {
   readonly channel: Channel;
   /** Empty for the placeholder of an empty durable group. */
   clientId: string;
-  /** Of a placeholder: the member that left last, for the monitoring pages; empty when that was before a restart. */
+  /** In a placeholder: the client that left last, for the monitoring pages. Empty after a restart. */
   formerClientId: string;
   /** Empty for a member of a group. */
   durableName: string;
-  /** Whether it outlives its client; a member's own choice in a group. */
+  /** Whether the subscription outlives its client. In a group, each member has its own value. */
   isDurable: boolean;
   inbox: string;
   /** `inbox` in bytes, ready to publish to. */
@@ -53,39 +53,39 @@ export interface Subscription {
   ackInbox: string;
   maxInFlight: number;
   ackWaitInSecs: number;
-  /** The group it belongs to; where delivery goes on is the group's `lastSent` then. */
+  /** If set, the group's `lastSent` is the delivery position. */
   group: QueueGroup | undefined;
-  /** Set of the one member that stands for all JetStream clients of a consumer: it has no client of its own. */
+  /** Set on the one member that represents all JetStream clients of a consumer. That member has no STAN client. */
   consumer: Consumer | undefined;
-  /** The highest sequence that this very subscription was sent; before the first one, where it begins less one. */
+  /** The highest sequence sent to this subscription itself; initially its start sequence minus one. */
   lastSent: Sequence;
   /** Delivered and not acked. Value: leader only, when it is due for redelivery (monotonic); 0 when unknown. */
   readonly pending: Map<Sequence, Millis>;
-  /** Leader only: the acks that {@link Machine.ageAcks} has not aged yet, of a group's member. */
+  /** Leader only: a group member's acks since the last {@link Machine.ageAcks}. */
   freshAcks: number;
   /** A durable without a client at the moment. */
   offline: boolean;
-  /** Leader only: it kept a place before its present client came. */
+  /** Leader only: the subscription existed before its current client attached. */
   resumed: boolean;
-  /** Leader only: nothing may be sent before the client has heard that it is subscribed. */
+  /** Leader only: the client has its subscribe reply. Nothing may be sent before that. */
   initialised: boolean;
-  /** Leader only: only redeliveries pass, until what was pending has been sent again. */
+  /** Leader only: new messages are held until the pending ones have been redelivered. */
   onHold: boolean;
   /** Leader only: its client misses heartbeats. */
   suspect: boolean;
   /** Leader only: times each pending message was redelivered (groups: see the group). */
   readonly redeliveries: Map<Sequence, number>;
-  /** How often this server has sent it a message again since it started, all messages together. */
+  /** The total number of redeliveries by this server since it started. */
   redelivered: number;
-  /** Leader only: messages that were removed before it was sent them, as far as it has gone on behind them since. */
+  /** Leader only: messages that were removed before delivery, counted when the position passes them. */
   missed: number;
-  /** Leader only: pending, but known not to have gone out: next time they count as delivered for the first time. */
+  /** Leader only: pending messages that could not be sent. Their next delivery counts as the first. */
   readonly unsent: Set<Sequence>;
-  /** Leader only: messages up to this one may have been delivered by an earlier leader; they go out flagged. */
+  /** Leader only: a previous leader may have delivered messages up to this one, so they are flagged as redelivered. */
   uncertainUpTo: Sequence;
-  /** Leader only: when its wake-up is set (monotonic); `Infinity` when none is. */
+  /** Leader only: when its redelivery timer fires (monotonic); `Infinity` if it is not set. */
   wakeAt: Millis;
-  /** Leader only: the latest deadline in `pending`, and by how much entries behind it may be earlier. */
+  /** Leader only: the latest deadline in `pending`, and how much earlier the deadlines of later entries may be. */
   latestDeadline: Millis;
   disorder: Millis;
   /** Leader only: when unsent messages may be tried again (monotonic), and the wait after the next failure. */
@@ -97,34 +97,34 @@ export interface QueueGroup {
   /** As stored: `<durable>:<group>` for a durable one, see also `shared_durables.ts`. */
   readonly name: string;
   lastSent: Sequence;
-  /** As a subscription's. */
+  /** See {@link Subscription.missed}. */
   missed: number;
-  /** In the order in which their turn comes. */
+  /** In round-robin order. */
   readonly members: Subscription[];
-  /** Keeps an empty durable group's place. */
+  /** Holds the position and pending messages of an empty durable group. */
   placeholder: Subscription | undefined;
-  /** Ids of members that left: what is reported of them late belongs to the group. The newest few, oldest first. */
+  /** The ids of the last few members that left, oldest first. Late reports about them apply to the group. */
   readonly formerIds: number[];
   /** Leader only, unless there is a consumer. */
   readonly redeliveries: Map<Sequence, number>;
-  /** Leader only: a member is on hold, so nothing new goes to any. */
+  /** Leader only: a member is on hold, so no member gets new messages. */
   onHold: boolean;
-  /** By which JetStream clients take part in the group. */
+  /** The consumer through which JetStream clients take part in the group. */
   consumer: Consumer | undefined;
 }
 
-/** JetStream clients' side of a queue group. */
+/** The JetStream side of a queue group. */
 export interface Consumer {
-  /** As JetStream clients call it; unique within the channel. */
+  /** The JetStream consumer name; unique within the channel. */
   readonly name: string;
   group: QueueGroup;
-  /** The group's member that stands for them. */
+  /** The group member that represents the consumer's clients. */
   sub: Subscription;
   config: ConsumerConfig;
   readonly created: Nanos;
-  /** The number of the last delivery to them, redeliveries included. */
+  /** The consumer sequence of the last delivery, redeliveries included. */
   delivered: number;
-  /** What the store was told of that, and where the group stood then; `undefined`: it may not know. */
+  /** The last stored value of `delivered`, and the group's cursor at that time; `undefined` if it may not be stored. */
   noted: { readonly number: number; readonly at: Sequence } | undefined;
   /** Leader only. */
   dispatch: DispatchState;
@@ -134,15 +134,18 @@ export interface Consumer {
   storedAckState: AckState | undefined;
   /** An admin command has moved the cursor since this server has known the consumer. */
   wasReset: boolean;
-  /** When this replica heard that it begins, or begins anew (monotonic); 0: it came with the state. */
+  /** When this replica applied the creation or last reset (monotonic); 0 if the consumer was restored. */
   since: Millis;
-  /** What counted as sent when it was made, or when this server came to know it. */
+  /** The group's cursor when the consumer was created or restored on this server. */
   readonly begunAt: Sequence;
-  /** Leader only: the number under which a pending message was delivered first; of those from before it led, about that. */
+  /**
+   * Leader only: the consumer sequence of each pending message's first delivery; estimated for deliveries before this
+   * server became leader.
+   */
   readonly numbers: Map<Sequence, number>;
-  /** Of the messages up to this one only the last of each subject is for it. */
+  /** Among the messages up to this sequence, only the last of each subject is delivered. */
   readonly lastOnlyUpTo: Sequence;
-  /** Which messages are for it, once that was asked; see {@link selectionOf}. */
+  /** The messages that belong to the consumer; built on first use by {@link selectionOf}. */
   selection: Selection | undefined;
 }
 
@@ -165,7 +168,7 @@ export interface Stream {
   readonly spared: Set<Sequence>;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
-  /** Local: publishes that are judged and not yet applied. The index, ids and origins already include them. */
+  /** Local: publishes that are staged and not yet applied. The index, ids and origins already include them. */
   staged: number;
   /** Local: this stream's share of {@link State.usage}. */
   countedBytes: number;
@@ -178,11 +181,12 @@ export interface Stream {
 export interface Channel {
   readonly name: string;
   /**
-   * Index of the operation that created it, 0 when a store brought it: tells it from earlier channels of the same name.
+   * The log index of the operation that created the channel, or 0 if it was recovered from a store. It distinguishes
+   * channels of the same name.
    */
   readonly incarnation: number;
   limits: ChannelLimits;
-  /** Messages below this one have expired by agreement; 0 when none has. */
+  /** Messages below this sequence were removed by committed operations; 0 if none was. */
   expiredBefore: Sequence;
   /** The newest sequence ever applied. */
   last: Sequence;
@@ -202,15 +206,15 @@ export interface Channel {
   lastSubscriptionId: number;
   /** Leader only: last publish, or creation (monotonic). */
   lastActivity: Millis;
-  /** Leader only: its deletion is under way. */
+  /** Leader only: its deletion has been proposed. */
   deleting: boolean;
-  /** Leader only: the store's first sequence as last heard. */
+  /** Leader only: the store's last known first sequence. */
   first: Sequence;
-  /** Leader only: "more" was asked for and has not come yet. */
+  /** Leader only: a "more" effect is outstanding. */
   moreAsked: boolean;
   /**
-   * Messages that were delivered as often as they may be, since this server started: those that went to the dead-letter
-   * channel, and those that simply are not delivered any more, where there is none.
+   * Messages that reached their delivery limit since this server started: those moved to the dead-letter channel, and
+   * those dropped because there is none.
    */
   deadLetters: number;
   givenUp: number;
@@ -229,13 +233,13 @@ export interface State {
   subjects: SubjectMap<string>;
   /** Local: the bytes of all streams. */
   usage: StorageBytes;
-  /** What `set limits` agreed upon last. */
+  /** The limits of the last committed `set limits`. */
   limits: ResolvedLimits;
   /** Hash over everything applied so far, see `digest.ts`; 0 when unknown. */
   digest: number;
 }
 
-/** The state of a server that has just been made. */
+/** Returns the state of a new server. */
 export function emptyState(limits: ResolvedLimits = DEFAULT_LIMITS): State {
   return {
     clients: new Map(),

@@ -1,4 +1,4 @@
-/** One subscription of any kind: its record, what it has pending, its room in flight and its wake-up. */
+/** A subscription of any kind: its record, pending messages, in-flight limit and redelivery timer. */
 import type { Subscribe } from "../../protocol/operations.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
@@ -8,7 +8,7 @@ import type { Channel, Client, Consumer, QueueGroup, Subscription } from "./stat
 
 /** Beyond this disorder the deadlines of a subscription are sorted again. Milliseconds. */
 const DISORDER_MAX = 100;
-/** First wait before messages that did not go out are tried again; doubles up to the ack wait. Milliseconds. */
+/** The first backoff for messages that could not be sent. It doubles, at most up to the ack wait. Milliseconds. */
 export const FIRST_RETRY = 250;
 
 const encoder = new TextEncoder();
@@ -82,7 +82,7 @@ function wholeSeconds({ ackWaitInSecs }: Subscription): number {
   return Math.max(1, Math.min(Math.ceil(ackWaitInSecs), 2 ** 31 - 1));
 }
 
-/** The client that uses it, or did last; empty where that is forgotten, as it is of a durable group after a restart. */
+/** Returns the current or last client; empty if that is unknown, as for a durable group after a restart. */
 export function ownerOf({ clientId, formerClientId }: Subscription): string {
   return clientId || formerClientId;
 }
@@ -101,8 +101,8 @@ export function takeOver(subscription: Subscription, operation: Subscribe, clien
 }
 
 /**
- * Makes it known under its ack inbox and to its client. What only a leader knows begins afresh, redelivery counts
- * apart.
+ * Registers the subscription under its ack inbox and with its client, and resets its readiness and heartbeat flags.
+ * Redelivery counts are kept.
  */
 export function bringOnline(subscription: Subscription, client: Client): void {
   subscription.offline = false;
@@ -112,7 +112,7 @@ export function bringOnline(subscription: Subscription, client: Client): void {
   client.subscriptions.add(subscription);
 }
 
-/** Ends what it has of a client: ack inbox, wake-up, place in the client's list. Pending stays. */
+/** Detaches the subscription from its client, ack inbox and timer. Pending messages are kept. */
 export function takeOffline(context: Context, subscription: Subscription, client: Client | undefined): void {
   client?.subscriptions.delete(subscription);
   const { byAckInbox } = subscription.channel;
@@ -175,16 +175,16 @@ export function queueRedelivery({ sub, dispatch }: Consumer, sequence: Sequence,
   dispatch.redeliveryQueue.add(sequence);
 }
 
-/** Keeps account of how far the deadlines in `pending` are from ascending. */
+/** Tracks how far the deadlines in `pending` deviate from ascending order. */
 export function noteDeadline(subscription: Subscription, deadline: Millis): void {
   if (deadline >= subscription.latestDeadline) subscription.latestDeadline = deadline;
   else {
-    const behind = subscription.latestDeadline - deadline;
-    if (behind > subscription.disorder) subscription.disorder = behind;
+    const earlierBy = subscription.latestDeadline - deadline;
+    if (earlierBy > subscription.disorder) subscription.disorder = earlierBy;
   }
 }
 
-/** Puts pending in order of deadlines, ties by sequence, when they are far from it. */
+/** Sorts `pending` by deadline, then by sequence, if the disorder exceeds {@link DISORDER_MAX}. */
 export function sortDeadlines(subscription: Subscription): void {
   if (subscription.disorder <= DISORDER_MAX) return;
   const entries = [...subscription.pending].sort((a, b) => a[1] - b[1] || a[0] - b[0]);
@@ -216,7 +216,7 @@ function wakeKey(subscription: Subscription): string {
   return `ack/${subscription.channel.name}/${subscription.id}`;
 }
 
-/** Forgets what only a leader knows. */
+/** Resets the leader-only fields. */
 export function forgetLeadership(subscription: Subscription): void {
   // Every replica keeps the ack deadlines of a consumer.
   for (const [sequence, deadline] of subscription.consumer === undefined ? subscription.pending : []) {

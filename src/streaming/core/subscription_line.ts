@@ -1,9 +1,9 @@
-/** How debug lines tell of a subscription. Scripts match them. */
+/** Debug log lines about subscriptions. Scripts match their text. */
 import type { Start, Subscribe } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Subscription } from "./state.ts";
 
-/** What became of a subscription; of a group's member, of itself or of the group. */
+/** The event that a line reports. For a group member it concerns either the member or the whole group. */
 export type Turn =
   | "Started new"
   | "Added member to"
@@ -20,7 +20,7 @@ export function subscriptionLine(turn: Turn, subscription: Subscription, more = 
   return `[Client:${clientId}] ${turn} ${kind}, subject=${channel.name}, inbox=${inbox}${name}, subid=${id}${more}`;
 }
 
-/** Where a new subscription begins, and in which words its client put it, if this server took the request. */
+/** Describes where a new subscription starts, with the client's requested position if this server got the request. */
 export function beginning({ asked, start }: Subscribe, first: Sequence): string {
   return `, sending ${asked ?? wordsOf(start)}seq=${first}`;
 }

@@ -1,6 +1,6 @@
 /**
- * What operators ask for, put into the operations that the requests of clients become: every release that a cluster's
- * nodes may be of knows these, and an order that comes twice ends in the same state.
+ * Translates admin commands into the same operations that client requests become. Every release that a cluster node may
+ * run knows these operations, and a repeated command ends in the same state.
  */
 import type { Disconnect, Expire, Operation, Start, Subscribe, Unsubscribe } from "../../protocol/operations.ts";
 import { type Refusal, refused } from "../../protocol/outcomes.ts";
@@ -10,8 +10,8 @@ import { durableOf } from "./shared_durables.ts";
 import { type Channel, ownerOf, type State, type Subscription } from "../core/mod.ts";
 
 /**
- * The channel that an operator has looked at, so that another one which took its name meanwhile is not meant. Without
- * `last` it was not looked at, and any is meant.
+ * Identifies the channel that an operator inspected, so that a command does not affect a later channel of the same
+ * name. Without `last` the channel was not inspected, and any channel of that name matches.
  */
 export interface SeenChannel {
   readonly channel: string;
@@ -19,12 +19,12 @@ export interface SeenChannel {
   readonly last?: Sequence | undefined;
 }
 
-/** The channel; "gone": the one that was seen is not there any more. */
+/** Returns the channel, or "gone" if the inspected channel no longer exists. */
 export function findSeen(state: State, { channel: name, incarnation, last }: SeenChannel): Channel | "gone" | Refusal {
   const channel = state.channels.get(name);
   if (last === undefined) return channel ?? refused(`there is no channel ${JSON.stringify(name)}`);
   if (channel === undefined) return "gone";
-  // A server alone does not keep incarnations over a restart.
+  // A standalone server does not keep incarnations across a restart.
   const isSame = channel.incarnation === incarnation || channel.incarnation === 0;
   return isSame && channel.last >= last ? channel : "gone";
 }
@@ -39,8 +39,8 @@ export function admitPurge({ name, incarnation, last }: Channel, before: Sequenc
 }
 
 /**
- * Removes the channel with all that is in it; `force`: although clients are subscribed, who do not hear of it. Absent where
- * whoever asks has no such choice.
+ * Removes the channel and its contents. `force` removes it even if clients are subscribed; they are not notified.
+ * `force` is absent if the caller's API has no such option.
  */
 export function admitChannelRemoval(channel: Channel, force?: boolean): readonly Operation[] | Refusal {
   const { name, incarnation, last, byAckInbox } = channel;
@@ -60,7 +60,7 @@ function counted(count: number, what: string): string {
   return count === 1 ? `1 ${what} is` : `${count} ${what}s are`;
 }
 
-/** Ends a client's connection, with its subscriptions; its durables stay. */
+/** Disconnects a client and closes its subscriptions. Its durables remain. */
 export function admitEviction(state: State, clientId: string, heartbeatInbox = ""): Disconnect | "gone" | Refusal {
   const client = state.clients.get(clientId);
   if (heartbeatInbox !== "" && client?.heartbeatInbox !== heartbeatInbox) return "gone";
@@ -71,8 +71,8 @@ export function admitEviction(state: State, clientId: string, heartbeatInbox = "
 const REMOVAL: Visit = { start: { kind: "new" }, remove: true };
 
 /**
- * Removes a subscription for good, a durable's place too; of a group one member, or the place that an empty one keeps. What
- * JetStream clients have of a group can go when nobody else is left in it.
+ * Removes a subscription permanently, including a durable's position. In a group it removes one member, or the
+ * placeholder of an empty group. A consumer can be removed only if its group has no other members.
  */
 export function subscriptionRemoval(state: State, subscription: Subscription, newInbox: () => string): Operation[] {
   const { consumer, channel: { name: channel } } = subscription;
@@ -82,8 +82,8 @@ export function subscriptionRemoval(state: State, subscription: Subscription, ne
 }
 
 /**
- * Has a subscription go on from `start`, and forget what it was sent before; all members of a group do. Its client keeps it
- * under the same inboxes, and hears nothing but the messages.
+ * Moves a subscription, or all members of its group, to `start` and drops the pending messages. The client keeps its
+ * inboxes and is not notified.
  */
 export function repositioning(
   state: State,
@@ -104,7 +104,7 @@ export function repositioning(
   ];
 }
 
-/** Why a subscription cannot start there; `undefined`: it can. */
+/** Returns why a subscription cannot begin at `start`, or `undefined` if it can. */
 export function refusalToStart({ name, last }: Channel, start: Start): Refusal | undefined {
   if (start.kind !== "sequence" || start.sequence <= last + 1) return undefined;
   return refused(`channel ${JSON.stringify(name)} has no message ${start.sequence} yet: the next one is ${last + 1}`);
@@ -114,13 +114,13 @@ function endOf({ clientId, channel, ackInbox }: Subscription, remove: boolean): 
   return { kind: "unsubscribe", clientId, channel: channel.name, inbox: ackInbox, remove };
 }
 
-/** What a client asks for besides a place to begin. */
+/** The parameters of a subscribe request, without the client, the inboxes and the start position. */
 export type SubscriptionShape = Pick<
   Subscribe,
   "channel" | "queueGroup" | "durableName" | "maxInFlight" | "ackWaitInSecs"
 >;
 
-/** With the names as the client gave them: a durable group's name holds both. */
+/** Returns the names as the client sent them. A durable group's stored name combines durable and queue name. */
 export function shapeOf(subscription: Subscription): SubscriptionShape {
   const { channel: { name: channel }, group, durableName, isDurable, maxInFlight, ackWaitInSecs } = subscription;
   if (group === undefined) return { channel, queueGroup: "", durableName, maxInFlight, ackWaitInSecs };
@@ -133,7 +133,7 @@ export function shapeOf(subscription: Subscription): SubscriptionShape {
   return { channel, ...names, maxInFlight, ackWaitInSecs };
 }
 
-/** A subscription of this shape, of a client under its inboxes. */
+/** Builds the subscribe operation for the given client and inboxes. */
 function beginningOf(
   shape: SubscriptionShape,
   { clientId, inbox, ackInbox }: Pick<Subscription, "clientId" | "inbox" | "ackInbox">,
@@ -142,7 +142,7 @@ function beginningOf(
   return { kind: "subscribe", clientId, ...shape, inbox, ackInbox, start, replaceDurable: false };
 }
 
-/** Makes a durable that waits for its client, as if that had been there; one that exists stays where it is. */
+/** Creates an offline durable for a client. An existing durable keeps its position. */
 export function durableRestoration(
   state: State,
   clientId: string,
@@ -153,7 +153,10 @@ export function durableRestoration(
   return visiting(state, clientId, shape, newInbox, [{ start, remove: false }]);
 }
 
-/** Has a durable, or a durable group, refuse its clients, who do not hear of it; its place stays. */
+/**
+ * Marks a durable or durable group as moved to JetStream, so that it refuses its clients. Connected clients are not
+ * notified, and the position is kept.
+ */
 export function removalToJetStream(
   state: State,
   members: readonly Subscription[],
@@ -172,15 +175,18 @@ export function removalToJetStream(
   ];
 }
 
-/** Takes up a durable that no client uses: where it begins if it is not there, and whether it is removed after that. */
+/**
+ * A subscribe and an unsubscribe on an offline durable. `start` applies only if the durable does not exist; `remove`
+ * deletes it afterwards.
+ */
 interface Visit {
   readonly start: Start;
   readonly remove: boolean;
-  /** What it is left with; any unless given. */
+  /** The inbox that the durable keeps. The default is a new one. */
   readonly inbox?: string;
 }
 
-/** Has the durable's own client make visits, which is connected for that where it is not. */
+/** Builds the operations that run `visits` as the durable's owner, and connects that client temporarily if needed. */
 function visiting(
   state: State,
   owner: string,

@@ -1,4 +1,4 @@
-/** What operators order is done by operations that clients' requests become, and clients go on. */
+/** Admin commands use the same operations as client requests, and clients keep working. */
 import assert from "node:assert/strict";
 import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
@@ -31,7 +31,7 @@ const KINDS: Record<string, Wish> = {
 };
 
 /** A channel with ten messages, and the clients `me` and `you`. */
-function world(): MachineDriver {
+function fixture(): MachineDriver {
   const driver = new MachineDriver();
   driver.connect("me");
   driver.connect("you");
@@ -39,7 +39,7 @@ function world(): MachineDriver {
   return driver;
 }
 
-/** Commits together, and begins what was subscribed, as the server does. */
+/** Commits the operations as one batch and starts the new subscriptions, as the server does. */
 function order(driver: MachineDriver, operations: readonly Operation[] | Refusal): void {
   assert.ok(!isRefusal(operations as { kind: string }), JSON.stringify(operations));
   const outcomes = (operations as readonly Operation[]).map((operation) => driver.applyOnly(operation));
@@ -56,10 +56,10 @@ function reposition(driver: MachineDriver, subscription: Subscription, start: St
   order(driver, repositioning(driver.machine.state, subscription, start, newInbox));
 }
 
-Deno.test("a subscription of any kind goes on from another message, under the client's own inboxes", () => {
-  for (const [kind, wish] of Object.entries(KINDS)) {
-    const driver = world();
-    const subscription = driver.sub({ ...wish, inbox: "in", inFlight: 100 });
+Deno.test("a subscription of any kind is repositioned and keeps its inboxes", () => {
+  for (const [kind, options] of Object.entries(KINDS)) {
+    const driver = fixture();
+    const subscription = driver.sub({ ...options, inbox: "in", inFlight: 100 });
     driver.ack(subscription, 1, 2, 3);
     assert.equal(driver.received("in").length, 10, kind);
     reposition(driver, subscription, from(8));
@@ -73,43 +73,43 @@ Deno.test("a subscription of any kind goes on from another message, under the cl
   }
 });
 
-Deno.test("all members of a group go on from there together", () => {
-  const driver = world();
-  const wish = { ...KINDS["durable queue"], inFlight: 100 };
-  const one = driver.sub(wish);
-  driver.sub({ ...wish, client: "you" });
+Deno.test("all members of a group are repositioned together", () => {
+  const driver = fixture();
+  const options = { ...KINDS["durable queue"], inFlight: 100 };
+  const one = driver.sub(options);
+  driver.sub({ ...options, client: "you" });
   driver.received();
   reposition(driver, one, from(7));
   assert.deepEqual(driver.received().sort((a, b) => Number(a) - Number(b)), [7, 8, 9, 10]);
   assert.equal(driver.channel().groups.get("d:a:b")!.members.length, 2);
 });
 
-Deno.test("a durable that nobody uses waits at the other message, whoever is connected", () => {
+Deno.test("an offline durable is repositioned, whether or not its client is connected", () => {
   for (const name of ["durable", "durable queue"]) {
     for (const isConnected of [true, false]) {
-      const driver = world();
-      const wish = { ...KINDS[name], inFlight: 4 };
-      driver.close(driver.sub(wish));
+      const driver = fixture();
+      const options = { ...KINDS[name], inFlight: 4 };
+      driver.close(driver.sub(options));
       if (!isConnected) driver.disconnect("me");
       driver.received();
       const clients = [...driver.machine.state.clients.keys()];
       reposition(driver, [...driver.channel().subscriptions.values()][0]!, from(6));
       assert.deepEqual([...driver.machine.state.clients.keys()], clients);
       assert.deepEqual(driver.received(), []);
-      // As a store brings it back, too.
+      // The same holds after recovery from the store.
       driver.restart();
       if (!isConnected) driver.connect("me");
-      driver.sub({ ...wish, inbox: "again" });
+      driver.sub({ ...options, inbox: "again" });
       assert.deepEqual(driver.received("again"), [6, 7, 8, 9], name);
     }
   }
 });
 
-Deno.test("a durable is made as it was elsewhere: what was acknowledged there does not come again", () => {
+Deno.test("a restored durable does not redeliver messages that were acknowledged elsewhere", () => {
   for (const name of ["durable", "durable queue"]) {
     for (const isConnected of [true, false]) {
-      const original = world().sub({ ...KINDS[name], inFlight: 6 });
-      const driver = world();
+      const original = fixture().sub({ ...KINDS[name], inFlight: 6 });
+      const driver = fixture();
       if (!isConnected) driver.disconnect("me");
       const { state } = driver.machine;
       for (const _attempt of ["once", "again"]) {
@@ -128,7 +128,7 @@ Deno.test("a durable is made as it was elsewhere: what was acknowledged there do
   }
 });
 
-Deno.test("a channel can begin with any number", () => {
+Deno.test("a channel can start at any sequence", () => {
   const driver = new MachineDriver();
   driver.connect("me");
   driver.applyOnly({ kind: "create channel", channel: "foo", last: 41 });
@@ -139,11 +139,11 @@ Deno.test("a channel can begin with any number", () => {
   assert.equal(driver.channel().last, 43);
 });
 
-Deno.test("a subscription of any kind is removed, used or not", () => {
-  for (const [kind, wish] of Object.entries(KINDS)) {
+Deno.test("a subscription of any kind is removed, online or offline", () => {
+  for (const [kind, options] of Object.entries(KINDS)) {
     for (const isOnline of [true, false]) {
-      const driver = world();
-      const subscription = driver.sub(wish);
+      const driver = fixture();
+      const subscription = driver.sub(options);
       if (!isOnline) driver.disconnect("me");
       const found = driver.channel().subscriptions.get(subscription.id);
       if (found === undefined) continue;
@@ -156,8 +156,8 @@ Deno.test("a subscription of any kind is removed, used or not", () => {
   }
 });
 
-Deno.test("a channel in use is removed by force only, with all that it has", () => {
-  const driver = world();
+Deno.test("a channel in use is removed only with force, together with its contents", () => {
+  const driver = fixture();
   driver.sub(KINDS["durable"]);
   driver.sub({ ...first, client: "you" });
   const refusal = admitChannelRemoval(driver.channel(), false) as Refusal;
@@ -170,8 +170,8 @@ Deno.test("a channel in use is removed by force only, with all that it has", () 
   assert.equal(driver.machine.state.clients.get("me")!.subscriptions.size, 0);
 });
 
-Deno.test("messages are removed up to one that there is", () => {
-  const driver = world();
+Deno.test("a purge removes messages up to an existing sequence", () => {
+  const driver = fixture();
   order(driver, [admitPurge(driver.channel(), 4) as Operation]);
   driver.sub({ ...first, inbox: "in" });
   assert.deepEqual(driver.received("in"), [4, 5, 6, 7, 8, 9, 10]);
@@ -186,8 +186,8 @@ Deno.test("messages are removed up to one that there is", () => {
   assert.match(refusalToStart(driver.channel(), from(12))!.text, /has no message 12 yet: the next one is 11/);
 });
 
-Deno.test("an order that comes again does not reach what took the name meanwhile", () => {
-  const driver = world();
+Deno.test("a repeated admin command does not affect a successor of the same name", () => {
+  const driver = fixture();
   const { state } = driver.machine;
   const { incarnation, last } = driver.channel();
   const seen = { channel: "foo", incarnation, last };
@@ -200,8 +200,8 @@ Deno.test("an order that comes again does not reach what took the name meanwhile
   assert.equal(findSeen(state, { channel: "foo" }), driver.channel());
 });
 
-Deno.test("a client is closed as the connection that was seen; its durables stay", () => {
-  const driver = world();
+Deno.test("an eviction closes only the inspected connection, and its durables stay", () => {
+  const driver = fixture();
   driver.sub(KINDS["durable"]);
   const { state } = driver.machine;
   assert.equal(admitEviction(state, "me", "hb.earlier"), "gone");
@@ -211,8 +211,8 @@ Deno.test("a client is closed as the connection that was seen; its durables stay
   assert.equal(driver.channel().durables.size, 1);
 });
 
-Deno.test("a group in which JetStream clients take part goes on from another message with all of them", () => {
-  const driver = world();
+Deno.test("a group with a consumer is repositioned with all its members", () => {
+  const driver = fixture();
   driver.stream();
   const consumer = driver.consumer("c", { ack_wait: SECOND });
   assert.deepEqual(driver.pull(consumer, 4), [1, 2, 3, 4]);
@@ -225,14 +225,14 @@ Deno.test("a group in which JetStream clients take part goes on from another mes
   const [again] = driver.received(member.inbox);
   assert.deepEqual([again, driver.pull(consumer, 3)], [2, [3, 4, 5]]);
   assert.deepEqual([consumer.group.redeliveries.size, consumer.delivered], [0, 8]);
-  // As a store brings it back, too.
+  // The same holds after recovery from the store.
   driver.restart();
   const kept = driver.channel().consumers.get("c")!;
   assert.deepEqual([kept.group.lastSent, kept.sub.pending.size, kept.delivered >= 8], [5, 3, true]);
 });
 
-Deno.test("what JetStream clients have of a group is removed when no streaming client is left in it", () => {
-  const driver = world();
+Deno.test("a group's consumer is removed when no STAN member is left", () => {
+  const driver = fixture();
   driver.stream();
   const { sub, group } = driver.consumer("c");
   const member = driver.sub({ durable: "c", group: "c" });
@@ -246,8 +246,8 @@ Deno.test("what JetStream clients have of a group is removed when no streaming c
   assert.deepEqual([subscriptions.size, consumers.size, groups.size], [0, 0, 0]);
 });
 
-Deno.test("a consumer that takes the name of one that was removed counts its deliveries from the beginning", () => {
-  const driver = world();
+Deno.test("a consumer that reuses a removed one's name counts its deliveries from the start", () => {
+  const driver = fixture();
   driver.stream();
   const config = { ack_wait: SECOND / 2 };
   driver.pull(driver.consumer("c", config), 1);

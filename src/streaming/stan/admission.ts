@@ -1,7 +1,7 @@
 /**
- * Requests → operations or refusals: what a client sent is checked, and everything in it that depends on time, chance
- * or the store is settled, so that any replica can apply it with the same outcome. A request that could not be decoded
- * is `undefined`.
+ * Turns requests into operations or refusals. Admission validates a request and resolves everything that depends on
+ * time, randomness or the store, so that every replica applies the operation with the same outcome. A request that
+ * could not be decoded is `undefined`.
  */
 import type {
   CloseRequest,
@@ -27,8 +27,8 @@ const CLIENT_ID = /^[a-zA-Z0-9_-]+$/;
 const ACK_WAIT_MIN = 1;
 
 /**
- * Checks a connect request. Whether the id is free is for the server to find out: a client registered under it must be
- * asked for a sign of life, and only if it gives none may the operation be committed, with `replace`.
+ * Validates a connect request. The caller checks whether the id is free: it must probe a client that is registered
+ * under the id, and may commit the operation with `replace` only if that client does not reply.
  */
 export function admitConnect(request: ConnectRequest | undefined): Connect | Refusal {
   if (request === undefined || request.heartbeatInbox === "") return refused(Text.invalidConnectRequest);
@@ -41,7 +41,7 @@ export function admitConnect(request: ConnectRequest | undefined): Connect | Ref
 export interface SubscribeContext {
   /** The first sequence in the channel's store; 0 when nothing was ever stored, or it does not exist. */
   readonly first: Sequence;
-  /** The sequence found for {@link startTime}; anything when that asks for none. */
+  /** The sequence found for {@link startTime}. It is ignored if the request has no start time. */
   readonly sequenceAtTime: Sequence;
   /** A fresh inbox for acks. */
   readonly ackInbox: string;
@@ -60,8 +60,8 @@ function fieldProblem(request: SubscriptionRequest | undefined): Refusal | undef
 }
 
 /**
- * Checks a subscribe request; of several faults clients hear of the first in this order. The creation of its channel is
- * to be committed before it, in one go; that does nothing when the channel exists.
+ * Validates a subscribe request. The order of the checks decides which error the client gets. The caller must commit
+ * `create channel` first, in the same batch; that operation is a no-op if the channel exists.
  */
 export function admitSubscribe(
   state: State,
@@ -115,7 +115,7 @@ export function admitClose(state: State, request: CloseRequest | undefined): Dis
   return state.clients.has(clientId) ? { kind: "disconnect", clientId } : refused(Text.unknownClientId);
 }
 
-/** The client that pings. A ping that is empty or cannot be decoded gets no answer at all, so it does not come here. */
+/** Finds the client that sent a ping. The caller drops empty and undecodable pings without a reply. */
 export function admitPing(state: State, request: Ping): { readonly kind: "known"; readonly client: Client } | Refusal {
   const client = state.clientsByConnId.get(connIdKey(request.connId));
   return client === undefined ? refused(Text.unknownConnection) : { kind: "known", client };

@@ -67,7 +67,7 @@ Deno.test("a missing heartbeat inbox is noticed before a bad ID", () => {
   assert.equal(textOf(admitConnect(connectRequest("a b", ""))), "stan: invalid connection request");
 });
 
-Deno.test("what cannot be decoded gets the text of its kind", () => {
+Deno.test("an undecodable request gets the error text of its request type", () => {
   const { state } = connected().machine;
   assert.equal(textOf(admitConnect(undefined)), "stan: invalid connection request");
   assert.equal(textOf(admitSubscribe(state, undefined, CONTEXT)), "stan: invalid subscription request");
@@ -125,7 +125,7 @@ Deno.test("max_channels refuses publishers and subscribers, and leaves no channe
   assert.ok(isRefusal(driver.create("baz")));
 });
 
-Deno.test("of several invalid fields of a subscribe request the first is told", () => {
+Deno.test("a subscribe request with several invalid fields gets the first error", () => {
   const driver = connected();
   const { state } = driver.machine;
   const checks: [Partial<SubscriptionRequest>, string][] = [

@@ -1,4 +1,4 @@
-/** What durables have not done with: those of a client, and those that a queue group shares. */
+/** The backlog of durables and durable queue groups. */
 import type { Sequence } from "../../protocol/units.ts";
 import { movedTo } from "./moved.ts";
 import { durableOf } from "./shared_durables.ts";
@@ -9,22 +9,22 @@ export interface Backlog {
   /** Empty for a group. */
   readonly clientId: string;
   readonly durableName: string;
-  /** Empty where there is no group. */
+  /** Empty for a plain durable. */
   readonly queueName: string;
-  /** Messages that it has not been sent yet. */
+  /** The number of messages not sent yet. */
   readonly undelivered: number;
   /** Sent and not acknowledged. */
   readonly unacknowledged: number;
   readonly oldestUnacknowledged: Sequence | undefined;
-  /** The oldest message that it has not acknowledged, sent or not, as far as it is still there. */
+  /** The oldest stored message that is not acknowledged, whether sent or not. */
   readonly oldest: Sequence | undefined;
-  /** How often this server has sent it a message again. */
+  /** The number of redeliveries by this server. */
   readonly redelivered: number;
-  /** Messages that were removed before it was sent them, as far as this server has led since. */
+  /** The number of messages removed before delivery, counted only while this server was the leader. */
   readonly missed: number;
 }
 
-/** The durables that are served here of a channel whose first message is `first`. */
+/** Returns the backlogs of the durables that have not moved to JetStream. `first`: the channel's first message. */
 export function backlogsOf(channel: Channel, first: Sequence): Backlog[] {
   const plain = [...channel.durables.values()].filter(isHere).map((subscription) => {
     const { clientId, durableName } = subscription;
@@ -40,7 +40,7 @@ export function backlogsOf(channel: Channel, first: Sequence): Backlog[] {
   return [...plain, ...shared];
 }
 
-/** Whose a subscription is; a group is its members' together. What does not apply is empty. */
+/** Returns the names that identify a subscription or its group. Names that do not apply are empty. */
 export function namesOf({ clientId, durableName, group }: Subscription): SubscriberNames {
   return group === undefined ? { clientId, durableName, queueGroup: "" } : groupNames(group.name);
 }
@@ -79,7 +79,7 @@ function backlogOf(
   const consumer = members[0]?.group?.consumer;
   const next = firstUndelivered(channel, lastSent, first, consumer) ?? Infinity;
   const undelivered = countUndelivered(channel, lastSent, first, consumer);
-  // Of others nobody knows for whom the messages were that have gone.
+  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
   const wantsAll = consumer === undefined ||
     (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
   const oldest = Math.max(Math.min(oldestPending, next), first);

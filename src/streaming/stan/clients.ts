@@ -1,4 +1,4 @@
-/** Clients: registration and replacement, heartbeats and what missing them means. */
+/** Client registration, replacement and heartbeats. */
 import { Text } from "../../protocol/errors.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import type { Connect, Disconnect } from "../../protocol/operations.ts";
@@ -10,10 +10,10 @@ import type { Channel, Client, Context, State } from "../core/mod.ts";
 import { end } from "./subscription_lifecycle.ts";
 
 const DONE: Outcome = { kind: "done" };
-/** How soon a client that pings although it missed heartbeats is asked again. Milliseconds. */
+/** The delay before the next heartbeat to a client that pings although it missed heartbeats. Milliseconds. */
 const HEARTBEAT_RETRY = 1;
 
-/** What `clientsByConnId` is keyed by. */
+/** Returns the key for `clientsByConnId`. */
 export function connIdKey(connId: Uint8Array): string {
   return latin1(connId);
 }
@@ -62,8 +62,8 @@ export function disconnect(context: Context, operation: Disconnect, now: Millis)
 }
 
 /**
- * Unregisters it and closes what it has. Its record goes last, so that a crash in between leaves no subscription without a
- * client.
+ * Unregisters a client and closes its subscriptions. The client record is deleted last, so that a crash in between
+ * leaves no subscription without a client.
  */
 function removeClient(context: Context, client: Client, now: Millis): void {
   const { state } = context;
@@ -81,7 +81,7 @@ function removeClient(context: Context, client: Client, now: Millis): void {
   armHeartbeat(context, client, Infinity);
 }
 
-/** Its time has come: asks for a heartbeat. */
+/** Handles the heartbeat timer: requests a heartbeat. */
 export function heartbeatDue(context: Context, client: Client): void {
   if (!context.leading || client.awaitingHeartbeat) return;
   client.awaitingHeartbeat = true;
@@ -89,7 +89,7 @@ export function heartbeatDue(context: Context, client: Client): void {
   context.emit({ kind: "heartbeat", clientId: client.id });
 }
 
-/** What came of a heartbeat. */
+/** Handles the reply to a heartbeat, or its timeout. */
 export function heartbeat(context: Context, client: Client, answered: boolean, now: Millis): void {
   if (!context.leading || !client.awaitingHeartbeat) return;
   client.awaitingHeartbeat = false;
@@ -105,7 +105,7 @@ export function heartbeat(context: Context, client: Client, answered: boolean, n
   context.emit({ kind: "evict client", clientId: client.id });
 }
 
-/** It pinged: a client that missed heartbeats is asked again at once. */
+/** Handles a ping: a client that missed heartbeats gets the next one immediately. */
 export function pinged(context: Context, client: Client, now: Millis): void {
   if (!context.leading || client.missedHeartbeats === 0) return;
   if (client.awaitingHeartbeat) client.pinged = true;

@@ -4,7 +4,7 @@ import { StartPosition } from "../../protocol/client_messages.ts";
 
 const FAST = { heartbeatInterval: 50, heartbeatTimeout: 10, heartbeatFailCount: 5 };
 
-/** Lets the heartbeat of `client` come due and answers it, or not; answers how long that took. */
+/** Waits for the heartbeat of `client`, optionally replies, and returns the elapsed time. */
 function beat(driver: MachineDriver, client: string, answered: boolean): number {
   const start = driver.now;
   driver.heartbeats.length = 0;
@@ -36,7 +36,7 @@ Deno.test("clients that are replaced get their new connection and a full heartbe
   assert.equal(driver.heartbeats.length, 10);
 });
 
-Deno.test("after a restart a client is known with all that it said when it connected", () => {
+Deno.test("a recovered client keeps all fields of its connect request", () => {
   const driver = new MachineDriver();
   driver.connect("me", { connId: "abc", protocol: 1 });
   driver.restart();
@@ -66,7 +66,7 @@ Deno.test("a client that does not answer is evicted after one more failure than 
   assert.ok(driver.logs.includes("[Client:me] Timed out on heartbeats"));
 });
 
-Deno.test("one answer in between starts the count of failures again", () => {
+Deno.test("one heartbeat reply resets the failure count", () => {
   const driver = new MachineDriver(FAST);
   driver.connect();
   for (let round = 0; round < 3; round++) {
@@ -76,7 +76,7 @@ Deno.test("one answer in between starts the count of failures again", () => {
   assert.deepEqual(driver.evictions, []);
 });
 
-Deno.test("a heartbeat that nobody asked for, or that is out, is not asked for again", () => {
+Deno.test("an unrequested heartbeat reply is ignored, and no second heartbeat is sent while one is in flight", () => {
   const driver = new MachineDriver(FAST);
   driver.connect();
   driver.heartbeat("me", false);
@@ -114,7 +114,7 @@ Deno.test("a client with a failed heartbeat that pings is asked again at once an
   assert.ok(!subscription.suspect);
 });
 
-Deno.test("a ping while a heartbeat is out is remembered if that one fails", () => {
+Deno.test("a ping during a heartbeat is remembered if that heartbeat fails", () => {
   const driver = new MachineDriver(FAST);
   driver.connect();
   beat(driver, "me", false);
@@ -172,7 +172,7 @@ Deno.test("a group's member whose client misses heartbeats is passed over for ne
   assert.deepEqual(driver.received(live.inbox), [1, 2]);
 });
 
-Deno.test("a member alone in its group gets redeliveries although its client misses heartbeats", () => {
+Deno.test("a group's only member gets redeliveries although its client misses heartbeats", () => {
   const driver = new MachineDriver({ ...FAST, heartbeatFailCount: 1000 });
   driver.connect();
   driver.sub({ group: "g", ackWait: 100 });
@@ -183,7 +183,7 @@ Deno.test("a member alone in its group gets redeliveries although its client mis
   assert.deepEqual(driver.received(), [1, "1#1"]);
 });
 
-Deno.test("only flips of the failure mark reach subscriptions: one made meanwhile is unmarked", () => {
+Deno.test("only changes of the suspect flag reach subscriptions, so one created meanwhile is not suspect", () => {
   const driver = new MachineDriver({ ...FAST, heartbeatFailCount: 1000 });
   driver.connect();
   const before = driver.sub();
@@ -216,7 +216,7 @@ Deno.test("an evicted client's subscriptions go, its durables go offline, its gr
   assert.ok(!driver.wakeUps.includes("heartbeat/gone"));
 });
 
-Deno.test("an eviction does not hit the client that took the evicted one's place", () => {
+Deno.test("an eviction does not affect the client that replaced the evicted one", () => {
   const driver = new MachineDriver();
   driver.connect();
   const { heartbeatInbox } = driver.machine.state.clients.get("me")!;
@@ -230,8 +230,8 @@ Deno.test("subscriptions of a client that misses heartbeats can be closed at any
   for (let moment = 0; moment < 400; moment += 7) {
     const driver = new MachineDriver({ ...FAST, heartbeatFailCount: 1000 });
     driver.connect();
-    const wishes = [{}, { durable: "dur" }, { group: "g" }, { group: "g" }, { group: "g", durable: "d" }];
-    const subscriptions = wishes.map((wish) => driver.sub({ ...wish, ackWait: 20 }));
+    const optionSets = [{}, { durable: "dur" }, { group: "g" }, { group: "g" }, { group: "g", durable: "d" }];
+    const subscriptions = optionSets.map((options) => driver.sub({ ...options, ackWait: 20 }));
     driver.publish(10);
     for (const [i, each] of subscriptions.entries()) {
       for (const until = driver.now + moment / (i + 1); driver.now < until; driver.advance(1)) {

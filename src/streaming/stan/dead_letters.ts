@@ -1,6 +1,7 @@
 /**
- * Messages that were delivered as often as they may be. Where their channel has a dead-letter channel they stay pending until a
- * copy is stored there: one operation does both, so that neither a crash nor a change of leader loses or doubles any.
+ * Messages that reached their delivery limit. If their channel has a dead-letter channel, they stay pending until a
+ * copy is stored there. One operation stores the copy and releases the original, so neither a crash nor a leader change
+ * loses or duplicates a message.
  */
 import type { Original } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
@@ -9,10 +10,10 @@ import { forgetRedeliveries, release } from "./pending.ts";
 import { forgetDeleted } from "../streams/mod.ts";
 import { holderOf, learnSent } from "./queue_group.ts";
 
-/** When a message is looked at again that could not become a dead letter so far. Milliseconds. */
+/** The retry interval for a message whose dead letter is not stored yet. Milliseconds. */
 const RETRY = 5_000;
 
-/** Ends a message that was delivered as often as it may be; `false`: it may be delivered once more. */
+/** Dead-letters or drops a message that reached its delivery limit. Returns `false` if it may be delivered again. */
 export function endExhausted(context: Context, owner: Subscription, sequence: Sequence, now: Millis): boolean {
   if (owner.unsent.has(sequence) || !isExhausted(owner, sequence)) return false;
   const { channel } = owner;
@@ -22,7 +23,7 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
     context.emit({ kind: "dead letter", subscription: owner, sequence, deliveries });
     return true;
   }
-  tellExhausted(context, owner, sequence);
+  emitExhausted(context, owner, sequence);
   if (owner.group?.consumer === undefined) {
     channel.givenUp++;
     const end = `was delivered ${deliveries} times and not acknowledged: it will not come again`;
@@ -37,20 +38,20 @@ function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
   return (repeatsOf(subscription).get(sequence) ?? 0) + 1;
 }
 
-function tellExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
+function emitExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
   const consumer = owner.group?.consumer;
   if (consumer === undefined) return;
   context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
 }
 
-/** Under which key a channel's store keeps that a copy is about to take a message's place. */
+/** Returns the key of the metadata record which says that a dead letter is about to replace a message. */
 export function copyKey({ subscriptionId, sequence }: Pick<Original, "subscriptionId" | "sequence">): string {
   return `${COPY_PREFIX}${subscriptionId}/${sequence}`;
 }
 
 export const COPY_PREFIX = "copy/";
 
-/** A copy of the message has been stored: the original is done with. */
+/** Releases the original of a dead letter that has been stored. */
 export function settleOriginal(context: Context, original: Original): void {
   const channel = context.state.channels.get(original.channel);
   if (channel === undefined || channel.incarnation !== original.incarnation) return;
@@ -60,27 +61,27 @@ export function settleOriginal(context: Context, original: Original): void {
     forgetDeleted(context, channel, channel.expiredBefore);
   } else {
     channel.deadLetters++;
-    settleDelivery(context, channel, subscriptionId, sequence);
+    releaseDelivery(context, channel, subscriptionId, sequence);
   }
-  // Behind the ack: the store must not forget this first.
+  // The record is deleted after the ack, because the store must not lose the record first.
   context.emit({ kind: "note", channel: channel.name, key: copyKey(original), text: undefined });
 }
 
-function settleDelivery(context: Context, channel: Channel, subscriptionId: number, sequence: Sequence): void {
+function releaseDelivery(context: Context, channel: Channel, subscriptionId: number, sequence: Sequence): void {
   const known = channel.subscriptions.get(subscriptionId);
   const group = known?.group ?? [...channel.groups.values()].find((each) => each.formerIds.includes(subscriptionId));
   if (!context.leading) learnDelivered(known, group, sequence);
   const holder = known?.pending.has(sequence) === true ? known : group && holderOf(group, sequence);
   const owner = holder ?? known;
   if (owner === undefined) return;
-  if (context.leading && holder !== undefined) tellExhausted(context, holder, sequence);
+  if (context.leading && holder !== undefined) emitExhausted(context, holder, sequence);
   forgetRedeliveries(context, owner, sequence);
   if (holder !== undefined) release(context, holder, sequence);
 }
 
 /**
- * A follower that has not heard of the delivery must not make it once more when it leads: what it has not heard of either
- * counts as pending.
+ * A follower that has not learned of the delivery must not repeat it when it becomes leader. It advances the position,
+ * and marks the unreported messages before this one as pending.
  */
 function learnDelivered(known: Subscription | undefined, group: Subscription["group"], sequence: Sequence): void {
   const position = group ?? known;

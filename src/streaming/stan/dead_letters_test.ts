@@ -12,7 +12,7 @@ function limited(limits = THREE): MachineDriver {
   return driver;
 }
 
-Deno.test("after max_deliver deliveries a copy takes the message's place, and it does not come again", () => {
+Deno.test("after max_deliver deliveries a dead letter replaces the message, which is not redelivered", () => {
   const driver = limited();
   const subscription = driver.sub({ ackWait: 1_000 });
   driver.publish(2);
@@ -31,7 +31,7 @@ Deno.test("after max_deliver deliveries a copy takes the message's place, and it
   assert.equal(driver.channel().deadLetters, 1);
 });
 
-Deno.test("a message without a copy so far is asked for again, and not delivered", () => {
+Deno.test("a dead letter that is not stored yet is requested again, and the message is not delivered", () => {
   const driver = limited();
   driver.sub({ ackWait: 1_000 });
   driver.publish();
@@ -40,7 +40,7 @@ Deno.test("a message without a copy so far is asked for again, and not delivered
   assert.ok(driver.letters.length > 2);
 });
 
-Deno.test("an ack that comes before the copy ends the matter", () => {
+Deno.test("an ack that precedes the dead letter releases the message", () => {
   const driver = limited();
   const subscription = driver.sub({ ackWait: 1_000 });
   driver.publish();
@@ -51,7 +51,7 @@ Deno.test("an ack that comes before the copy ends the matter", () => {
   assert.equal(driver.letters.length, 0);
 });
 
-Deno.test("without a dead-letter channel the message is given up, and the log says so", () => {
+Deno.test("without a dead-letter channel the message is dropped, and that is logged", () => {
   const driver = limited({ maxDeliver: 2 });
   const subscription = driver.sub({ ackWait: 1_000 });
   driver.publish();
@@ -70,7 +70,7 @@ Deno.test("backoff says how long each delivery waits, whatever the client asks f
   assert.deepEqual(driver.deliveries.map(({ at }) => Math.round(at / 1_000)), [0, 1, 4, 7, 10]);
 });
 
-Deno.test("a message that waits for long does not hold up those behind it", () => {
+Deno.test("a message with a long backoff does not delay later ones", () => {
   for (const group of ["", "g"]) {
     const driver = limited({ backoff: [1_000, 600_000] });
     driver.sub({ group });
@@ -91,7 +91,7 @@ Deno.test("members of a group share the count", () => {
   assert.deepEqual([driver.bury()[0], driver.channel("dead").last > 0], [1, true]);
 });
 
-Deno.test("a message that ends each of its clients becomes a dead letter when the next one comes", () => {
+Deno.test("a message that crashes each of its clients becomes a dead letter when the next client subscribes", () => {
   const driver = limited();
   for (let life = 0; life < 3; life++) {
     driver.sub({ durable: "d", position: StartPosition.first });
@@ -105,7 +105,7 @@ Deno.test("a message that ends each of its clients becomes a dead letter when th
   assert.deepEqual(driver.bury(), [1, 2]);
 });
 
-Deno.test("how often a message was delivered outlives a restart", () => {
+Deno.test("a message's delivery count survives a restart", () => {
   for (const group of ["", "g"]) {
     const driver = limited();
     driver.sub({ durable: "d", group, ackWait: 1_000 });
@@ -119,7 +119,7 @@ Deno.test("how often a message was delivered outlives a restart", () => {
   }
 });
 
-Deno.test("a follower that has not heard of the last deliveries knows the dead letter, and the count of others", () => {
+Deno.test("a follower that missed the last deliveries knows the dead letter and the counts of other messages", () => {
   for (const group of ["", "g"]) {
     const leader = limited();
     const follower = new MachineDriver({}, false);
@@ -153,7 +153,7 @@ Deno.test("a follower that has not heard of the last deliveries knows the dead l
   }
 });
 
-Deno.test("in the dead-letter channel messages come again as ever", () => {
+Deno.test("the dead-letter channel has no delivery limit", () => {
   const driver = limited();
   driver.create("dead");
   driver.sub({ channel: "dead", ackWait: 1_000 });

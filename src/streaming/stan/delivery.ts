@@ -1,6 +1,6 @@
 /**
- * New messages: who gets which sequences now, and what acks free. The hot path: a plain subscription gets a run of
- * messages in one effect, at the cost of one map entry each.
+ * First deliveries and acks. This is the hot path: a plain subscription gets a run of messages in one effect, at the
+ * cost of one map entry per message.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
@@ -23,7 +23,7 @@ import {
 import { askIfRoom, forgetRedeliveries, release, reportDone } from "./pending.ts";
 import { chooseForNew, holderOf, loadOf } from "./queue_group.ts";
 
-/** Gives out what can be given out on a channel: plain subscriptions and durables first, then groups. */
+/** Runs one delivery round on a channel: plain subscriptions and durables first, then groups. */
 export function deliver(context: Context, channel: Channel, now: Millis): void {
   channel.moreAsked = false;
   if (channel.stream?.index !== undefined) {
@@ -44,14 +44,14 @@ export function deliver(context: Context, channel: Channel, now: Millis): void {
   if (more) context.askMore(channel);
 }
 
-/** Whether new messages may be sent to it as far as its client's readiness goes. */
+/** Whether the subscription is confirmed to its client and not on hold. */
 function isReady(subscription: Subscription): boolean {
   return subscription.initialised && !subscription.onHold;
 }
 
 /**
- * One round for one subscription; answers whether it could take more at once. What did not go out earlier leads the
- * same effect, which stops at the first failure: so nothing newer overtakes it.
+ * Runs one round for a subscription, and returns whether it could take more immediately. Unsent messages come first in
+ * the same effect, which stops at the first failure, so no newer message overtakes them.
  */
 function deliverTo(context: Context, channel: Channel, subscription: Subscription, now: Millis): boolean {
   if (!isReady(subscription)) return false;
@@ -82,7 +82,7 @@ function deliverTo(context: Context, channel: Channel, subscription: Subscriptio
   return to < channel.last && !isFull(subscription);
 }
 
-/** Takes back what did not go out, ascending; it is due as if sent now. */
+/** Removes and returns the unsent messages in ascending order, and gives them the new ack deadline. */
 function takeUnsent(subscription: Subscription, deadline: Millis): Sequence[] {
   const sequences = [...subscription.unsent].sort((a, b) => a - b);
   subscription.unsent.clear();
@@ -90,7 +90,7 @@ function takeUnsent(subscription: Subscription, deadline: Millis): Sequence[] {
   return sequences;
 }
 
-/** Emits what one subscription gets for the first time, all in `pending` already. `fresh`: those not noted so far. */
+/** Emits first deliveries, which must already be in `pending`. `fresh`: the messages not yet recorded as sent. */
 function send(
   context: Context,
   subscription: Subscription,
@@ -104,7 +104,7 @@ function send(
   armAtMost(context, subscription, deadline);
 }
 
-/** First deliveries; flagged as far as an earlier leader may have made them. */
+/** Emits first deliveries, and flags as redelivered those that a previous leader may have sent. */
 function emitFirst(context: Context, subscription: Subscription, sequences: readonly Sequence[]): void {
   const { uncertainUpTo } = subscription;
   if (uncertainUpTo === 0 || sequences[0]! > uncertainUpTo) {

@@ -10,9 +10,9 @@ function connected(): MachineDriver {
 }
 
 Deno.test("with one in flight the second message waits for the first one's ack", () => {
-  for (const wish of [{}, { durable: "dur" }]) {
+  for (const options of [{}, { durable: "dur" }]) {
     const driver = connected();
-    const subscription = driver.sub({ ...wish, inFlight: 1 });
+    const subscription = driver.sub({ ...options, inFlight: 1 });
     driver.publish(2);
     driver.advance(700);
     assert.deepEqual(driver.received(), [1]);
@@ -36,7 +36,7 @@ Deno.test("in a group of two the third message waits", () => {
   assert.deepEqual([driver.received(a.inbox), driver.received(b.inbox)], [[3], []]);
 });
 
-Deno.test("any ack, even for an unknown sequence, looks whether there is room", () => {
+Deno.test("any ack, even for an unknown sequence, checks for free capacity", () => {
   const driver = connected();
   const subscription = driver.sub({ inFlight: 1 });
   driver.publish(2);
@@ -56,7 +56,7 @@ Deno.test("an unknown sequence leaves everything pending", () => {
   assert.deepEqual([...subscription.pending.keys()], [1, 2]);
 });
 
-Deno.test("a hole in the store is passed over", () => {
+Deno.test("a gap in the store is skipped", () => {
   const driver = connected();
   driver.publish(10);
   driver.drop(3);
@@ -66,7 +66,7 @@ Deno.test("a hole in the store is passed over", () => {
   assert.deepEqual([...driver.channels.get("foo")!.subscriptions.get(1)!.pending], [1, 2, 4, 5, 6, 7, 8, 9, 10]);
 });
 
-Deno.test("a hole takes no room in flight", () => {
+Deno.test("a gap does not count against the in-flight limit", () => {
   const driver = connected();
   driver.publish(6);
   driver.drop(1);
@@ -78,7 +78,7 @@ Deno.test("a hole takes no room in flight", () => {
   assert.deepEqual(driver.received(), [5]);
 });
 
-Deno.test("messages that are gone from the beginning are jumped over", () => {
+Deno.test("messages removed from the front are skipped", () => {
   const driver = connected();
   const subscription = driver.sub({ inFlight: 1 });
   driver.publish(20);
@@ -90,9 +90,9 @@ Deno.test("messages that are gone from the beginning are jumped over", () => {
 });
 
 Deno.test("when messages cannot be read nothing is delivered; then it resumes, unflagged and in order", () => {
-  for (const wish of [{}, { group: "g" }]) {
+  for (const options of [{}, { group: "g" }]) {
     const driver = connected();
-    driver.sub(wish);
+    driver.sub(options);
     driver.unreadable.add("foo");
     driver.publish(2);
     driver.advance(10_000);
@@ -132,7 +132,7 @@ Deno.test("after a time without NATS a message is redelivered once, not once per
   assert.deepEqual(driver.received(), []);
 });
 
-Deno.test("an inbox that never works holds its own subscription only, and is tried ever more seldom", () => {
+Deno.test("a failing inbox blocks only its own subscription, and is retried with backoff", () => {
   const driver = connected();
   const broken = driver.sub({ inbox: "", inFlight: 2, ackWait: 4_000 });
   driver.broken.add("");
@@ -158,7 +158,7 @@ Deno.test("a full member is passed over; when all are full nothing is looked up"
   assert.deepEqual(driver.machine.takeEffects(), []);
 });
 
-Deno.test("10000 messages to 4 members that ack all get there, each once", () => {
+Deno.test("10000 messages to 4 acking members are each delivered once", () => {
   const driver = connected();
   const members = [1, 2, 3, 4].map(() => driver.sub({ group: "g", inFlight: 100 }));
   driver.publish(10_000);
@@ -173,11 +173,11 @@ Deno.test("10000 messages to 4 members that ack all get there, each once", () =>
   assert.equal(new Set(seen).size, 10_000);
 });
 
-Deno.test("work per round is bounded, and goes on until everything that fits is out", () => {
-  for (const wish of [{}, { group: "g" }]) {
+Deno.test("work per round is bounded, and rounds continue until everything that fits is sent", () => {
+  for (const options of [{}, { group: "g" }]) {
     const driver = connected();
     driver.publish(5_000);
-    driver.sub({ ...wish, position: StartPosition.first, inFlight: 4_000, start: false });
+    driver.sub({ ...options, position: StartPosition.first, inFlight: 4_000, start: false });
     const subscription = driver.channel().subscriptions.get(1)!;
     driver.machine.started(subscription, driver.now);
     let rounds = 0;
@@ -192,7 +192,7 @@ Deno.test("work per round is bounded, and goes on until everything that fits is 
   }
 });
 
-Deno.test("a run of messages is one effect, noted before it is sent", () => {
+Deno.test("a run of messages is one effect, recorded before it is sent", () => {
   const driver = connected();
   const subscription = driver.sub();
   driver.applyOnly({
@@ -227,12 +227,12 @@ Deno.test("acks in a row become one effect", () => {
 Deno.test("plain subscriptions and durables are served before groups", () => {
   const driver = connected();
   const order = [{ group: "g", inbox: "3" }, { inbox: "1" }, { durable: "dur", inbox: "2" }] satisfies Wish[];
-  for (const wish of order) driver.sub(wish);
+  for (const options of order) driver.sub(options);
   driver.publish();
   assert.deepEqual(driver.deliveries.map((each) => each.inbox), ["1", "2", "3"]);
 });
 
-Deno.test("what an earlier leader may have delivered goes out flagged, what came later does not", () => {
+Deno.test("messages that a previous leader may have delivered are flagged, and later ones are not", () => {
   const driver = new MachineDriver({ flagUncertain: true });
   driver.connect();
   const online = driver.sub({ inFlight: 2 });
@@ -251,7 +251,7 @@ Deno.test("what an earlier leader may have delivered goes out flagged, what came
   assert.deepEqual(driver.received(), [1, 2, 3, 4, 5]);
 });
 
-Deno.test("what a leader that vanished had under way goes out again before anything new, but for groups", () => {
+Deno.test("a failed leader's in-flight messages are redelivered before new ones, except in groups", () => {
   for (const unfinished of [true, false]) {
     const driver = new MachineDriver({ flagUncertain: true });
     driver.connect();

@@ -1,6 +1,6 @@
 /**
- * Durables that have moved to JetStream. Such a one is kept as if its client were away, under an inbox that names where it
- * went: stores, snapshots and every release of a cluster's nodes know that already.
+ * Durables that have moved to JetStream. A moved durable is kept offline, with an inbox that names its destination.
+ * Stores, snapshots and nodes of every release already support that representation.
  */
 import { movedToJetStream } from "../../protocol/errors.ts";
 import type { Subscribe } from "../../protocol/operations.ts";
@@ -16,19 +16,19 @@ export interface Destination {
 
 const PREFIX = "_STAN.moved.";
 
-/** The inbox that stands for a consumer; neither name has a dot. */
+/** Returns the inbox that encodes a destination. Neither name contains a dot. */
 export function inboxOf({ stream, consumer }: Destination): string {
   return `${PREFIX}${stream}.${consumer}`;
 }
 
-/** Where a durable went; `undefined`: it is here. */
+/** Returns a durable's destination, or `undefined` if it has not moved. */
 export function movedTo({ offline, inbox }: Subscription): Destination | undefined {
   if (!offline || !inbox.startsWith(PREFIX)) return undefined;
   const [stream = "", consumer = ""] = inbox.slice(PREFIX.length).split(".");
   return { stream, consumer };
 }
 
-/** Why a client cannot use a durable or a durable group any more; `undefined`: it has not moved. */
+/** Returns the refusal for a durable or durable group that has moved; otherwise `undefined`. */
 export function refusalOfMoved(
   channel: Channel,
   request: Pick<Subscribe, "clientId" | "queueGroup" | "durableName">,

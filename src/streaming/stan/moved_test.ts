@@ -1,4 +1,7 @@
-/** Durables that have moved refuse their clients by name, over restarts and on every replica, until they come back. */
+/**
+ * Moved durables refuse their clients and name the destination, across restarts and on every replica, until they are
+ * moved back.
+ */
 import assert from "node:assert/strict";
 import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
@@ -17,14 +20,14 @@ const KINDS: Record<string, Wish> = {
   "durable queue": { group: "g", durable: "d", position: StartPosition.first },
 };
 
-for (const [kind, wish] of Object.entries(KINDS)) {
+for (const [kind, options] of Object.entries(KINDS)) {
   Deno.test(`a ${kind} that has moved keeps its place, and refuses its clients until it is back`, () => {
     const driver = new MachineDriver();
     driver.connect("me");
     driver.publish(10);
-    const subscription = driver.sub({ ...wish, inFlight: 5 });
+    const subscription = driver.sub({ ...options, inFlight: 5 });
     driver.ack(subscription, 1, 3);
-    const request = { clientId: "me", queueGroup: wish.group ?? "", durableName: "d" };
+    const request = { clientId: "me", queueGroup: options.group ?? "", durableName: "d" };
     const refusal = () => refusalOfMoved(driver.channel(), request)?.text;
     assert.equal(refusal(), undefined);
 

@@ -1,8 +1,8 @@
 /**
- * Queue groups: who is in them, whose turn it is, and what becomes of the messages of a member that leaves.
+ * Queue groups: membership, load balancing, and the reassignment of a leaving member's messages.
  *
- * Which member gets what is the leader's business and reaches followers as facts. Only who takes over from a member
- * that left is decided on every replica by itself, so it depends on nothing but the sequence and the members' ids.
+ * The leader assigns messages to members and reports that to followers. Only the successor of a leaving member is
+ * chosen by each replica itself, so that choice depends only on the sequence and the member ids.
  */
 import type { Subscribe } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
@@ -30,12 +30,12 @@ const TRANSFER_DELAY = 100;
 /** Former members that a group remembers. */
 const FORMER_MAX = 16;
 /**
- * The deadline of a message that this follower reassigned by itself: a late fact about the former member may still end
- * it.
+ * The deadline of a message that this follower reassigned itself. A late report about the former member may still
+ * release it.
  */
 export const REASSIGNED: Millis = -1;
 
-/** The name a group is kept under: durable ones are apart from others. */
+/** Returns a group's key. A durable group is distinct from a non-durable group of the same queue name. */
 export function groupName({ queueGroup, durableName }: Pick<Subscribe, "queueGroup" | "durableName">): string {
   return durableName === "" ? queueGroup : `${durableName}:${queueGroup}`;
 }
@@ -54,7 +54,7 @@ export function newGroup(name: string, lastSent: Sequence): QueueGroup {
   };
 }
 
-/** Whether a join needs no place of its own: it takes over the placeholder's. */
+/** Whether a joining member takes over the group's placeholder, and so needs no new subscription. */
 export function takesPlaceholder(channel: Channel, name: string): boolean {
   return channel.groups.get(name)?.placeholder !== undefined;
 }
@@ -100,7 +100,7 @@ export function join(
   return member;
 }
 
-/** Takes a member out. `remove`: by unsubscribing, which also ends a durable group when no other member is in it. */
+/** Removes a member. `remove` means an unsubscribe, which also deletes a durable group that has no other member. */
 export function leave(
   context: Context,
   member: Subscription,
@@ -139,7 +139,7 @@ export function leave(
   }
 }
 
-/** Hands the pending messages of a member that left to those who stay, marked as overdue. */
+/** Reassigns a former member's pending messages to the remaining members, for prompt redelivery. */
 function reassign(context: Context, group: QueueGroup, former: Subscription, now: Millis): void {
   group.formerIds.push(former.id);
   if (group.formerIds.length > FORMER_MAX) group.formerIds.shift();
@@ -159,8 +159,8 @@ function reassign(context: Context, group: QueueGroup, former: Subscription, now
     context.emit({ kind: "sent", subscription: successor, sequences });
     armAtMost(context, successor, now + TRANSFER_DELAY);
   }
-  // Followers reassign as well: what the former member is done with, and the leader does not report as sent again, is not
-  // pending with them.
+  // Followers reassign too. This report makes them release the former member's messages, except those that the leader
+  // reports as sent again.
   if (context.leading) { for (const sequence of former.pending.keys()) context.acked(former, sequence); }
   former.pending.clear();
   const highest = remaining.reduce((most, successor) => Math.max(most, successor.lastSent), 0);
@@ -179,8 +179,9 @@ function successorFor(remaining: readonly Subscription[], sequence: Sequence): S
 }
 
 /**
- * Follower: `member`, or a former member of `group` when it is absent, was sent these. A message is with one member
- * only. Those that it is done with already only say how far the group has come: they may be with another member since.
+ * Follower: records that `sequences` were sent to `member`, or to a former member if it is `undefined`. A message is
+ * pending for only one member. Those in `done` only advance the group's position, because another member may hold them
+ * by now.
  */
 export function learnSent(
   group: QueueGroup,
@@ -199,7 +200,7 @@ export function learnSent(
   }
 }
 
-/** Follower: a former member's messages are done with; those that were given to another one since are not meant. */
+/** Follower: releases the messages that a former member acknowledged, except those sent to another member since. */
 export function learnFormerAcknowledged(group: QueueGroup, sequences: readonly Sequence[]): void {
   const holders = group.placeholder === undefined ? group.members : [group.placeholder];
   for (const sequence of sequences) {
@@ -214,9 +215,9 @@ export function holderOf(group: QueueGroup, sequence: Sequence): Subscription | 
 }
 
 /**
- * Whose turn it is for a new message: among those with room the one with the lowest load, the earliest of equals;
- * one whose client misses heartbeats only when there is no other. `undefined` when no member has room. `floor`: no member
- * that qualifies has a lower load than this, so the search ends at the first who has no more.
+ * Picks the member for a new message: the least loaded one that is not full, and the first on a tie. A member whose
+ * client misses heartbeats is the last resort. Returns `undefined` if all are full. `floor` is a lower bound of the
+ * eligible members' loads, so the search stops at the first member that has it.
  */
 export function chooseForNew(group: QueueGroup, floor = 0): Subscription | undefined {
   const { members } = group;
@@ -230,7 +231,9 @@ export function chooseForNew(group: QueueGroup, floor = 0): Subscription | undef
   return best < 0 ? undefined : takeTurn(members, best);
 }
 
-/** Who gets a message again: as for a new one; when no member qualifies, the head of the list, room or not. */
+/**
+ * Picks the member for a redelivery, as for a new message. If none qualifies, it picks the first even if it is full.
+ */
 export function chooseForRedelivery(group: QueueGroup): Subscription | undefined {
   const { members } = group;
   let best = -1;
@@ -252,8 +255,8 @@ function isBetter(member: Subscription, than: Subscription): boolean {
 }
 
 /**
- * By what members are compared. Fresh acks do not count for a member yet: a client that publishes, too, has its acks read
- * together with its messages, and before those of the others, and would get the most.
+ * Returns the load by which members are compared. Fresh acks do not reduce it yet: the acks of a client that also
+ * publishes are read together with its messages, before those of other clients, so it would get the most messages.
  */
 export function loadOf(member: Subscription): number {
   return member.pending.size + member.freshAcks + (member.consumer?.dispatch.quota ?? 0);
@@ -263,7 +266,7 @@ export function loadOf(member: Subscription): number {
 function takeTurn(members: Subscription[], i: number): Subscription {
   const chosen = members[i]!;
   if (i === 0 && members.length > 1) {
-    // By hand: for short lists much faster than the built-in ways.
+    // For short lists this loop is much faster than the built-in array methods.
     for (let j = 1; j < members.length; j++) members[j - 1] = members[j]!;
     members[members.length - 1] = chosen;
   }

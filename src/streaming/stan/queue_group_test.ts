@@ -9,7 +9,7 @@ function connected(...clients: string[]): MachineDriver {
   return driver;
 }
 
-Deno.test("9 messages over three idle members go round: 1 4 7, 2 5 8, 3 6 9", () => {
+Deno.test("9 messages go round-robin to three idle members: 1 4 7, 2 5 8, 3 6 9", () => {
   const driver = connected();
   const members = [1, 2, 3].map(() => driver.sub({ group: "g" }));
   driver.publish(9);
@@ -26,7 +26,7 @@ Deno.test("the member with the fewest pending gets the next message", () => {
   assert.deepEqual([driver.received(a.inbox), driver.received(b.inbox)], [[], [5, 6]]);
 });
 
-Deno.test("a member gets no more for acks that were read before the others' could be", () => {
+Deno.test("a member gets no extra messages because its acks were read before those of others", () => {
   const driver = connected();
   const [a, b] = [driver.sub({ group: "g" }), driver.sub({ group: "g" })];
   driver.publish(4);
@@ -39,7 +39,7 @@ Deno.test("a member gets no more for acks that were read before the others' coul
   assert.deepEqual([driver.received(a.inbox), driver.received(b.inbox)], [[], [7, 8]]);
 });
 
-Deno.test("a member that has not heard of its subscription yet is not chosen", () => {
+Deno.test("a member without its subscribe reply is not chosen", () => {
   const driver = connected();
   const started = driver.sub({ group: "g" });
   driver.sub({ group: "g", start: false });
@@ -47,7 +47,7 @@ Deno.test("a member that has not heard of its subscription yet is not chosen", (
   assert.deepEqual(driver.received(started.inbox), [1, 2, 3]);
 });
 
-Deno.test("a failing member with room gets new messages when all others are full", () => {
+Deno.test("a suspect member with capacity gets new messages when all others are full", () => {
   const driver = connected("bad", "good");
   const bad = driver.sub({ client: "bad", group: "g" });
   driver.sub({ client: "good", group: "g", inFlight: 1 });
@@ -100,17 +100,17 @@ Deno.test("when the last member of a group leaves a new one starts afresh", () =
   }
 });
 
-Deno.test("a durable group goes on with what it has not seen; unsubscribing ends it", () => {
+Deno.test("a durable group resumes with its undelivered messages, and an unsubscribe deletes it", () => {
   const driver = connected();
-  const wish = { group: "g", durable: "d" };
-  const member = driver.sub(wish);
+  const options = { group: "g", durable: "d" };
+  const member = driver.sub(options);
   driver.publish(2);
   driver.ack(member, 1, 2);
   driver.disconnect();
   driver.publish(2);
   driver.connect();
   driver.received();
-  const again = driver.sub({ ...wish, position: StartPosition.first });
+  const again = driver.sub({ ...options, position: StartPosition.first });
   assert.deepEqual(driver.received(), [3, 4]);
   driver.unsubscribe(again);
   assert.equal(driver.channel().groups.size, 0);
@@ -135,7 +135,7 @@ Deno.test("a request for group d:q joins the durable group of durable d, queue q
   assert.equal(driver.channel().groups.size, 0);
 });
 
-Deno.test("an offline group's place is taken by a member that is not durable, and ends with it", () => {
+Deno.test("a non-durable member takes over an offline group's placeholder, and the group ends with it", () => {
   const driver = connected();
   driver.close(driver.sub({ group: "q", durable: "d" }));
   driver.close(driver.sub({ group: "d:q" }));
@@ -162,13 +162,13 @@ Deno.test("when a member leaves mid-stream the other receives everything", () =>
 
 Deno.test("two durable members crash with everything pending; both come back and receive all at once", () => {
   const driver = connected("a", "b");
-  const wish = { group: "g", durable: "d", inFlight: 1, ackWait: 60_000 };
-  driver.sub({ ...wish, client: "a" });
-  driver.sub({ ...wish, client: "b" });
+  const options = { group: "g", durable: "d", inFlight: 1, ackWait: 60_000 };
+  driver.sub({ ...options, client: "a" });
+  driver.sub({ ...options, client: "b" });
   driver.publish(20);
   driver.received();
   for (const client of ["a", "b"]) driver.connect(client, { replace: true });
-  const members = [driver.sub({ ...wish, client: "a" }), driver.sub({ ...wish, client: "b" })];
+  const members = [driver.sub({ ...options, client: "a" }), driver.sub({ ...options, client: "b" })];
   const seen = new Set<number>();
   for (let i = 0; i < 100 && seen.size < 20; i++) {
     for (const { inbox, sequence } of driver.deliveries.splice(0)) {
@@ -196,7 +196,7 @@ Deno.test("messages of a member that left come at once whether they are older or
   }
 });
 
-Deno.test("a late ack by the first member ends what was redelivered to the second, after a restart too", () => {
+Deno.test("the first member's late ack releases a message redelivered to the second, also after a restart", () => {
   const driver = connected();
   const first = driver.sub({ group: "g", ackWait: 100, inFlight: 1 });
   const second = driver.sub({ group: "g", ackWait: 1_000, inFlight: 10 });
@@ -221,7 +221,7 @@ Deno.test("a message that moved is pending with its new member only after a rest
   assert.deepEqual([[...first!.pending.keys()], [...second!.pending.keys()]], [[], [1]]);
 });
 
-Deno.test("a message that moved makes room at the member it left", () => {
+Deno.test("a message that moved frees capacity at its previous member", () => {
   const driver = connected();
   const first = driver.sub({ group: "g", ackWait: 100, inFlight: 1 });
   driver.publish(2);
@@ -235,11 +235,11 @@ Deno.test("a message that moved makes room at the member it left", () => {
   assert.deepEqual([...first.pending.keys()], [3]);
 });
 
-Deno.test("an empty durable group redelivers the old before it gives out the new, after a restart too", () => {
+Deno.test("an empty durable group redelivers pending messages before new ones, also after a restart", () => {
   for (const restarted of [false, true]) {
     const driver = connected("a", "b");
-    const wish = { group: "g", durable: "d" };
-    const members = [driver.sub({ ...wish, client: "a" }), driver.sub({ ...wish, client: "b" })];
+    const options = { group: "g", durable: "d" };
+    const members = [driver.sub({ ...options, client: "a" }), driver.sub({ ...options, client: "b" })];
     driver.publish(2);
     driver.ack(members[0]!, 1);
     driver.disconnect("b");
@@ -248,15 +248,15 @@ Deno.test("an empty durable group redelivers the old before it gives out the new
     driver.publish(2);
     driver.received();
     driver.connect("c");
-    driver.sub({ ...wish, client: "c" });
+    driver.sub({ ...options, client: "c" });
     assert.deepEqual(driver.received(), ["2#1", 3, 4]);
   }
 });
 
 Deno.test("when the holder of the highest sequence left, a restart does not go back", () => {
   const driver = connected("a", "b");
-  const wish = { group: "g", durable: "d" };
-  const members = [driver.sub({ ...wish, client: "a" }), driver.sub({ ...wish, client: "b" })];
+  const options = { group: "g", durable: "d" };
+  const members = [driver.sub({ ...options, client: "a" }), driver.sub({ ...options, client: "b" })];
   driver.publish(2);
   driver.ack(members[0]!, 1);
   driver.ack(members[1]!, 2);
@@ -269,12 +269,12 @@ Deno.test("when the holder of the highest sequence left, a restart does not go b
 
 Deno.test("a group that empties and refills keeps a single record", () => {
   const driver = connected();
-  const wish = { group: "g", durable: "d" };
-  let member = driver.sub(wish);
+  const options = { group: "g", durable: "d" };
+  let member = driver.sub(options);
   for (let i = 0; i < 5; i++) {
     driver.close(member);
     assert.equal(driver.channels.get("foo")!.subscriptions.size, 1);
-    member = driver.sub(wish);
+    member = driver.sub(options);
   }
   driver.close(member);
   assert.deepEqual(driver.restart(), []);
@@ -286,14 +286,14 @@ Deno.test("a group that empties and refills keeps a single record", () => {
 
 Deno.test("while a refilled group is on hold a second member gets nothing new", () => {
   const driver = connected();
-  const wish = { group: "g", durable: "d" };
-  driver.sub(wish);
+  const options = { group: "g", durable: "d" };
+  driver.sub(options);
   driver.publish(2);
   driver.disconnect();
   driver.connect();
   driver.received();
-  const first = driver.sub({ ...wish, start: false });
-  driver.sub(wish);
+  const first = driver.sub({ ...options, start: false });
+  driver.sub(options);
   driver.publish();
   assert.deepEqual(driver.received(), []);
   driver.machine.started(first, driver.now);
@@ -303,14 +303,14 @@ Deno.test("while a refilled group is on hold a second member gets nothing new", 
 
 Deno.test("when the member on hold leaves before it started, the others go on", () => {
   const driver = connected();
-  const wish = { group: "g", durable: "d" };
-  driver.sub(wish);
+  const options = { group: "g", durable: "d" };
+  driver.sub(options);
   driver.publish();
   driver.disconnect();
   driver.connect();
   driver.received();
-  const first = driver.sub({ ...wish, start: false });
-  driver.sub(wish);
+  const first = driver.sub({ ...options, start: false });
+  driver.sub(options);
   driver.close(first);
   driver.publish();
   driver.advance(200);

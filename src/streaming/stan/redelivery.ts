@@ -1,8 +1,7 @@
 /**
- * Messages again: what is overdue and to whom it goes, what a resumed durable left pending, what could not be sent and
- * what is gone.
+ * Redelivery of overdue messages, of a resumed durable's pending messages, and of messages that could not be sent.
  *
- * One wake-up per subscription, for the earliest deadline. Acks do not touch it: it finds nothing when it fires.
+ * Each subscription has one timer, for its earliest deadline. Acks do not reset it, so it may fire with nothing due.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
@@ -26,15 +25,15 @@ import { endExhausted } from "./dead_letters.ts";
 import { askIfRoom, forgetRedeliveries, release } from "./pending.ts";
 import { chooseForRedelivery } from "./queue_group.ts";
 
-/** What is due this soon goes along. Milliseconds. */
+/** Messages that are due within this time are redelivered in the same batch. Milliseconds. */
 const LOOK_AHEAD = 15;
-/** When a group of which no member is ready is looked at again. Milliseconds. */
+/** The retry interval for a group in which no member is ready. Milliseconds. */
 const NO_MEMBER_RETRY = 100;
 
-/** The longest wait before messages that did not go out are tried again. Milliseconds. */
+/** The longest backoff for messages that could not be sent. Milliseconds. */
 const LONGEST_RETRY = 2_000;
 
-/** What is due of a subscription, in the order of deadlines, and when the next deadline comes. */
+/** A subscription's due messages in deadline order, and its next deadline. */
 interface Due {
   readonly sequences: Sequence[];
   next: Millis;
@@ -80,7 +79,7 @@ export function offerQueued(context: Context, { group, sub, dispatch }: Consumer
   redeliverInGroup(context, group, sub, sequences, now);
 }
 
-/** What did not go out is given out with what is new, in a round of its channel. */
+/** Unsent messages are retried with the new ones, in a delivery round of the channel. */
 function retryUnsent(context: Context, subscription: Subscription): void {
   if (subscription.unsent.size > 0) context.askMore(subscription.channel);
   else askIfRoom(context, subscription);
@@ -101,7 +100,7 @@ function collectDue(subscription: Subscription, now: Millis): Due {
         break;
       }
     } else {
-      // What stands further behind may be earlier by the disorder.
+      // Later entries may have deadlines that are earlier by up to `disorder`.
       due.next = Math.min(due.next, Math.max(deadline - subscription.disorder, now + LOOK_AHEAD));
       if (deadline > certain) break;
     }
@@ -113,7 +112,7 @@ function collectDue(subscription: Subscription, now: Millis): Due {
   return due;
 }
 
-/** Sends these again to the subscription that has them pending, flagged and counted, room or not. */
+/** Redelivers messages to the subscription that has them pending, regardless of its in-flight limit. */
 export function redeliver(
   context: Context,
   subscription: Subscription,
@@ -130,7 +129,7 @@ export function redeliver(
   emitAgain(context, subscription, again);
 }
 
-/** Emits redeliveries, counted up, in runs of bounded length. */
+/** Increments the redelivery counts and emits the redeliveries in bounded batches. */
 function emitAgain(context: Context, subscription: Subscription, sequences: readonly Sequence[]): void {
   const redeliveries = repeatsOf(subscription);
   subscription.redelivered += sequences.length;
@@ -144,7 +143,7 @@ function emitAgain(context: Context, subscription: Subscription, sequences: read
   }
 }
 
-/** A message keeps its own cadence, unless that has fallen behind the present. */
+/** Counts from the previous deadline, or from `now` if the result would already have passed. */
 function nextDeadline(previous: Millis, wait: Millis, now: Millis): Millis {
   return previous + wait > now ? previous + wait : now + wait;
 }
@@ -160,15 +159,15 @@ export function countUp(redeliveries: Map<Sequence, number>, sequence: Sequence)
 interface Share {
   readonly sequences: Sequence[];
   readonly counts: number[];
-  /** Those that come from another member. */
+  /** The messages taken over from another member. */
   readonly moved: Sequence[];
-  /** Sent for the first time after all. */
+  /** Previously unsent messages, which count as first deliveries. */
   readonly first: Sequence[];
 }
 
 /**
- * Offers overdue messages of `owner` to the group's least loaded members. The share of the JetStream receivers is not sent
- * here: it joins the consumer's redelivery queue.
+ * Offers overdue messages of `owner` to the group's least loaded members. The share of the JetStream receivers is not
+ * sent here: it joins the consumer's redelivery queue.
  */
 function redeliverInGroup(
   context: Context,
@@ -229,7 +228,7 @@ function sendShare(context: Context, receiver: Subscription, { first, sequences,
   context.emit({ kind: "deliver", subscription: receiver, sequences, counts });
 }
 
-/** Those that may be delivered once more; the others are ended. */
+/** Returns the messages that may be redelivered, and dead-letters or drops the others. */
 function withoutExhausted(
   context: Context,
   subscription: Subscription,
@@ -247,10 +246,7 @@ function noteRepeated(context: Context, subscription: Subscription, shares: Iter
   if (counts.length > 0) context.emit({ kind: "repeated", subscription, counts });
 }
 
-/**
- * Sends everything pending again at once, ascending, whatever its deadline; then new messages may follow. Ends the
- * hold.
- */
+/** Redelivers all pending messages immediately in ascending order, and ends the hold on new messages. */
 export function redeliverAll(context: Context, subscription: Subscription, now: Millis): void {
   const { clientId, id, group } = subscription;
   const name = group === undefined ? subscription.durableName : group.name;
@@ -267,13 +263,13 @@ export function redeliverAll(context: Context, subscription: Subscription, now: 
   if (group !== undefined) group.onHold = group.members.some((each) => each.onHold);
 }
 
-/** A message chosen for delivery is gone from the store: done with. */
+/** Releases a message that was chosen for delivery but is no longer in the store. */
 export function missing(context: Context, subscription: Subscription, sequence: Sequence): void {
   if (subscription.pending.has(sequence)) forgetRedeliveries(context, subscription, sequence);
   release(context, subscription, sequence);
 }
 
-/** Messages that waited for this server's lease go out only now: their ack wait begins. */
+/** Restarts the ack wait of messages that were held until this server had the leader lease. */
 export function sentLate(subscription: Subscription, sequences: readonly Sequence[], now: Millis): void {
   const deadline = now + ackWait(subscription);
   for (const sequence of sequences) {
@@ -282,8 +278,8 @@ export function sentLate(subscription: Subscription, sequences: readonly Sequenc
 }
 
 /**
- * First deliveries that did not go out. They stay pending, since that is what was recorded, and are sent again without
- * a flag: at the channel's next round, or after a wait that grows.
+ * Handles first deliveries that could not be sent. They stay pending, as recorded, and are retried without the
+ * redelivered flag: in the channel's next round, or after an exponential backoff.
  */
 export function undelivered(
   context: Context,

@@ -8,12 +8,12 @@ function connected(): MachineDriver {
   return driver;
 }
 
-/** When each delivery of `sequence` came. */
+/** Returns the time of each delivery of `sequence`. */
 function times(driver: MachineDriver, sequence: number): number[] {
   return driver.deliveries.filter((each) => each.sequence === sequence).map((each) => each.at);
 }
 
-Deno.test("messages are redelivered each at its own time; the timer goes with the last ack", () => {
+Deno.test("each message is redelivered at its own deadline, and the timer ends after the last ack", () => {
   const driver = connected();
   const subscription = driver.sub({ ackWait: 200 });
   driver.publish();
@@ -30,7 +30,7 @@ Deno.test("messages are redelivered each at its own time; the timer goes with th
   assert.ok(!driver.wakeUps.includes("ack/foo/1"));
 });
 
-Deno.test("a message that is never acked comes again every ack wait", () => {
+Deno.test("a message that is never acked is redelivered after every ack wait", () => {
   const driver = connected();
   driver.sub({ ackWait: 15 });
   driver.publish(2);
@@ -81,7 +81,7 @@ Deno.test("pending messages that are gone are dropped silently", () => {
   assert.deepEqual([...subscription.pending.keys()].sort(), [2, 3, 4]);
 });
 
-Deno.test("a message that is gone makes room", () => {
+Deno.test("a removed message frees capacity", () => {
   const driver = connected();
   driver.sub({ ackWait: 100, inFlight: 1 });
   driver.publish(2);
@@ -91,7 +91,7 @@ Deno.test("a message that is gone makes room", () => {
   assert.deepEqual(driver.received(), [2]);
 });
 
-Deno.test("a durable's unacked message comes again at once when it resumes", () => {
+Deno.test("a durable's unacked message is redelivered as soon as it resumes", () => {
   const driver = connected();
   driver.sub({ durable: "dur" });
   driver.publish();
@@ -118,7 +118,7 @@ Deno.test("all unacked messages come before any new one", () => {
   assert.deepEqual(driver.received(), [...all, 51, 52, 53, 54, 55]);
 });
 
-Deno.test("resuming ignores the room in flight, and a smaller one holds new messages until enough is acked", () => {
+Deno.test("a resume ignores the in-flight limit, and a lower limit holds new messages until enough are acked", () => {
   const driver = connected();
   const durable = driver.sub({ durable: "dur", inFlight: 4 });
   driver.publish(6);
@@ -132,7 +132,7 @@ Deno.test("resuming ignores the room in flight, and a smaller one holds new mess
   assert.deepEqual(driver.received(), [5]);
 });
 
-Deno.test("a durable that resumes with as much pending as it may has its timer", () => {
+Deno.test("a durable that resumes at its in-flight limit has a redelivery timer", () => {
   const driver = connected();
   const durable = driver.sub({ durable: "dur", inFlight: 1, ackWait: 100 });
   driver.publish(2);
@@ -142,7 +142,7 @@ Deno.test("a durable that resumes with as much pending as it may has its timer",
   assert.ok(driver.wakeUps.includes("ack/foo/1"));
 });
 
-Deno.test("counts rise by one, go on over a resume, begin again after a restart, and are each subscription's", () => {
+Deno.test("redelivery counts are per subscription, rise by one, survive a resume and reset at a restart", () => {
   const driver = connected();
   const durable = driver.sub({ durable: "dur", ackWait: 100 });
   driver.publish();
@@ -167,7 +167,7 @@ Deno.test("a count skips 0 when it wraps", () => {
   assert.deepEqual(driver.received(), ["1#1"]);
 });
 
-Deno.test("a group counts whichever member receives it, and forgets with the ack", () => {
+Deno.test("a group counts redeliveries across members, and drops the count at the ack", () => {
   const driver = connected();
   const members = [driver.sub({ group: "g", ackWait: 100 }), driver.sub({ group: "g", ackWait: 100 })];
   driver.publish();
@@ -196,7 +196,7 @@ Deno.test("after a restart new messages flow, and pending ones come at their tim
   assert.equal(driver.channel().subscriptions.get(1)!.ackInbox, subscription.ackInbox);
 });
 
-Deno.test("what fell due while the server was down comes at once", () => {
+Deno.test("messages that became due while the server was down are redelivered immediately", () => {
   const driver = connected();
   driver.sub({ ackWait: 1_000 });
   driver.publish(3);
@@ -209,7 +209,7 @@ Deno.test("what fell due while the server was down comes at once", () => {
   assert.deepEqual(driver.received(), ["1#2", "2#2", "3#2"]);
 });
 
-Deno.test("a subscription that was stalled is so after a restart: only redelivery until it acks", () => {
+Deno.test("a stalled subscription stays stalled after a restart, and gets only redeliveries until it acks", () => {
   const driver = connected();
   driver.sub({ ackWait: 1_000, inFlight: 1 });
   driver.publish(2);
@@ -222,7 +222,7 @@ Deno.test("a subscription that was stalled is so after a restart: only redeliver
   assert.deepEqual(driver.received(), [2]);
 });
 
-Deno.test("what was not delivered before a restart is delivered after it without anybody acting", () => {
+Deno.test("messages undelivered before a restart are delivered after it without client activity", () => {
   const driver = connected();
   driver.sub({ inFlight: 100, ackWait: 1_000, start: false });
   driver.publish(10);
@@ -241,7 +241,7 @@ Deno.test("nothing goes to the old inboxes of durables and groups that are offli
   assert.deepEqual(driver.received(), []);
 });
 
-Deno.test("a machine that does not wake for long redelivers once, and then in the usual rhythm", () => {
+Deno.test("after a long pause a machine redelivers once, and then at the usual interval", () => {
   const driver = connected();
   driver.sub({ ackWait: 100 });
   driver.publish();

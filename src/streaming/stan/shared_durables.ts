@@ -1,26 +1,29 @@
 /**
- * Durables of single clients in which JetStream clients take part: such a one goes on as a durable group of its own, whose
- * only streaming member is its client. So both sides share position, pending messages and turns as in any group.
+ * Plain durables that are shared with JetStream clients. Such a durable becomes a durable group whose only STAN member
+ * is its client, so both sides share position, pending messages and load as in any group.
  */
 import type { Subscribe } from "../../protocol/operations.ts";
 import { type Channel, type Context, durableKey, type QueueGroup, type Subscription } from "../core/mod.ts";
 import { groupName, newGroup, storeRecord } from "./queue_group.ts";
 
-/** As {@link sharedDurable} gives it. */
+/** Matches the names that {@link sharedDurable} returns. */
 const SHARED_DURABLE = /^([a-zA-Z0-9_-]+)\/(.*):$/s;
 
-/** The group that such a durable is kept under. No durable group has this name: the part behind the colon is not empty there. */
+/**
+ * Returns the group name of a shared durable. It cannot collide with a durable group's name, which is never empty after
+ * the colon.
+ */
 export function sharedDurable({ clientId, durableName }: Pick<Subscribe, "clientId" | "durableName">): string {
   return `${clientId}/${durableName}:`;
 }
 
-/** Whose durable it is that a group of this name stands for; `undefined`: a group like others. */
+/** Returns the durable that a group name stands for, or `undefined` for an ordinary group. */
 export function durableOf(group: string): Pick<Subscribe, "clientId" | "durableName"> | undefined {
   const [, clientId, durableName] = SHARED_DURABLE.exec(group) ?? [];
   return clientId === undefined ? undefined : { clientId, durableName: durableName! };
 }
 
-/** The group that a request joins; `undefined`: it wants a subscription for itself. */
+/** Returns the group that a request joins, or `undefined` for a subscription outside any group. */
 export function groupOf(
   channel: Channel,
   request: Pick<Subscribe, "clientId" | "queueGroup" | "durableName">,
@@ -31,13 +34,13 @@ export function groupOf(
   return channel.groups.has(name) ? name : undefined;
 }
 
-/** The subscription of the client whose durable the group stands for, while it is there. */
+/** Returns the STAN member of a shared durable, if it is online. */
 export function clientOfShared(channel: Channel, name: string): Subscription | undefined {
   if (durableOf(name) === undefined) return undefined;
   return channel.groups.get(name)?.members.find(({ consumer }) => consumer === undefined);
 }
 
-/** Makes a group of the durable that `name` means; `undefined`: there is none. */
+/** Converts the durable that `name` stands for into a group. Returns `undefined` if there is no such durable. */
 export function shareDurable(context: Context, channel: Channel, name: string): QueueGroup | undefined {
   const named = durableOf(name);
   const key = named && durableKey(named.clientId, channel.name, named.durableName);

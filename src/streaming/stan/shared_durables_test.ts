@@ -4,7 +4,7 @@ import { StartPosition } from "../../protocol/client_messages.ts";
 import { durableOf, sharedDurable } from "./shared_durables.ts";
 
 const NAME = sharedDurable({ clientId: "me", durableName: "d" });
-const WISH = { durable: "d", position: StartPosition.first } as const;
+const OPTIONS = { durable: "d", position: StartPosition.first } as const;
 
 function streaming(messages = 0): MachineDriver {
   const driver = new MachineDriver();
@@ -14,7 +14,7 @@ function streaming(messages = 0): MachineDriver {
   return driver;
 }
 
-Deno.test("the name of the group says whose durable it was, whatever this is called", () => {
+Deno.test("the group name identifies the durable and its client, whatever the durable's name", () => {
   for (const durableName of ["d", "a:b", "a/b:", "two\nlines"]) {
     const durable = { clientId: "me", durableName };
     assert.deepEqual(durableOf(sharedDurable(durable)), durable);
@@ -22,22 +22,22 @@ Deno.test("the name of the group says whose durable it was, whatever this is cal
   for (const name of ["d:g", "me/d:g", "group", ":c", "c:c"]) assert.equal(durableOf(name), undefined);
 });
 
-Deno.test("JetStream clients go on where the durable of a client that is away stopped", () => {
+Deno.test("JetStream clients resume at the position of an offline durable", () => {
   const driver = streaming(4);
-  const durable = driver.sub({ ...WISH, inFlight: 3 });
+  const durable = driver.sub({ ...OPTIONS, inFlight: 3 });
   driver.ack(durable, 2);
   driver.close(durable);
   const consumer = driver.consumer("me_d", {}, NAME);
   assert.deepEqual(driver.pull(consumer, 10), ["1#1", "3#1", "4#1"]);
   driver.ack(consumer.sub, 1, 3);
-  const back = driver.sub(WISH);
+  const back = driver.sub(OPTIONS);
   driver.advance(31_000);
   assert.deepEqual(driver.received(back.inbox).slice(0, 1), ["4#2"]);
 });
 
 Deno.test("the durable's client keeps its subscription, and takes turns with JetStream clients", () => {
   const driver = streaming(2);
-  const durable = driver.sub(WISH);
+  const durable = driver.sub(OPTIONS);
   assert.deepEqual(driver.received(durable.inbox), [1, 2]);
   const consumer = driver.consumer("me_d", {}, NAME);
   driver.ack(durable, 1, 2);
@@ -49,18 +49,18 @@ Deno.test("the durable's client keeps its subscription, and takes turns with Jet
 
 Deno.test("one client at a time has the durable, shared or not", () => {
   const driver = streaming(1);
-  const durable = driver.sub(WISH);
+  const durable = driver.sub(OPTIONS);
   driver.consumer("me_d", {}, NAME);
-  assert.equal(driver.subscribe(WISH), "stan: duplicate durable registration");
-  const second = driver.sub({ ...WISH, replaceDurable: true });
+  assert.equal(driver.subscribe(OPTIONS), "stan: duplicate durable registration");
+  const second = driver.sub({ ...OPTIONS, replaceDurable: true });
   assert.deepEqual(durable.group!.members.filter(({ consumer }) => consumer === undefined), [second]);
   driver.advance(200);
   assert.deepEqual(driver.received(second.inbox), ["1#1"]);
 });
 
-Deno.test("a shared durable is one after a restart and in a snapshot", () => {
+Deno.test("a shared durable stays shared after a restart and in a snapshot", () => {
   const driver = streaming(3);
-  const durable = driver.sub(WISH);
+  const durable = driver.sub(OPTIONS);
   driver.consumer("me_d", {}, NAME);
   driver.ack(durable, 1);
   driver.close(durable);
@@ -68,7 +68,7 @@ Deno.test("a shared durable is one after a restart and in a snapshot", () => {
   const again = new MachineDriver({}, false);
   again.machine.restore(driver.machine.snapshot(), 0);
   assert.deepEqual([...again.channel().consumers.keys()], ["me_d"]);
-  const back = driver.sub(WISH);
+  const back = driver.sub(OPTIONS);
   assert.equal(back.group, driver.channel().consumers.get("me_d")!.group);
   driver.advance(31_000);
   assert.deepEqual(driver.received(back.inbox).slice(0, 2), ["2#1", "3#1"]);

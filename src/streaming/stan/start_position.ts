@@ -1,4 +1,4 @@
-/** Which message a subscription wants first. */
+/** Resolves a subscription's start position. */
 import { StartPosition, type SubscriptionRequest } from "../../protocol/client_messages.ts";
 import type { Start } from "../../protocol/operations.ts";
 import { goTime } from "../../protocol/measures.ts";
@@ -12,7 +12,7 @@ export function startTime(request: Wanted, wall: Nanos): Nanos | undefined {
   return wall - request.startTimeDelta;
 }
 
-/** How the client put it, in the words of debug lines, up to the sequence that it comes to. */
+/** Describes the requested start position for a debug line. The caller appends the resolved sequence. */
 export function askedStart(request: Wanted, wall: Nanos): string {
   switch (request.startPosition) {
     case StartPosition.lastReceived:
@@ -29,8 +29,9 @@ export function askedStart(request: Wanted, wall: Nanos): string {
 }
 
 /**
- * The start that every replica resolves to the same sequence. `first`: the store's first sequence, 0 when nothing was
- * ever stored and above its last when everything is gone; `atTime`: the sequence found for {@link startTime}.
+ * Returns a start that every replica resolves to the same sequence. `first`: the store's first sequence, which is 0 if
+ * nothing was ever stored and above the last if everything was removed. `atTime`: the sequence found for {@link
+ * startTime}.
  */
 export function startOf(request: Wanted, first: Sequence, atTime: Sequence): Start {
   switch (request.startPosition) {

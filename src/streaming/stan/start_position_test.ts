@@ -146,7 +146,7 @@ Deno.test("when everything has expired any position waits for the next message",
   for (const inbox of inboxes) assert.deepEqual(driver.received(inbox), [5]);
 });
 
-Deno.test("a sequence beyond what fits is beyond the newest message", () => {
+Deno.test("an out-of-range start sequence is treated as beyond the newest message", () => {
   const bytes = new Uint8Array([0x58, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]);
   assert.equal(SubscriptionRequest.decode(bytes).startSequence, Number.MAX_SAFE_INTEGER);
   const driver = withMessages(3);

@@ -1,33 +1,33 @@
 /**
- * Explains why a subscription receives no more messages at the moment. Every subscription is in exactly one condition, which
- * the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
+ * Explains why a subscription receives no more messages at the moment. Every subscription is in exactly one condition,
+ * which the monitoring pages and the admin commands share. A follower reports only what the replicated state shows.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Destination, movedTo } from "./moved.ts";
 import { countUndelivered, filtersOf, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
 
 export const CONDITIONS = [
-  /** It has acknowledged all there is. */
+  /** All messages are acknowledged. */
   "idle",
-  /** There are messages for it that go out next; a follower has not heard of them yet. */
+  /** Messages are about to be sent, or a follower has not learned of their delivery yet. */
   "delivering",
-  /** It has been sent all there is, and has not acknowledged all. */
+  /** All messages are sent, and some are not acknowledged. */
   "waiting_for_acks",
-  /** As before, and some went out more than once: its acks come late or not at all. */
+  /** Like `waiting_for_acks`, and some messages were redelivered: acks are late or missing. */
   "redelivery_due",
-  /** It has as many unacknowledged messages as it may: nothing new comes before an ack. */
+  /** The in-flight limit is reached, so no new message is sent before an ack. */
   "full",
   /** Messages could not be read, or published to its inbox; they are tried again. */
   "send_failed",
   /** Its client does not answer heartbeats. */
   "client_silent",
-  /** It, or a member of its group that came back, has not heard yet that it is subscribed. */
+  /** The subscription waits for its subscribe reply, or its group waits for a resumed member. */
   "starting",
   /** A consumer has undelivered or overdue messages, but no pull request or push subscriber to take them. */
   "unasked",
-  /** A durable whose client is away. */
+  /** A durable whose client is offline. */
   "offline",
-  /** No server leads: nothing is sent at all. */
+  /** There is no leader, so nothing is sent. */
   "leader_changing",
 ] as const;
 
@@ -43,16 +43,16 @@ export interface Condition {
   readonly missed: number;
   /** The oldest unacknowledged messages, ascending. */
   readonly oldest: readonly Sequence[];
-  /** Where it has moved to; absent: nowhere. */
+  /** The JetStream consumer to which the durable has moved, if any. */
   readonly moved?: Destination;
-  /** When the next of its messages is sent again (monotonic); absent where nothing is, or only the leader knows. */
+  /** The time of the next redelivery (monotonic); absent if there is none, or if this server is not the leader. */
   readonly nextAttempt?: Millis;
 }
 
-/** Who leads, as far as the server that is asked knows. */
+/** Where the leader is, as far as this server knows. */
 export type Leader = "here" | "elsewhere" | "unknown";
 
-/** So many of the oldest messages are named. */
+/** The most unacknowledged messages that a condition lists. */
 const OLDEST_MAX = 5;
 
 /** The condition of a subscription whose channel's first message is `first`. */
@@ -73,7 +73,7 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
   };
 }
 
-/** Its name alone, without looking at each message. */
+/** Returns only the condition's name, which is cheaper than {@link conditionOf}. */
 export function conditionNameOf(subscription: Subscription, first: Sequence, leader: Leader): ConditionName {
   return nameOf(subscription, undeliveredTo(subscription, first), leader);
 }
@@ -102,14 +102,14 @@ function missedBy(subscription: Subscription, first: Sequence): number {
   return missed + (wantsAll ? Math.max(0, first - lastSent - 1) : 0);
 }
 
-/** Messages that it, or its group, has not been sent yet; none where it has moved. */
+/** Returns the number of messages not yet sent to the subscription or its group; 0 if it has moved to JetStream. */
 export function undeliveredTo(subscription: Subscription, first: Sequence): number {
   if (movedTo(subscription) !== undefined) return 0;
   const { channel, group, lastSent } = subscription;
   return countUndelivered(channel, group?.lastSent ?? lastSent, first, group?.consumer);
 }
 
-/** The first of them; `undefined`: there is none. */
+/** Returns the first undelivered message, or `undefined`. */
 export function nextFor(subscription: Subscription, first: Sequence): Sequence | undefined {
   if (movedTo(subscription) !== undefined) return undefined;
   const { channel, group, lastSent } = subscription;
@@ -139,7 +139,10 @@ function wasRepeated({ group, pending, redeliveries }: Subscription): boolean {
   return false;
 }
 
-/** Nothing is sent again to a client that is away, silent or not told yet; a group has others for a silent one. */
+/**
+ * Nothing is redelivered to a client that is offline, silent or without its subscribe reply. In a group, other members
+ * take a silent client's messages.
+ */
 function nextAttemptOf(subscription: Subscription, name: ConditionName): Millis | undefined {
   const { group, pending, unsent } = subscription;
   if (name === "offline" || !subscription.initialised || (name === "client_silent" && group === undefined)) return;
@@ -149,7 +152,7 @@ function nextAttemptOf(subscription: Subscription, name: ConditionName): Millis 
     if (at < next) next = at;
   }
   if (next === Infinity) return undefined;
-  // What was due while the client was silent waits for the next wake-up.
+  // Messages that became due while the client was silent wait for the next timer.
   const { wakeAt } = subscription;
   return group === undefined && wakeAt !== Infinity && wakeAt > next ? wakeAt : next;
 }

@@ -1,4 +1,4 @@
-/** What is said of a subscription; `model_test.ts` holds it against random plays. */
+/** Subscription conditions. `model_test.ts` also checks them against random histories. */
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
@@ -20,7 +20,7 @@ function textOf(subscription: Subscription, { now }: MachineDriver, leader: Lead
   return `${condition.name}: ${conditionText(condition, now)}`;
 }
 
-Deno.test("a full subscription names the oldest messages that wait, and when they come again", () => {
+Deno.test("a full subscription lists its oldest unacked messages and their redelivery time", () => {
   const driver = started();
   const subscription = driver.sub({ ...ALL, inFlight: 7 });
   driver.advance(10_000);
@@ -35,7 +35,7 @@ Deno.test("a full subscription names the oldest messages that wait, and when the
   });
 });
 
-Deno.test("what was sent once waits for acks, and is due when it was sent again", () => {
+Deno.test("the condition is waiting_for_acks after a delivery, and redelivery_due after a redelivery", () => {
   const driver = started();
   const subscription = driver.sub({ ...ALL, inFlight: 20 });
   driver.ack(subscription, 1, 2, 3, 4, 5, 6, 7, 8, 9);
@@ -46,14 +46,14 @@ Deno.test("what was sent once waits for acks, and is due when it was sent again"
   assert.equal(textOf(subscription, driver), "idle: no messages are pending");
 });
 
-Deno.test("a durable whose client left is offline with all that it has not acknowledged", () => {
+Deno.test("a durable whose client left is offline, with all its unacked messages", () => {
   const driver = started();
   const subscription = driver.sub({ ...ALL, durable: "dur", inFlight: 4 });
   driver.disconnect();
   assert.equal(textOf(subscription, driver), "offline: the client is offline; 10 messages pending");
 });
 
-Deno.test("a silent client is the reason before any other", () => {
+Deno.test("a silent client takes precedence over other conditions", () => {
   const driver = started();
   const subscription = driver.sub({ ...ALL, inFlight: 4 });
   driver.advance(30_000);
@@ -61,7 +61,7 @@ Deno.test("a silent client is the reason before any other", () => {
   assert.match(textOf(subscription, driver), /^client_silent: the client does not answer heartbeats: 4 messages/);
 });
 
-Deno.test("a message that cannot be sent is tried again at the time that is told", () => {
+Deno.test("a message that cannot be sent is retried at the reported time", () => {
   const driver = started();
   driver.broken.add("in");
   const subscription = driver.sub({ ...ALL, inbox: "in" });
@@ -73,7 +73,7 @@ Deno.test("a message that cannot be sent is tried again at the time that is told
   assert.equal(conditionOf(subscription, 1, "here").name, "waiting_for_acks");
 });
 
-Deno.test("members of a group wait while one that came back is being told", () => {
+Deno.test("group members wait while a resumed member has no subscribe reply", () => {
   const driver = started();
   driver.close(driver.sub({ ...ALL, group: "g", durable: "dur", inFlight: 4 }));
   driver.sub({ group: "g", durable: "dur", start: false });
@@ -84,7 +84,7 @@ Deno.test("members of a group wait while one that came back is being told", () =
   );
 });
 
-Deno.test("a follower names what it knows; without a leader nothing moves", () => {
+Deno.test("a follower reports the replicated state, and without a leader delivery is paused", () => {
   const driver = started();
   const subscriptions = [
     driver.sub({ ...ALL, inFlight: 4 }),
@@ -98,7 +98,7 @@ Deno.test("a follower names what it knows; without a leader nothing moves", () =
   assert.equal(conditionOf(subscriptions[0]!, 1, "elsewhere").nextAttempt, undefined);
 });
 
-Deno.test("a consumer whose clients do not ask for messages is told apart from one that gets them", () => {
+Deno.test("a consumer without requests is distinguished from one that is delivering", () => {
   const driver = started();
   driver.stream();
   const consumer = driver.consumer("c");

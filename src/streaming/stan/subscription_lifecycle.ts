@@ -1,4 +1,4 @@
-/** Beginning and ending subscriptions: new, resumed, replaced, closed, removed. */
+/** The subscription lifecycle: create, resume, replace, close and remove. */
 import { Text } from "../../protocol/errors.ts";
 import type { Start, Subscribe, Unsubscribe } from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
@@ -23,7 +23,7 @@ import {
 import { join, leave, storeRecord, takesPlaceholder } from "./queue_group.ts";
 import { clientOfShared, groupOf } from "./shared_durables.ts";
 
-/** Attaches a subscription; nothing is sent to it before the client knows ({@link Machine.started}). */
+/** Attaches a subscription. Nothing is sent to it before the client has its reply ({@link Machine.started}). */
 export function subscribe(context: Context, operation: Subscribe, now: Millis): Outcome {
   const { state } = context;
   const client = state.clients.get(operation.clientId);
@@ -102,7 +102,7 @@ function attach(context: Context, channel: Channel, operation: Subscribe, client
   return subscription;
 }
 
-/** A durable's client is back; one that is still online was replaced. */
+/** Resumes a durable. If it is still online, the new subscription replaces the old one. */
 function resume(
   context: Context,
   durable: Subscription,
@@ -117,16 +117,14 @@ function resume(
   return durable;
 }
 
-/** What counts as sent already for a subscription that starts at `start`; never depends on the first sequence. */
+/** Returns the initial `lastSent` for `start`. It never depends on the channel's first sequence. */
 export function positionBefore(start: Start, last: Sequence): Sequence {
   if (start.kind === "new") return last;
   if (start.kind === "last") return Math.max(last - 1, 0);
   return Math.max(0, Math.min(start.sequence - 1, last));
 }
 
-/**
- * The subscription that a request names by ack inbox, or by message inbox where the client never heard of the former.
- */
+/** Finds a subscription by ack inbox, or by message inbox for a client that never received the ack inbox. */
 export function findSubscription(channel: Channel, inbox: string, clientId: string): Subscription | undefined {
   const byAckInbox = channel.byAckInbox.get(inbox);
   if (byAckInbox !== undefined) return byAckInbox;
@@ -139,7 +137,7 @@ export function findSubscription(channel: Channel, inbox: string, clientId: stri
   return found;
 }
 
-/** Why this client cannot end that subscription. */
+/** Returns the subscription, or the reason why this client cannot end it. */
 export function refusalToEnd(
   state: State,
   request: Pick<Unsubscribe, "clientId" | "channel" | "inbox">,
@@ -160,7 +158,7 @@ export function unsubscribe(context: Context, operation: Unsubscribe, now: Milli
   return { kind: "done" };
 }
 
-/** Undoes an attachment that could not be stored: what was resumed keeps its place, what was new is forgotten. */
+/** Undoes a subscribe that could not be stored: a resumed subscription keeps its position, a new one is removed. */
 export function revoke(context: Context, subscription: Subscription, now: Millis): void {
   if (subscription.offline) return;
   end(context, subscription, !subscription.resumed, now);

@@ -17,10 +17,10 @@ const KINDS: Record<string, Wish> = {
 };
 
 Deno.test("nothing is sent before the client knows that it is subscribed", () => {
-  for (const [kind, wish] of Object.entries(KINDS)) {
+  for (const [kind, options] of Object.entries(KINDS)) {
     const driver = connected();
     driver.publish(2);
-    const subscription = driver.sub({ ...wish, position: StartPosition.first, start: false });
+    const subscription = driver.sub({ ...options, position: StartPosition.first, start: false });
     assert.ok(driver.listening.has(subscription.ackInbox), kind);
     driver.publish();
     assert.deepEqual(driver.received(), [], kind);
@@ -31,12 +31,12 @@ Deno.test("nothing is sent before the client knows that it is subscribed", () =>
 });
 
 Deno.test("nothing is sent to a durable that resumes before its client knows", () => {
-  for (const wish of [KINDS["durable"]!, KINDS["durable queue"]!]) {
+  for (const options of [KINDS["durable"]!, KINDS["durable queue"]!]) {
     const driver = connected();
     driver.publish(2);
-    driver.close(driver.sub({ ...wish, position: StartPosition.first }));
+    driver.close(driver.sub({ ...options, position: StartPosition.first }));
     driver.received();
-    const resumed = driver.sub({ ...wish, start: false });
+    const resumed = driver.sub({ ...options, start: false });
     driver.publish();
     driver.advance(100_000);
     assert.deepEqual(driver.received(), []);
@@ -125,10 +125,10 @@ Deno.test("replace_durable does not let queue members replace one another", () =
 });
 
 Deno.test("when its record cannot be stored a new subscription disappears, a resumed one is offline", () => {
-  for (const [kind, wish] of Object.entries(KINDS)) {
+  for (const [kind, options] of Object.entries(KINDS)) {
     const driver = connected();
     driver.create();
-    const refused = driver.sub({ ...wish, start: false });
+    const refused = driver.sub({ ...options, start: false });
     driver.machine.revoke(refused, driver.now);
     driver.settle();
     assert.equal(driver.channel().subscriptions.size, 0, kind);
@@ -136,18 +136,18 @@ Deno.test("when its record cannot be stored a new subscription disappears, a res
     assert.equal(driver.machine.state.clients.get("me")!.subscriptions.size, 0, kind);
     assert.equal(driver.listening.size, 0, kind);
   }
-  for (const wish of [KINDS["durable"]!, KINDS["durable queue"]!]) {
+  for (const options of [KINDS["durable"]!, KINDS["durable queue"]!]) {
     const driver = connected();
-    const first = driver.sub(wish);
+    const first = driver.sub(options);
     driver.publish();
     driver.close(first);
-    const refused = driver.sub({ ...wish, start: false });
+    const refused = driver.sub({ ...options, start: false });
     driver.machine.revoke(refused, driver.now);
     driver.settle();
     assert.ok(refused.offline);
     assert.deepEqual([...refused.pending.keys()], [1]);
     driver.received();
-    driver.sub(wish);
+    driver.sub(options);
     assert.deepEqual(driver.received(), ["1#1"]);
   }
 });
@@ -163,7 +163,7 @@ Deno.test("a subscribe that is applied after its client went is refused, and lea
   assert.equal(driver.subscribe(), "stan: unknown clientID");
 });
 
-Deno.test("the message inbox cancels a subscription that the client never heard of", () => {
+Deno.test("the message inbox identifies a subscription whose client never got the ack inbox", () => {
   const driver = connected();
   const subscription = driver.sub({ inbox: "data", start: false });
   assert.equal(driver.unsubscribe(subscription, false, "data").kind, "done");
@@ -179,7 +179,7 @@ Deno.test("by message inbox a client's own subscription is found before another 
   assert.deepEqual([...driver.channel().subscriptions.values()].map((each) => each.clientId), ["me"]);
 });
 
-Deno.test("a closed durable goes on where it stopped; an unsubscribed one begins anew", () => {
+Deno.test("a closed durable resumes at its position, and an unsubscribed one starts over", () => {
   const driver = connected();
   const durable = driver.sub({ durable: "dur", position: StartPosition.first });
   driver.publish(2);

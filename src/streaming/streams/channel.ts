@@ -1,4 +1,4 @@
-/** A channel's life: creation, sequences, expiry, idleness, deletion. */
+/** The channel lifecycle: creation, sequences, expiry, inactivity and deletion. */
 import { capturedBy, caseConflict, Text } from "../../protocol/errors.ts";
 import { type ChannelLimits, limitsOf } from "../../protocol/limits.ts";
 import { STREAM_CHANNEL_PREFIX, streamLimits } from "../../protocol/jetstream/mod.ts";
@@ -39,7 +39,7 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
   const stream = name.startsWith(STREAM_CHANNEL_PREFIX) ? undefined : streamCapturing(state, name);
   if (stream !== undefined) return refused(capturedBy(name, stream));
   const { maxChannels } = state.limits;
-  // Streams are made on request alone, and have no such limit.
+  // Streams are only created explicitly, and do not count against this limit.
   const isFull = maxChannels > 0 && state.channels.size - state.streams.size + planned.size >= maxChannels;
   return isFull ? refused(Text.tooManyChannels) : undefined;
 }
@@ -49,7 +49,7 @@ function streamCapturing({ streams, subjects }: State, subject: string): string 
   return subjects.findCovering(subject, ({ value }) => streams.get(value)!.stream!.index !== undefined)?.value;
 }
 
-/** As {@link refusalToCreate}, for several names in turn before any of them is created: each one allowed counts. */
+/** Like {@link refusalToCreate}, for several names before any is created. Each allowed name counts as a channel. */
 export function planChannel(context: Context, name: string): Refusal | undefined {
   const refusal = refusalToCreate(context.state, name, context.planned);
   if (refusal === undefined && !context.state.channels.has(name)) context.planned.set(foldCase(name), name);
@@ -111,7 +111,7 @@ export function channelLimits(state: State, { name, stream }: Pick<Channel, "nam
   return stream === undefined ? limits : streamLimits(limits, stream.config, stream.index !== undefined);
 }
 
-/** Counts a batch that is in the store already. */
+/** Applies a batch that is already in the store. */
 export function publish(context: Context, operation: Publish, now: Millis): Outcome {
   const channel = context.state.channels.get(operation.channel);
   if (channel === undefined) return refused(Text.channelBeingDeleted);
@@ -139,7 +139,10 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
 
 const parts = new MessageParts();
 
-/** Adds stored messages to a channel-backed stream. It always discards old ones, so its limits are enforced once per batch. */
+/**
+ * Adds stored messages to a channel-backed stream. It always discards old ones, so its limits are enforced once per
+ * batch.
+ */
 function retain(context: Context, channel: Channel, first: Sequence, { count, bytes, bounds }: PackedMessages): void {
   const { contents, config, sizing } = channel.stream!;
   for (let i = 0; i < count; i++) {
@@ -180,7 +183,7 @@ export function limitChannel(context: Context, channel: Channel, now: Millis): v
   startIdling(context, channel, now);
 }
 
-/** Deletes the channel this was meant for, unless a client subscribed or published meanwhile. */
+/** Deletes the given incarnation of the channel, unless a client has subscribed or published since the proposal. */
 export function deleteChannel(context: Context, operation: DeleteChannel, now: Millis): Outcome {
   const { state } = context;
   const channel = state.channels.get(operation.channel);
@@ -207,7 +210,7 @@ export function isActive(channel: Channel): boolean {
   return channel.byAckInbox.size > 0;
 }
 
-/** Starts the wait for its deletion where it has a limit and no client is subscribed. */
+/** Starts the inactivity timer if the channel has `max_inactivity` and no client is subscribed. */
 export function startIdling(context: Context, channel: Channel, now: Millis): void {
   const { maxInactivity } = channel.limits;
   if (!context.leading || maxInactivity === 0n || isActive(channel)) return;
@@ -215,7 +218,7 @@ export function startIdling(context: Context, channel: Channel, now: Millis): vo
   wakeIdle(context, channel, now + millisFromNanos(maxInactivity));
 }
 
-/** Somebody subscribed. */
+/** Stops the inactivity timer, because a client subscribed. */
 export function stopIdling(context: Context, channel: Channel): void {
   channel.deleting = false;
   if (!context.leading || channel.limits.maxInactivity === 0n) return;
@@ -223,7 +226,7 @@ export function stopIdling(context: Context, channel: Channel): void {
   wakeIdle(context, channel, Infinity);
 }
 
-/** The wait is over: asks for the deletion, or waits on when there was a publish meanwhile. */
+/** Handles the inactivity timer: proposes the deletion, or rearms the timer if there was a publish meanwhile. */
 export function idled(context: Context, channel: Channel, now: Millis): void {
   if (!context.leading || channel.limits.maxInactivity === 0n || isActive(channel) || channel.deleting) return;
   const until = channel.lastActivity + millisFromNanos(channel.limits.maxInactivity);

@@ -23,7 +23,7 @@ function withIdleness(limits = idleAfter()): MachineDriver {
   return driver;
 }
 
-/** Commits the deletions that the machine asked for; answers the names of channels that went. */
+/** Commits the deletions that the machine requested, and returns the names of the deleted channels. */
 function deleteAsked(driver: MachineDriver): string[] {
   const gone: string[] = [];
   for (const each of driver.deletions.splice(0)) {
@@ -39,7 +39,7 @@ Deno.test("creating a channel twice creates it once", () => {
   assert.deepEqual(driver.logs, ['Channel "foo" has been created']);
 });
 
-Deno.test("mayCreate() answers for a whole batch what applying it will", () => {
+Deno.test("mayCreate() predicts the result of applying a whole batch", () => {
   const driver = new MachineDriver();
   driver.commit({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 2 });
   const names = ["Foo", "foo", "Foo", "bar", "baz", "bar"];
@@ -71,7 +71,7 @@ Deno.test("a channel's time does not go back", () => {
   assert.equal(driver.channel().lastTimestamp, lastTimestamp);
 });
 
-Deno.test("a publish to a channel that went meanwhile is refused", () => {
+Deno.test("a publish to a channel that was deleted meanwhile is refused", () => {
   const driver = new MachineDriver();
   const messages = { count: 1, bytes: new Uint8Array(0), bounds: new Int32Array(0) };
   const outcome = driver.commit({ kind: "publish", channel: "foo", time: 1n, messages });
@@ -79,9 +79,9 @@ Deno.test("a publish to a channel that went meanwhile is refused", () => {
 });
 
 Deno.test("any online subscription, and publishing, keep a channel; otherwise it is deleted", () => {
-  for (const wish of [{}, { durable: "dur" }, { group: "g" }, { group: "g", durable: "d" }]) {
+  for (const options of [{}, { durable: "dur" }, { group: "g" }, { group: "g", durable: "d" }]) {
     const driver = withIdleness();
-    const subscription = driver.sub(wish);
+    const subscription = driver.sub(options);
     driver.advance(1_000);
     assert.deepEqual(driver.deletions, []);
     driver.close(subscription);
@@ -101,9 +101,9 @@ Deno.test("any online subscription, and publishing, keep a channel; otherwise it
 });
 
 Deno.test("an offline durable and an empty durable group do not keep a channel", () => {
-  for (const wish of [{ durable: "dur" }, { durable: "dur", group: "g" }]) {
+  for (const options of [{ durable: "dur" }, { durable: "dur", group: "g" }]) {
     const driver = withIdleness();
-    driver.close(driver.sub(wish));
+    driver.close(driver.sub(options));
     driver.restart(0, idleAfter());
     driver.advance(100);
     assert.deepEqual(deleteAsked(driver), ["foo"]);
@@ -146,7 +146,7 @@ Deno.test("a subscribe that arrives while the deletion is queued keeps the chann
   assert.deepEqual(deleteAsked(driver), ["foo"]);
 });
 
-Deno.test("when the subscription goes with its client the channel goes too", () => {
+Deno.test("a channel is deleted after its last subscription closes with its client", () => {
   const driver = withIdleness();
   driver.sub();
   driver.disconnect();
@@ -201,7 +201,7 @@ Deno.test("new limits take effect on channels that exist", () => {
   assert.deepEqual(driver.deletions, []);
 });
 
-Deno.test("expiry is counted, never beyond the newest message, and lets deliveries jump", () => {
+Deno.test("expiry is recorded, never beyond the newest message, and deliveries skip expired messages", () => {
   const driver = new MachineDriver();
   driver.connect();
   driver.publish(5);

@@ -1,4 +1,4 @@
-/** Which messages a stream of many subjects has, as that stands in a snapshot: written step by step, while the stream goes on. */
+/** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { bytes, type Message, message, packed } from "../../protocol/schema.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -6,26 +6,26 @@ import { VarintReader, writeVarint } from "../../protocol/varint.ts";
 import type { Subject, SubjectIndex } from "../contents/mod.ts";
 
 export const IndexSnapshot = message({
-  /** One behind the other, as no subject has a line end. */
+  /** The subjects, separated by CRLF, which no subject contains. */
   subjects: bytes(1),
-  /** Of each message three varints: how far it is behind the one before, the place of its subject, its size. */
+  /** Three varints per message: the distance from the previous sequence, the index of its subject, and its size. */
   messages: bytes(2),
-  /** Pairs of sequences and times at which these messages go. */
+  /** Pairs of sequence and expiry time, for messages with a TTL. */
   ending: packed(3),
 });
 
-/** What the three numbers of a message take at most. */
+/** The most bytes that a message's three varints take. */
 const MESSAGE_MAX = 24;
 const SUBJECT_END = new TextEncoder().encode("\r\n");
 
 /** Messages that one step writes. */
 const STEP = 10_000;
 
-/** Subjects are numbered in the order in which messages name them: that is the same on all replicas. */
+/** Subjects are numbered in the order of their first messages, which is the same on all replicas. */
 export class IndexWriting {
   readonly #index: SubjectIndex;
   readonly #ending: number[];
-  /** By the subjects' own ids. */
+  /** Each subject's index in the snapshot plus one, by subject id; 0 if it is not written yet. */
   readonly #places: Uint32Array;
   /** One buffer, because an object per subject would take several times the memory of the index itself. */
   #names: Uint8Array = new Uint8Array(256);
@@ -44,7 +44,7 @@ export class IndexWriting {
     this.#messages = new Uint8Array(MESSAGE_MAX + 8 * index.size);
   }
 
-  /** `false`: all is written. */
+  /** Writes the next messages. Returns `false` when all are written. */
   step(): boolean {
     let left = STEP;
     this.#index.visit(this.#last + 1, (sequence, subject, size) => {
@@ -92,8 +92,8 @@ export function restoreIndex(index: SubjectIndex, { subjects, messages, ending }
 }
 
 /**
- * Returns the ranges of at least `least` removed messages from `from` on, in an indexed stream's snapshot: each by its first
- * sequence and the one after it. The stream's last sequence counts as live.
+ * Returns the ranges of at least `least` removed messages from `from` on, in an indexed stream's snapshot: each by its
+ * first sequence and the one after it. The stream's last sequence counts as live.
  */
 export function* removedRanges(
   { streams, last }: SnapshotOfChannel,

@@ -11,13 +11,13 @@ function listed(index: SubjectIndex): string[] {
   return found;
 }
 
-Deno.test("an index is written as it was, whatever comes, goes and comes back between the steps", () => {
-  const chance = new SeededRandom(7);
+Deno.test("an index snapshot is unaffected by additions, removals and reinsertions between its steps", () => {
+  const random = new SeededRandom(7);
   const index = new SubjectIndex();
   let last = 0;
-  const add = () => index.add(++last, `a.${chance.below(3_000)}`, last % 100);
+  const add = () => index.add(++last, `a.${random.below(3_000)}`, last % 100);
   while (last < COUNT) add();
-  for (let i = 0; i < 5_000; i++) index.remove(1 + chance.below(COUNT));
+  for (let i = 0; i < 5_000; i++) index.remove(1 + random.below(COUNT));
   const before = listed(index);
   const whole = new IndexWriting(index);
   while (whole.step());
@@ -27,10 +27,10 @@ Deno.test("an index is written as it was, whatever comes, goes and comes back be
   do {
     steps++;
     for (let i = 0; i < 10_000; i++) {
-      const sequence = 1 + chance.below(last);
+      const sequence = 1 + random.below(last);
       const removed = index.remove(sequence);
-      if (removed !== undefined && chance.below(4) === 0) index.putBack(sequence, removed.name, removed.size);
-      if (chance.below(3) === 0) index.add(++last, `b.${chance.below(9_000)}`, 5);
+      if (removed !== undefined && random.below(4) === 0) index.putBack(sequence, removed.name, removed.size);
+      if (random.below(3) === 0) index.add(++last, `b.${random.below(9_000)}`, 5);
     }
   } while (writing.step());
   assert.ok(steps > 3);

@@ -1,6 +1,6 @@
 /**
- * Work-queue and interest retention. A work queue keeps a message until one consumer has acknowledged it, and an interest stream
- * until all matching consumers have. Only the leader tracks acks, so it proposes the removals.
+ * Work-queue and interest retention. A work queue keeps a message until one consumer has acknowledged it, and an
+ * interest stream until all matching consumers have. Only the leader tracks acks, so it proposes the removals.
  */
 import type { SettleMessages } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
@@ -36,8 +36,8 @@ export function isOfInterest(channel: Channel, subject: ByteRun): boolean {
 const NO_LIMITS: StreamLimits = { max_msgs: -1, max_bytes: -1, max_msgs_per_subject: -1, discard: "old" };
 
 /**
- * Adds a message to an indexed stream and applies its retention. A message that no consumer is interested in only takes a
- * sequence, and its rollup applies. `removed` collects the removed messages, for a rollback.
+ * Adds a message to an indexed stream and applies its retention. A message that no consumer is interested in only takes
+ * a sequence, and its rollup applies. `removed` collects the removed messages, for a rollback.
  */
 export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arrival, removed?: Removed[]): void {
   const stream = channel.stream!;

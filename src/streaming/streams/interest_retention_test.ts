@@ -23,7 +23,7 @@ function left(driver: MachineDriver): number[] {
   return driver.channel(CHANNEL).stream!.index!.sequences();
 }
 
-Deno.test("a work queue keeps a message until one consumer has done with it", () => {
+Deno.test("a work queue keeps a message until one consumer has acknowledged it", () => {
   const driver = keeping("workqueue");
   publish(driver, "a.x", "a.y", "a.x");
   const consumer = driver.consumer("c", { filter_subject: "a.x" }, undefined, CHANNEL);
@@ -33,7 +33,7 @@ Deno.test("a work queue keeps a message until one consumer has done with it", ()
   assert.deepEqual(findRemovable(driver.channel(CHANNEL)), [1]);
 });
 
-Deno.test("interest keeps a message until all consumers that want it have done with it, and nothing for nobody", () => {
+Deno.test("interest retention keeps a message only while a matching consumer has not acked it", () => {
   const driver = keeping("interest");
   publish(driver, "a.x");
   const consumers = ["c", "d"].map((name) => driver.consumer(name, { filter_subject: "a.x" }, undefined, CHANNEL));

@@ -19,7 +19,7 @@ function deletions(driver: MachineDriver): readonly number[] {
   return driver.channel().stream!.deletions.sorted;
 }
 
-Deno.test("a message is deleted once, and none that is not there", () => {
+Deno.test("a message is deleted once, and deleting a missing one is refused", () => {
   const driver = streaming(3);
   assert.equal(erase(driver, 2).kind, "done");
   for (const sequence of [0, 2, 4]) {
@@ -29,7 +29,7 @@ Deno.test("a message is deleted once, and none that is not there", () => {
   assert.deepEqual([1, 2, 3].map((from) => driver.channel().stream!.deletions.countFrom(from)), [1, 1, 0]);
 });
 
-Deno.test("holes are known to whoever takes over the state, and to a server that starts again", () => {
+Deno.test("deleted sequences survive a snapshot and a restart", () => {
   const driver = streaming(2_005);
   for (const sequence of [2_001, 999, 1_000, 2_002]) erase(driver, sequence);
   const stored = driver.channels.get("foo")!;
@@ -42,7 +42,7 @@ Deno.test("holes are known to whoever takes over the state, and to a server that
   assert.deepEqual(state.channels.get("foo")!.stream!.deletions.sorted, [999, 1_000, 2_001, 2_002]);
 });
 
-Deno.test("where messages have expired there are no holes any more", () => {
+Deno.test("deleted sequences are dropped when their range expires", () => {
   const driver = streaming(10);
   for (const sequence of [2, 5, 8]) erase(driver, sequence);
   const { incarnation } = driver.channel();

@@ -6,14 +6,14 @@ import { copyMark } from "./mirror_positions.ts";
 
 const PLACE = "$JS.all";
 
-/** A stream that gathers the messages of others. */
-function gathering(): MachineDriver {
+/** A stream that sources messages from other streams. */
+function withSourcingStream(): MachineDriver {
   const driver = new MachineDriver();
   driver.stream({ name: "all", subjects: [], sources: [{ name: "a" }, { name: "b" }] }, PLACE);
   return driver;
 }
 
-/** Copies messages, each given as the one before it and itself; answers which of them were not stored, and why. */
+/** Copies messages, each given as its predecessor's sequence and its own. Returns which were not stored, and why. */
 function copy(driver: MachineDriver, origin: string, ...messages: (readonly [after: number, sequence: number])[]) {
   const packer = new MessagePacker();
   const data = new TextEncoder().encode("data");
@@ -31,9 +31,9 @@ function copy(driver: MachineDriver, origin: string, ...messages: (readonly [aft
   return (outcome.unstored ?? []).map(({ index, why }) => [index, "duplicateOf" in why ? "again" : why.description]);
 }
 
-Deno.test("a copy is stored once, and only behind the one that was copied before it", () => {
-  const driver = gathering();
-  // The origin begins with its third message, and has lost the fifth.
+Deno.test("a sourced message is stored once, and only after its predecessor", () => {
+  const driver = withSourcingStream();
+  // The source starts at its third message, and has lost the fifth.
   assert.deepEqual(copy(driver, "a", [0, 3], [3, 4], [4, 6]), []);
   assert.deepEqual(copy(driver, "b", [0, 1]), []);
   assert.deepEqual(copy(driver, "a", [3, 4], [4, 6], [6, 7]), [[0, "again"], [1, "again"]]);
@@ -42,8 +42,8 @@ Deno.test("a copy is stored once, and only behind the one that was copied before
   assert.equal(driver.channel(PLACE).last, 5);
 });
 
-Deno.test("how far a stream has come with its origins outlives a restart, though its messages are gone", () => {
-  const driver = gathering();
+Deno.test("source positions survive a restart, even after the messages were removed", () => {
+  const driver = withSourcingStream();
   copy(driver, "a", [0, 1], [1, 2]);
   driver.settle();
   driver.restart();

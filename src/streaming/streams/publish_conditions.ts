@@ -1,6 +1,6 @@
 /**
- * The first phase of a publish to a stream: see `Machine.judge`. Every node checks the preconditions of each message in log
- * order, before it is stored, and has the same result.
+ * The first phase of a publish to a stream: see `Machine.stage`. Every node checks the preconditions of each message in
+ * log order, before it is stored, and has the same result.
  */
 import {
   type ApiError,
@@ -67,7 +67,7 @@ function arrivalOf({ sizing }: Stream, bytes: Uint8Array, { rollup, ttl }: Publi
   };
 }
 
-/** Removes and returns the judgement of a staged publish. */
+/** Removes and returns the result of a staged publish. */
 export function takeStaged(context: Context, publish: Publish): StagedPublish | undefined {
   const stagedPublish = context.stagedPublishes.get(publish);
   if (context.stagedPublishes.delete(publish)) stagedPublish!.stream.staged--;

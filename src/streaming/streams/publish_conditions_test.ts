@@ -35,13 +35,13 @@ function streaming(): MachineDriver {
   return driver;
 }
 
-/** What became of the messages that were not stored, by their places. */
+/** Returns why messages were not stored, by their index in the batch. */
 function unstored(outcome: Outcome): unknown[] {
   assert.ok(outcome.kind === "published");
   return outcome.unstored!.map(({ index, why }) => [index, "duplicateOf" in why ? why.duplicateOf : why.description]);
 }
 
-Deno.test("a message of a known id is stored once, also within one batch, until the window is over", () => {
+Deno.test("a message id is deduplicated within the duplicate window, also within one batch", () => {
   const driver = streaming();
   assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: a"], ["Nats-Msg-Id: b"], ["Nats-Msg-Id: a"])), [[2, 1]]);
   assert.deepEqual(unstored(publish(driver, [], ["Nats-Msg-Id: b"], ["Nats-Msg-Id: c"])), [[1, 2]]);
@@ -50,7 +50,7 @@ Deno.test("a message of a known id is stored once, also within one batch, until 
   assert.deepEqual(unstored(publish(driver, ["Nats-Msg-Id: a"])), []);
 });
 
-Deno.test("expectations are held against the end of the stream as each message finds it", () => {
+Deno.test("each message's expectations are checked against the stream as the preceding messages left it", () => {
   const driver = streaming();
   const last = (sequence: number) => [`Nats-Expected-Last-Sequence: ${sequence}`];
   assert.deepEqual(unstored(publish(driver, last(0), last(1), last(1), last(2))), [[2, "wrong last sequence: 2"]]);
@@ -62,7 +62,7 @@ Deno.test("expectations are held against the end of the stream as each message f
   assert.deepEqual(unstored(publish(driver, stream("foo"), stream("bar"))), [[1, "expected stream does not match"]]);
 });
 
-Deno.test("what the store did not take is judged again as if for the first time", () => {
+Deno.test("a publish that the store did not take is staged again as if for the first time", () => {
   const driver = streaming();
   const messages = messagesOf([["Nats-Msg-Id: a"]]);
   const operation: Publish = { kind: "publish", channel: "foo", time: driver.wall, messages, conditional: true };
@@ -71,7 +71,7 @@ Deno.test("what the store did not take is judged again as if for the first time"
   assert.equal(driver.machine.stage(operation, 0).count, 1);
 });
 
-Deno.test("ids are known to whoever takes over the state", () => {
+Deno.test("message ids survive a snapshot", () => {
   const driver = streaming();
   publish(driver, ["Nats-Msg-Id: a"], ["Nats-Msg-Id: b"]);
   const snapshot = driver.machine.snapshot();

@@ -69,7 +69,9 @@ export function lackOfRoom(stream: Stream, { subject: name, size, rollup }: Arri
   return fits ? undefined : "maximum bytes exceeded";
 }
 
-/** Adds a message and removes those that it replaces or pushes over a limit. `removed` collects these, for a rollback. */
+/**
+ * Adds a message and removes those that it replaces or pushes over a limit. `removed` collects these, for a rollback.
+ */
 export function take(
   contents: StreamContents,
   limits: StreamLimits,
@@ -106,7 +108,9 @@ function limitStream(contents: StreamContents, limits: StreamLimits, removed?: R
   }
 }
 
-/** Removes `count` messages in bulk. Each step covers at most as many sequences as there are messages left to remove. */
+/**
+ * Removes `count` messages in bulk. Each step covers at most as many sequences as there are messages left to remove.
+ */
 function removeOldest(contents: StreamContents, count: number): void {
   for (const size = contents.size - count; contents.size > size;) {
     contents.removeBefore(contents.first + contents.size - size);

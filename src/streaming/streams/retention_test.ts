@@ -1,4 +1,4 @@
-/** Streams of many subjects: what stays of what is published, on every replica, after a snapshot and after a restart. */
+/** Retention in indexed streams: on every replica, after a snapshot and after a restart. */
 import fc from "fast-check";
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
@@ -17,7 +17,7 @@ import { readSummary, type StreamSummary, summaryOf } from "./stream_summary.ts"
 const CHANNEL = "$JS.s";
 const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 100, heartbeatFailCount: 3 };
 
-function gathering(config: Partial<StreamConfig> = {}): MachineDriver {
+function withIndexedStream(config: Partial<StreamConfig> = {}): MachineDriver {
   const driver = new MachineDriver({ clustered: false });
   configure(driver, config);
   return driver;
@@ -49,16 +49,16 @@ function refusals(outcome: Outcome): (string | number)[] {
   return (outcome.unstored ?? []).map(({ why }) => "duplicateOf" in why ? why.duplicateOf : why.description);
 }
 
-Deno.test("each subject keeps its newest messages, and all together no more than the stream may have", () => {
-  const driver = gathering({ max_msgs_per_subject: 2, max_msgs: 3 });
+Deno.test("each subject keeps its newest messages, within the stream's total limit", () => {
+  const driver = withIndexedStream({ max_msgs_per_subject: 2, max_msgs: 3 });
   publish(driver, { subject: "a.x" }, { subject: "a.x" }, { subject: "b" }, { subject: "a.x" });
   assert.deepEqual(left(driver), [[2, "a.x"], [3, "b"], [4, "a.x"]]);
   publish(driver, { subject: "a.y" });
   assert.deepEqual(left(driver), [[3, "b"], [4, "a.x"], [5, "a.y"]]);
 });
 
-Deno.test("a full stream that discards what is new refuses it, unless its subject makes room", () => {
-  const driver = gathering({ max_msgs_per_subject: 1, max_msgs: 2, discard: "new" });
+Deno.test("a full stream with discard new refuses a message, unless it replaces one of its subject", () => {
+  const driver = withIndexedStream({ max_msgs_per_subject: 1, max_msgs: 2, discard: "new" });
   const outcome = publish(driver, { subject: "a.x" }, { subject: "a.y" }, { subject: "a.z" }, { subject: "a.x" });
   assert.deepEqual(refusals(outcome), ["maximum messages exceeded"]);
   assert.deepEqual(left(driver), [[2, "a.y"], [3, "a.x"]]);
@@ -66,8 +66,8 @@ Deno.test("a full stream that discards what is new refuses it, unless its subjec
   assert.deepEqual(refusals(publish(driver, { subject: "a.x" })), ["maximum messages per subject exceeded"]);
 });
 
-Deno.test("expectations of a subject are held against its last message that is left", () => {
-  const driver = gathering();
+Deno.test("a subject's expected sequence is checked against its last live message", () => {
+  const driver = withIndexedStream();
   const after = (sequence: number) => ({ subject: "a.x", lines: [`Nats-Expected-Last-Subject-Sequence: ${sequence}`] });
   const outcome = publish(driver, after(0), { subject: "b" }, after(0), after(1), after(1));
   assert.deepEqual(refusals(outcome), ["wrong last sequence: 1", "wrong last sequence: 3"]);
@@ -78,8 +78,8 @@ Deno.test("expectations of a subject are held against its last message that is l
   assert.deepEqual(refusals(publish(driver, of("a.*"), of("b"))), ["wrong last sequence: 4"]);
 });
 
-Deno.test("messages of which their publisher said how long they stay are due then, on every replica", () => {
-  const driver = gathering({ allow_msg_ttl: true });
+Deno.test("messages with a TTL are due at its end, on every replica", () => {
+  const driver = withIndexedStream({ allow_msg_ttl: true });
   const lines = (ttl: string) => [`Nats-TTL: ${ttl}`];
   publish(driver, { subject: "a.x", lines: lines("3") }, { subject: "a.y", lines: lines("1") }, { subject: "b" });
   const now = Number(driver.wall / 1_000_000n);
@@ -89,17 +89,17 @@ Deno.test("messages of which their publisher said how long they stay are due the
     const { ending } = state.channels.get(CHANNEL)!.stream!.index!;
     assert.deepEqual([999, 1_000, 3_000].map((later) => ending.due(now + later)), [[], [2], [1, 2]]);
   }
-  const refused = publish(gathering(), { subject: "b", lines: lines("1") });
+  const refused = publish(withIndexedStream(), { subject: "b", lines: lines("1") });
   assert.deepEqual(refusals(refused), ["per-message TTL is disabled"]);
 });
 
-Deno.test("a message of a batch that is to be stored as a whole is refused", () => {
-  const outcome = publish(gathering(), { subject: "b", lines: ["Nats-Batch-Id: x", "Nats-Batch-Sequence: 1"] });
+Deno.test("a message of an atomic batch is refused", () => {
+  const outcome = publish(withIndexedStream(), { subject: "b", lines: ["Nats-Batch-Id: x", "Nats-Batch-Sequence: 1"] });
   assert.deepEqual(refusals(outcome), ["atomic publish is disabled"]);
 });
 
-Deno.test("a rollup takes the place of what was before it", () => {
-  const driver = gathering();
+Deno.test("a rollup replaces the earlier messages", () => {
+  const driver = withIndexedStream();
   const rollup = (subject: string, value: string) => ({ subject, lines: [`Nats-Rollup: ${value}`] });
   publish(driver, { subject: "a.x" }, { subject: "b" }, { subject: "a.x" }, rollup("a.x", "sub"));
   assert.deepEqual(left(driver), [[2, "b"], [4, "a.x"]]);
@@ -108,8 +108,8 @@ Deno.test("a rollup takes the place of what was before it", () => {
   assert.deepEqual(left(driver), [[5, "b"]]);
 });
 
-Deno.test("what a store could not take is as if it had never come", () => {
-  const driver = gathering({ max_msgs_per_subject: 1 });
+Deno.test("a publish that the store refused is rolled back completely", () => {
+  const driver = withIndexedStream({ max_msgs_per_subject: 1 });
   publish(driver, { subject: "a.x" }, { subject: "b" });
   const before = left(driver);
   const operations = [["a.x", "a.y"], ["b", "a.x"]].map((subjects): Publish => {
@@ -128,9 +128,9 @@ Deno.test("what a store could not take is as if it had never come", () => {
   assert.deepEqual([left(driver), index!.size, meanwhile.sequences()], [before, 2, [2, 3, 4]]);
 });
 
-Deno.test("replicas agree whether publishes come to them together or one by one", () => {
+Deno.test("replicas agree whether they apply publishes in batches or one by one", () => {
   const digests = [true, false].map((together) => {
-    const driver = gathering({ max_msgs_per_subject: 1 });
+    const driver = withIndexedStream({ max_msgs_per_subject: 1 });
     const operations = ["b", "a.x", "b"].map((subject): Publish => {
       return { kind: "publish", channel: CHANNEL, time: 5n, messages: messagesOf([{ subject }]), conditional: true };
     });
@@ -144,8 +144,8 @@ Deno.test("replicas agree whether publishes come to them together or one by one"
   assert.equal(digests[0], digests[1]);
 });
 
-Deno.test("a stream takes no subject of another one, nor a channel of streaming clients, and the reverse", () => {
-  const driver = gathering();
+Deno.test("a stream's subjects cannot overlap another stream or a STAN channel, and vice versa", () => {
+  const driver = withIndexedStream();
   driver.create("orders");
   const refused = (name: string, subjects: string[], channel: string) => {
     const outcome = driver.stream({ name, subjects }, channel);
@@ -162,7 +162,7 @@ Deno.test("a stream takes no subject of another one, nor a channel of streaming 
   assert.match(String(driver.admit({ channel: CHANNEL })), /which is no channel/);
 });
 
-Deno.test("a channel's stream gets more subjects as long as no streaming client is subscribed", () => {
+Deno.test("a channel-backed stream can gain subjects while no STAN client is subscribed", () => {
   const driver = new MachineDriver();
   driver.stream({ name: "s", subjects: ["orders"] }, "orders");
   driver.publish(3, "orders");
@@ -182,7 +182,7 @@ Deno.test("a channel's stream gets more subjects as long as no streaming client 
 
 const SUBJECTS = ["a.x", "a.y", "a.y.z", "b"];
 
-/** The same in the plainest way. */
+/** A naive reference model. */
 class Model {
   list: { sequence: number; subject: string }[] = [];
 
@@ -206,7 +206,7 @@ class Model {
   }
 }
 
-Deno.test("plays of publishing, purging and new limits end alike on every replica, after a snapshot and a restart", () => {
+Deno.test("random publishes, purges and limit changes end alike on replicas, after a snapshot and a restart", () => {
   const limits = fc.record({
     max_msgs: fc.constantFrom(-1, -1, 3, 8),
     max_msgs_per_subject: fc.constantFrom(-1, 1, 3),
@@ -221,14 +221,14 @@ Deno.test("plays of publishing, purging and new limits end alike on every replic
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const driver = gathering();
+      const driver = withIndexedStream();
       const model = new Model();
       let config: Partial<StreamConfig> = {};
-      /** What a store has: all that was published, less single messages that were deleted. */
+      /** The store's contents: all published messages, except those deleted one by one. */
       const stored = new Map<number, Published>();
-      /** Where it begins at least, whatever else it forgot. */
+      /** The lowest sequence at which the store can begin. */
       let ordered = 0;
-      /** What a stop left for the next start; nothing since a message was erased. */
+      /** The summary that the last shutdown wrote; none once a message was erased. */
       let summary: Uint8Array[] = [];
       for (const step of steps) {
         const { last, incarnation } = driver.channel(CHANNEL);
@@ -270,12 +270,12 @@ Deno.test("plays of publishing, purging and new limits end alike on every replic
   );
 });
 
-/** Who reads pieces may change them. */
+/** Returns copies, because a reader may modify the pieces. */
 function summaryIn(pieces: readonly Uint8Array[]): StreamSummary | undefined {
   return readSummary(pieces.map((piece) => piece.slice()));
 }
 
-/** A server alone that has read back from its store, which begins with `first`, what is not in a summary. */
+/** A standalone server that has replayed the messages after its summary, from a store that begins at `first`. */
 function restarted(
   driver: MachineDriver,
   stored: ReadonlyMap<number, Published>,

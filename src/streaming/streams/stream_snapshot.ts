@@ -1,4 +1,4 @@
-/** What makes a channel a stream, as it stands in a snapshot. */
+/** A channel's stream state in a snapshot. */
 import { type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -9,7 +9,7 @@ import { restoreStream, streamNote } from "./streams.ts";
 
 const LINE_END = "\r\n";
 
-/** One behind the other, as no id has a line end: the ids of a stream's messages, with their sequences and times. */
+/** A stream's message ids with their sequences and times. The ids are separated by CRLF, which no id contains. */
 export const IdsSnapshot = message({
   ids: string(1),
   sequences: packed(2),
@@ -21,7 +21,7 @@ export const IdsSnapshot = message({
 export const StreamSnapshot = message({
   note: string(1),
   ids: repeated(2, IdsSnapshot),
-  /** Runs of sequences under which nothing is any more. */
+  /** Runs of deleted sequences. */
   deletions: packed(3),
   /** One at most. */
   indexes: repeated(4, IndexSnapshot),
@@ -30,7 +30,7 @@ export const StreamSnapshot = message({
   origins: string(6),
 });
 
-/** Without its index, which takes its time: see `index_snapshot.ts`. */
+/** Omits the index, which is written in steps: see `index_snapshot.ts`. */
 export function streamSnapshot(stream: Stream): Message<typeof StreamSnapshot> {
   return {
     note: streamNote(stream),

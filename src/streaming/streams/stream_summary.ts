@@ -1,6 +1,6 @@
 /**
- * What a server alone knows of a stream's messages up to one of them, in pieces, so that the next start need not read them all:
- * which are left, and the ids of the newest. It may be older than the last stop.
+ * A standalone server's summary of a stream up to some sequence: the subject index and the recent message ids. With it,
+ * the next start need not read all messages. It may be older than the last shutdown.
  */
 import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -8,11 +8,11 @@ import type { Channel, Stream } from "../core/mod.ts";
 import { IdsSnapshot, idsSnapshot, restoreIds } from "./stream_snapshot.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 
-/** Others are not read. Also tells a machine that has its numbers the other way round. */
+/** A summary in another format is ignored. The value also detects a different byte order. */
 const FORMAT = 1;
 
 export interface StreamSummary {
-  /** The last message that it tells of, and when that was stored. */
+  /** The last message that the summary covers, and its timestamp. */
   readonly last: Sequence;
   readonly time: Nanos;
   readonly index: SubjectIndex;
@@ -27,7 +27,7 @@ export function* summaryOf({ stream, last, lastTimestamp }: Channel): Iterable<U
 
 const HALF = 0x1_0000_0000n;
 
-/** `undefined`: it cannot be used. */
+/** Returns `undefined` if the summary is incomplete or has another format. */
 export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undefined {
   const reader = new PieceReader(pieces);
   try {

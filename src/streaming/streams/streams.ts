@@ -98,7 +98,9 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
   return refusalToCapture(state, config, channel.name);
 }
 
-/** Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel. */
+/**
+ * Returns why a stream cannot capture its subjects: another stream or a STAN channel has one. `own`: its own channel.
+ */
 export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
   const { name, subjects } = config;
   if (
