@@ -1,11 +1,11 @@
 /**
- * Consumer dispatch, on the leader. The server asks which messages are next ({@link nextDeliveries}), reads them, and offers
- * each to a specific receiver. Only a message that has been sent changes the state ({@link markSent}), so a receiver that
- * refuses, cancels or vanishes leaves nothing to undo.
+ * Consumer dispatch, on the leader. The server asks which messages are next ({@link nextDeliveries}), reads them, and
+ * offers each to a specific receiver. Only a message that has been sent changes the state ({@link markSent}), so a
+ * receiver that refuses, cancels or vanishes leaves nothing to undo.
  *
  * Invariants:
- * - First deliveries are in ascending stream order: the cursor (`group.lastSent`) passes a message only when that message
- *   was sent or has left the stream.
+ * - First deliveries are in ascending stream order: the cursor (`group.lastSent`) passes a message only when that
+ *   message was sent or has left the stream.
  * - Consumer sequences have no gaps: `delivered` grows by one per message sent.
  * - Only a message that was sent is ack-pending.
  */

@@ -1,6 +1,6 @@
 /**
- * The messages that a stream holds: their sequences, subjects and sizes, without their bytes. Retention and the API work
- * against this interface. A store holds the bytes, and may still hold those of messages that were removed here.
+ * The messages that a stream holds: their sequences, subjects and sizes, without their bytes. Retention and the API
+ * work against this interface. A store holds the bytes, and may still hold those of messages that were removed here.
  *
  * - `ChannelContents` backs a stream that STAN clients also use as a channel: one subject, consecutive sequences.
  * - `SubjectIndex` backs every other stream.

@@ -1,16 +1,18 @@
 /**
- * Checkpoints make a standalone server's recovery exact. A cluster needs none: its Raft log and snapshots hold the same.
+ * Checkpoints make a standalone server's recovery exact. A cluster needs none: its Raft log and snapshots hold the
+ * same.
  *
  * A checkpoint states which messages up to a sequence were removed. Recovery takes that as given, and replays retention
  * only for later messages. The replay has the original result because of one invariant:
  *
  *   After the last durable checkpoint, nothing but publishes has changed the stream.
  *
- * Every other operation that removes messages ends with a checkpoint, and one that changes the retention rules begins with
- * one. The applier flushes both before it applies the next publish.
+ * Every other operation that removes messages ends with a checkpoint, and one that changes the retention rules begins
+ * with one. The applier flushes both before it applies the next publish.
  *
- * Checkpoints are metadata records `removed/<n>`. Each lists the removals since the one before, so recovery takes their union.
- * When they outgrow the index, later checkpoints restate its gaps, a part each, and the older records are then deleted.
+ * Checkpoints are metadata records `removed/<n>`. Each lists the removals since the one before, so recovery takes their
+ * union. When they outgrow the index, later checkpoints restate its gaps, a part each, and the older records are then
+ * deleted.
  *
  *     <last> <first> <bytes> <distance from the previous run> <length of the run> ...     in base 36
  *
