@@ -1,9 +1,10 @@
 /**
- * How operators ask a cluster for something, over NATS: a request's subject says what, its payload is a JSON object, and so
- * is each answer; bytes may follow on either behind a line end. Whoever may publish to a subject may have that done.
+ * The admin protocol over NATS. A request's subject names the command. Requests and replies are a JSON object,
+ * optionally followed by a newline and binary data. Permission to publish to a subject is permission to run its
+ * command.
  */
 
-/** Every request there is; one that changes something can be asked again until it is answered. */
+/** All admin commands. Those that change state are safe to retry until a reply arrives. */
 export const ADMIN_COMMANDS = [
   "channel.ls",
   "channel.info",
@@ -32,46 +33,46 @@ export const ADMIN_COMMANDS = [
 ] as const;
 export type AdminCommand = (typeof ADMIN_COMMANDS)[number];
 
-/** Where the orders for all clusters arrive. */
+/** Matches the admin subjects of all clusters. */
 export const ADMIN_SUBJECTS = "_STAN.admin.>";
 
-/** Where requests of one kind arrive, or all of them. */
+/** Returns the subject of one admin command, or with `>` the pattern of all. */
 export function adminSubject(clusterId: string, command: AdminCommand | ">"): string {
   return `_STAN.admin.${clusterId}.${command}`;
 }
 
-/** What every answer has besides what was asked for. */
+/** The fields that every reply has. */
 export interface AnswerHead {
-  /** The process that answers. */
+  /** The server that replies. */
   readonly server: string;
-  /** A long answer comes in several parts, counted from 0; `more`: this one is not the last. */
+  /** A long reply is split into parts, numbered from 0. `more` is set on all but the last. */
   readonly part: number;
   readonly more?: true;
-  /** Other servers have other channels, and answer as well. */
+  /** Other servers own other channels and reply too. */
   readonly shared?: true;
   /**
-   * Who has which channels, the one that answers first, as far as it knows; in lists only, where each server stands once
-   * for each of its channels. Older releases do not say.
+   * The known servers and their channels, starting with the replying server. Set only in lists, which then name each
+   * server once per channel. Older releases omit it.
    */
   readonly servers?: readonly ChannelServer[];
-  /** Why nothing was done. */
+  /** Why the command failed. */
   readonly error?: string;
-  /** What the order was meant for is not there any more: it was carried out before, or another order removed it. */
+  /** The command's target no longer exists: the command ran before, or another one removed the target. */
   readonly gone?: true;
-  /** What follows on the object and a line end, where something does. */
+  /** The binary data after the JSON object and a newline, if any. */
   readonly bytes?: Uint8Array;
 }
 
-/** One of several servers that have channels of their own. */
+/** One of several servers that partition the channels. */
 export interface ChannelServer {
   readonly server: string;
-  /** "silent": it does not say that it takes orders, as the Go server and older releases. */
+  /** "silent": the server does not announce admin support, like the Go server and older releases. */
   readonly state: "serving" | "stopped" | "silent";
-  /** Names and patterns; none where it has not told them. */
+  /** Names and patterns; empty if the server has not announced them. */
   readonly channels: readonly string[];
 }
 
-/** A channel as operators see it; names as on the monitoring pages. */
+/** A channel as admin commands report it. The field names match the monitoring pages. */
 export interface ChannelView {
   readonly name: string;
   readonly incarnation: number;
@@ -82,14 +83,14 @@ export interface ChannelView {
   /** When the newest message was published, RFC 3339; empty when there was none. */
   readonly last_time: string;
   readonly subs_count: number;
-  /** Its limits; 0: none. */
+  /** The channel's limits; 0 is unlimited. */
   readonly max_subs: number;
   readonly max_msgs: number;
   readonly max_bytes: number;
   /** As Go prints durations, e.g. `24h0m0s`. */
   readonly max_age: string;
   readonly max_inactivity: string;
-  /** These are there where they are set. */
+  /** The following fields are present only if configured. */
   readonly max_deliver?: number;
   readonly backoff?: string;
   readonly dead_letter?: string;
@@ -111,11 +112,11 @@ export interface SubscriptionView {
   readonly last_sent: number;
   /** Sent and not acknowledged. */
   readonly pending_count: number;
-  /** The stream and the consumer in JetStream, with a dot between them, that it has become; empty: it is here. */
+  /** `<stream>.<consumer>` in JetStream to which the subscription was migrated; empty if it was not. */
   readonly moved_to: string;
-  /** Set where it stands for JetStream clients: the consumer through which they take part. */
+  /** The consumer's name, if the subscription serves JetStream clients. */
   readonly consumer?: string;
-  /** Why it is sent nothing more at the moment. */
+  /** Why the subscription currently receives no messages. */
   readonly condition: {
     readonly state: string;
     readonly reason: string;
@@ -124,22 +125,22 @@ export interface SubscriptionView {
   };
 }
 
-/** Where a channel stood when it was copied. */
+/** A channel's state at the time of the copy. */
 export interface CopiedChannel {
   readonly kind: "channel";
   readonly name: string;
   readonly incarnation: number;
-  /** Above `last_seq` where there were no messages. */
+  /** Greater than `last_seq` if the channel was empty. */
   readonly first_seq: number;
   readonly last_seq: number;
-  /** Set where it is a stream: what that is like, in the words of the JetStream API. */
+  /** The JetStream API configuration, if the channel is a stream. */
   readonly stream?: { readonly name: string };
 }
 
-/** Of the channel that was named before it; a queue group as one, with all that its members have. */
+/** A subscription of the preceding channel. A queue group is one entry that combines the state of its members. */
 export interface CopiedSubscription {
   readonly kind: "subscription";
-  /** Empty where that is forgotten. */
+  /** Empty if the client is no longer known. */
   readonly client_id: string;
   readonly durable_name: string;
   readonly queue_name: string;
@@ -149,11 +150,11 @@ export interface CopiedSubscription {
   readonly last_sent: number;
   /** Sent and not acknowledged: the first and the last sequence of each run. */
   readonly pending: readonly number[];
-  /** Set where JetStream clients take part: their consumer, and the name under which the group is kept. */
+  /** Set for a JetStream consumer. `group` is the name under which its queue group is stored. */
   readonly consumer?: { readonly name: string; readonly group: string; readonly config: object };
 }
 
-/** Bytes before each message that is copied: its length. */
+/** The size of the length prefix of each copied message. */
 export const COPIED_HEAD = 4;
 
 export interface ClientView {

@@ -1,6 +1,6 @@
-/** A condition that only a bug can break ends the process: going on with a wrong state would do more harm. */
+/** Assertions. A violated invariant ends the process, because continuing with a wrong state would do more harm. */
 
-/** Something that cannot be has happened. */
+/** An invariant was violated. */
 export class Bug extends Error {
   override readonly name = "Bug";
 }

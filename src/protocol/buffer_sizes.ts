@@ -1,41 +1,43 @@
 /**
- * How much a server keeps in memory of what is under way and of what was read: less where the machine, or the container, has
- * less than a gigabyte.
+ * Memory budgets for in-flight data and read caches. They scale down if the machine or container has less than 1 GB.
  */
 
 const MB = 1024 * 1024;
-/** From here on nothing is gained by more. */
-const ENOUGH = 1024 * MB;
+/** With this much memory or more, the buffers have their full size. */
+const FULL_SIZE_MEMORY = 1024 * MB;
 
 /** In bytes. */
 export interface BufferSizes {
   readonly publishes: PublishRoom;
-  /** What a node keeps of publishes that another one carries out, for the case that it has to go on with them. */
+  /** Publishes that a follower buffers so that it can propose them after a failover. */
   readonly keptPublishes: number;
-  /** A cluster's log: on its way to one follower, kept for followers, and being applied. */
+  /** The Raft log: the in-flight window per follower, the entry cache, and the entries being applied. */
   readonly log: { readonly windowBytes: number; readonly cacheBytes: number; readonly applyBytes: number };
-  /** What is read and sent for one subscription in one go. */
+  /** The size of one read and send for a subscription. */
   readonly deliveries: number;
-  /** What all channels keep together of what was read from files. */
+  /** The total of all channels' file read caches. */
   readonly readCaches: number;
-  /** On its way to another NATS server of the cluster. */
+  /** Data in flight to another NATS server of the cluster. */
   readonly unconfirmed: number;
 }
 
-/** What publishers may have under way. */
+/** Backpressure thresholds for publishes, in bytes. */
 export interface PublishRoom {
-  /** So much is agreed upon and stored at the same time; full batches beyond it wait for their turn. */
+  /** The most that is being committed and stored at once. Further full batches are queued. */
   readonly inFlight: number;
-  /** With more than this waiting, publishers are held back until half of it is done. */
+  /** Above this queue size, publishers are paused until half of the queue has drained. */
   readonly waiting: number;
-  /** More is refused, so that a stalled disk or quorum, or many publishers elsewhere in the cluster, cannot eat the memory. */
+  /**
+   * The hard limit, above which publishes are refused. It bounds memory when the disk or the quorum stalls, or when
+   * many publishers are connected to other servers.
+   */
   readonly most: number;
 }
 
-/** `memory`: what the process may use, in bytes; 0: unknown. */
+/** `memory` is the process's memory limit in bytes, or 0 if it is unknown. */
 export function bufferSizes(memory = 0): BufferSizes {
-  const share = memory === 0 ? 1 : Math.min(1, memory / ENOUGH);
-  /** A part of `usual`, and not less than `least`. */
+  const share = memory === 0 ? 1 : Math.min(1, memory / FULL_SIZE_MEMORY);
+  /** Scales `usual` down, but not below `least`. */
   const sized = (usual: number, least: number) => Math.max(least, Math.floor(usual * share));
   return {
     publishes: { inFlight: sized(16 * MB, 2 * MB), waiting: sized(64 * MB, 4 * MB), most: sized(256 * MB, 24 * MB) },

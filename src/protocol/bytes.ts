@@ -1,15 +1,15 @@
-/** Runs of bytes: copied, compared, and as keys. Every message passes here, so short runs are done by hand. */
+/** Copying, comparing and converting byte ranges. This is the hot path, so short ranges use plain loops. */
 import { Buffer } from "node:buffer";
 import type { Offset } from "./units.ts";
 
-/** `bytes[start, end)`, which stay as they are. */
+/** The range `bytes[start, end)`, whose content does not change. */
 export interface ByteRun {
   readonly bytes: Uint8Array;
   readonly start: Offset;
   readonly end: Offset;
 }
 
-/** Copies `from[start, end)` to `into[at…]`: by hand when short, which is faster than a view. */
+/** Copies `from[start, end)` to `into[at…]`. Short ranges use a loop, which is faster than creating a view. */
 export function copyBytes(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
   const length = end - start;
   if (length < 24) {
@@ -19,10 +19,10 @@ export function copyBytes(from: Uint8Array, start: Offset, end: Offset, into: Ui
   return at + length;
 }
 
-/** From so many bytes on one call that compares all of them is quicker than looking at each; ten times at 2,000. */
+/** From this length on, a native comparison is faster than a loop: ten times at 2,000 bytes. */
 const LONG_RUN = 100;
 
-/** Whether two runs of bytes are the same. */
+/** Whether two byte ranges are equal. */
 export function sameBytes(
   a: Uint8Array,
   aStart: Offset,
@@ -41,14 +41,14 @@ export function areEqual(a: Uint8Array, b: Uint8Array): boolean {
   return sameBytes(a, 0, a.length, b, 0, b.length);
 }
 
-/** `bytes[start, end)` as text of one character a byte: a key for maps that is equal exactly when the bytes are. */
+/** Decodes `bytes[start, end)` as one character per byte. The result is a map key: equal exactly if the bytes are. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
   let text = "";
   for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
   return text;
 }
 
-/** Not `toBase64()` and `toHex()`: the runtime of the binary may be one that has neither. */
+/** Avoids `toBase64()` and `toHex()`, which the runtime of the compiled binary may lack. */
 export function base64Of(bytes: Uint8Array): string {
   return bufferOf(bytes).toString("base64");
 }
@@ -61,7 +61,7 @@ function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, length);
 }
 
-/** Writes a whole number, and answers the offset behind it. */
+/** Writes an integer in decimal and returns the offset after it. */
 export function writeDecimal(value: number, into: Uint8Array, at: Offset): Offset {
   let digits = 1;
   for (let rest = value; rest >= 10; rest = Math.floor(rest / 10)) digits++;
@@ -73,7 +73,7 @@ export function writeDecimal(value: number, into: Uint8Array, at: Offset): Offse
   return at + digits;
 }
 
-/** One run of bytes from many. */
+/** Concatenates byte arrays. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;

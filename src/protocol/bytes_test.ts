@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { base64Of, copyBytes, hexOf, sameBytes } from "./bytes.ts";
 
-Deno.test("runs of bytes are the same when they are as long and no byte differs, whatever stands around them", () => {
+Deno.test("byte ranges are equal if their length and content are, regardless of the surrounding bytes", () => {
   for (const length of [0, 1, 7, 99, 100, 101, 1_000]) {
     const a = Uint8Array.from({ length: length + 5 }, (_, i) => i * 7);
     const b = Uint8Array.from({ length: length + 9 }, (_, i) => i - 2 < 0 || i - 2 >= length ? 255 : (i + 1) * 7);
@@ -27,7 +27,7 @@ Deno.test("copyBytes() moves exactly the bytes asked for, short runs and long", 
   }));
 });
 
-Deno.test("bytes are written as base64 and in hexadecimal digits, those of a view alone", () => {
+Deno.test("base64 and hex encode only the bytes of a view", () => {
   const view = new Uint8Array([9, 0xff, 0x00, 0x0a, 9]).subarray(1, 4);
   assert.deepEqual([base64Of(view), hexOf(view)], ["/wAK", "ff000a"]);
 });

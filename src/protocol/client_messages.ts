@@ -1,4 +1,4 @@
-/** What clients and server exchange, apart from the hot path. */
+/** The protobuf messages of the STAN protocol. The hot path has its own decoders. */
 import { bool, bytes, int32, int64, type Message, message, string, uint32, uint64, uint64Capped } from "./schema.ts";
 
 export const ConnectRequest = message({
@@ -27,7 +27,7 @@ export const ConnectResponse = message({
 });
 export type ConnectResponse = Message<typeof ConnectResponse>;
 
-/** Decoded by hand where it is hot: {@link ./publish_request.ts}. */
+/** The hot path decodes this by hand: {@link ./publish_request.ts}. */
 export const PubMsg = message({
   clientId: string(1),
   guid: string(2),
@@ -55,7 +55,7 @@ const messageFields = {
 export const MsgProto = message(messageFields);
 export type MsgProto = Message<typeof MsgProto>;
 
-/** The same with what STAN clients pass over: see `message_headers.ts`. */
+/** A MsgProto with the headers field, which STAN clients skip: see `message_headers.ts`. */
 export const MsgWithHeaders = message({ ...messageFields, headers: bytes(100) });
 export type MsgWithHeaders = Message<typeof MsgWithHeaders>;
 
@@ -75,7 +75,7 @@ export const SubscriptionRequest = message({
   durableName: string(7),
   startPosition: int32(10),
   startSequence: uint64Capped(11),
-  /** Nanoseconds before the server's present. */
+  /** Nanoseconds before the server's current time. */
   startTimeDelta: int64(12),
 });
 export type SubscriptionRequest = Message<typeof SubscriptionRequest>;
@@ -103,7 +103,7 @@ export type Ping = Message<typeof Ping>;
 export const PingResponse = message({ error: string(1) });
 export type PingResponse = Message<typeof PingResponse>;
 
-/** Between servers; ignored where clients send it. */
+/** Sent between servers; ignored if a client sends it. */
 export const CtrlMsg = message({ type: int32(1), serverId: string(2), data: bytes(3), refId: string(4) });
 export type CtrlMsg = Message<typeof CtrlMsg>;
 

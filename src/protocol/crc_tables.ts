@@ -1,4 +1,4 @@
-/** CRC-32 with any polynomial, by tables, eight bytes a step: the runtime offers only the one of zlib. */
+/** Table-driven CRC-32 (slicing-by-8) for any polynomial. The runtime offers only zlib's polynomial. */
 
 /**
  * Eight tables of 256 entries: `tables[k * 256 + b]` is the checksum of byte `b` followed by `k` zero bytes. `polynomial`:
@@ -18,7 +18,7 @@ export function crcTables(polynomial: number): Uint32Array {
   return tables;
 }
 
-/** The checksum of `bytes[start, end)`, an unsigned number; `previous` goes on from an earlier piece. */
+/** Returns the unsigned checksum of `bytes[start, end)`. Pass `previous` to continue an earlier checksum. */
 export function crcByTables(t: Uint32Array, bytes: Uint8Array, start: number, end: number, previous = 0): number {
   let crc = ~previous;
   let at = start;

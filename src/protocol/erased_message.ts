@@ -1,18 +1,18 @@
 /**
- * A stored message (MsgProto) of which nothing is left but its place: sequence, subject and time stay, and between subject and
- * time stands a field of zeros that nobody reads. So it has its old length, and is written where it was.
+ * Erasure of a stored message (MsgProto). Sequence, subject and timestamp stay, and an unknown field of zeros fills the
+ * space between subject and timestamp. The length is unchanged, so the message can be overwritten in place.
  */
 import type { Offset } from "./units.ts";
 import { VarintReader } from "./varint.ts";
 
 const SUBJECT_TAG = 2 << 3 | 2;
 const TIMESTAMP_TAG = 5 << 3;
-/** Number 9, which no release has used, with a length. */
+/** Field 9, length-delimited, which no release has used. */
 const FILLING_TAG = 9 << 3 | 2;
 
 const reader = new VarintReader();
 
-/** Erases the content of `bytes[start, end)`. Throws Malformed where that is no message. */
+/** Erases the content of the message in `bytes[start, end)`. Throws Malformed if the bytes are not a message. */
 export function eraseContent(bytes: Uint8Array, start: Offset, end: Offset): void {
   let from = start;
   let to = end;
@@ -25,18 +25,18 @@ export function eraseContent(bytes: Uint8Array, start: Offset, end: Offset): voi
       to = at;
       break;
     }
-    // What comes before the subject is the sequence.
+    // Only the sequence precedes the subject.
     if (tag <= SUBJECT_TAG) from = reader.at;
   }
   fill(bytes, from, to);
 }
 
-/** Whether a stored message was erased whose fields that say anything end at `fieldsEnd`. */
+/** Whether a stored message was erased. `fieldsEnd` is the end of its content fields. */
 export function isErased(bytes: Uint8Array, fieldsEnd: Offset, end: Offset): boolean {
   return fieldsEnd < end && bytes[fieldsEnd] === FILLING_TAG;
 }
 
-/** Lets one field take all of `bytes[from, to)`; one byte alone cannot be. */
+/** Fills `bytes[from, to)` with one padding field. A field needs at least two bytes. */
 function fill(bytes: Uint8Array, from: Offset, to: Offset): void {
   if (to - from < 2) return;
   let lengthBytes = 1;
@@ -44,7 +44,7 @@ function fill(bytes: Uint8Array, from: Offset, to: Offset): void {
   let rest = to - from - 1 - lengthBytes;
   let at = from;
   bytes[at++] = FILLING_TAG;
-  // A length may be written longer than it needs to be.
+  // A varint may be padded beyond its minimal length.
   for (let i = 1; i < lengthBytes; i++, rest = Math.floor(rest / 128)) bytes[at++] = 0x80 | rest % 128;
   bytes[at++] = rest;
   bytes.fill(0, at, to);

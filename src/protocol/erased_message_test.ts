@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { MsgProto } from "./client_messages.ts";
 import { eraseContent } from "./erased_message.ts";
 
-Deno.test("an erased message keeps its place and its length, and any reader finds it empty", () => {
+Deno.test("an erased message keeps its sequence and length, and decodes as empty", () => {
   const message = fc.record({
     sequence: fc.nat(),
     subject: fc.stringMatching(/^[a-z.]{1,20}$/),

@@ -1,6 +1,4 @@
-/**
- * The texts that clients match, misspellings included. A refusal carries one of them to the client to the letter.
- */
+/** Error texts that clients match exactly, misspellings included. A refusal sends one of them verbatim. */
 
 /** Texts without a variable part. */
 export const Text = {
@@ -29,34 +27,36 @@ export const Text = {
   leadershipLost: "leadership lost while committing log",
 } as const;
 
-/** A channel name that differs from an existing one in case only. The misspelling is the reference's. */
+/** A channel name that differs from an existing one in case only. The misspelling is the Go server's. */
 export function caseConflict(wanted: string, existing: string): string {
   return `rejecting channel "${wanted}" because channel "${existing}" alreay exists (different cases not allowed)`;
 }
 
-/** A message that NATS could not carry back to subscribers: refused at publish instead of blocking them later. */
+/**
+ * The message would exceed `max_payload` on delivery. Refusing the publish keeps it from blocking subscribers later.
+ */
 export function tooLargeToDeliver(size: number, maxPayload: number): string {
   return `stan: message too large: ${size} bytes when delivered, max_payload is ${maxPayload}`;
 }
 
-/** A channel cannot be where JetStream clients have made a stream of many subjects. */
+/** A channel cannot be created on a subject that an indexed stream captures. */
 export function capturedBy(channel: string, stream: string): string {
   return `stan: no channel "${channel}": the JetStream stream "${stream}" takes what is published there`;
 }
 
-/** Such a stream's messages are in no channel that streaming clients can use. */
+/** STAN clients cannot use an indexed stream as a channel. */
 export function ofStream(stream: string): string {
   return `stan: this is the JetStream stream "${stream}", which is no channel`;
 }
 
-/** A durable, or a durable group, that an operator has moved. */
+/** An operator has migrated the durable, or the durable queue group, to JetStream. */
 export function movedToJetStream(consumer: string, stream: string): string {
   return `stan: durable has moved to JetStream: consumer ${consumer} of stream ${stream}`;
 }
 
 /**
- * The server cannot start. `message` is what follows `Failed to start: `, or with `isWholeLine` the log line as it is;
- * `code` the exit code.
+ * The server cannot start. `message` follows `Failed to start: ` in the log, or with `isWholeLine` is the whole line.
+ * `code` is the exit code.
  */
 export class StartFailed extends Error {
   override readonly name = "StartFailed";

@@ -1,10 +1,10 @@
-/** Durations counted in buckets, as Prometheus reads them: an observation costs a short search and three additions. */
+/** A Prometheus histogram of durations. An observation costs a short search and three additions. */
 
-/** Upper bounds in seconds, from a quick disk's sync to a client's patience. */
+/** Upper bounds in seconds, from a fast fsync to a client's timeout. */
 const SECONDS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 export class Histogram {
-  /** One bucket a bound, and one for what is above the last; each counts its own alone. */
+  /** One bucket per bound, plus one for larger values. The counts are not cumulative. */
   readonly buckets: Float64Array;
   count = 0;
   sum = 0;
@@ -13,7 +13,7 @@ export class Histogram {
     this.buckets = new Float64Array(bounds.length + 1);
   }
 
-  /** Notes `seconds`, as often as said. */
+  /** Records `times` observations of `seconds`. */
   add(seconds: number, times = 1): void {
     let i = 0;
     while (i < this.bounds.length && seconds > this.bounds[i]!) i++;

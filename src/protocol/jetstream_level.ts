@@ -1,4 +1,4 @@
-/** What clients may ask of JetStream, as NATS 2.11 and later count it. */
+/** The JetStream API level, as NATS 2.11 and later define it. */
 export const API_LEVEL = 1;
 
 /** Whether a `Nats-Required-Api-Level` header with this value asks for more than this server offers. */

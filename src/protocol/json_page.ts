@@ -1,14 +1,14 @@
-/** Monitoring answers in the reference's form, of both servers. */
+/** Monitoring responses in the Go server's format, for both the streaming and the NATS server. */
 import type { Nanos } from "./units.ts";
 
-/** A complete HTTP answer. */
+/** A complete HTTP response. */
 export interface Page {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
 
-/** JSON indented by two blanks or by `indent`, with Go's escapes; or a call of `callback` with it. */
+/** Returns JSON with Go's escapes, indented by `indent`. With a `callback`, the response is JSONP. */
 export function jsonPage(value: unknown, callback: string | null, indent = "  ", status = 200): Page {
   const body = escaped(JSON.stringify(value, undefined, indent));
   if (callback !== null && callback !== "") {

@@ -3,21 +3,21 @@ import { jsonPage, uptimeText } from "./json_page.ts";
 
 const SECOND = 1_000_000_000n;
 
-Deno.test("JSON is indented by two blanks without a final line end, and escaped as by Go", () => {
+Deno.test("JSON is indented by two spaces, has no final newline, and is escaped as in Go", () => {
   const page = jsonPage({ a: ["<&>\u2028\u2029"], b: {} }, null);
   assert.equal(page.body, '{\n  "a": [\n    "\\u003c\\u0026\\u003e\\u2028\\u2029"\n  ],\n  "b": {}\n}');
   assert.equal(page.headers["Content-Type"], "application/json");
   assert.equal(page.headers["Access-Control-Allow-Origin"], "*");
 });
 
-Deno.test("a callback is called with the same JSON, and the answer is script", () => {
+Deno.test("a callback wraps the same JSON, and the response is a script", () => {
   const page = jsonPage({ a: 1 }, "cb");
   assert.equal(page.body, 'cb({\n  "a": 1\n})');
   assert.deepEqual(page.headers, { "Content-Type": "application/javascript" });
   assert.equal(jsonPage(1, "").body, "1");
 });
 
-Deno.test("an uptime begins with its first part that is not zero", () => {
+Deno.test("an uptime omits leading zero units", () => {
   const cases: [bigint, string][] = [
     [0n, "0s"],
     [-5n, "0s"],

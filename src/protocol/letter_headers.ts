@@ -1,19 +1,19 @@
 /**
- * Headers of a copy that took the place of a message of another channel: where that was, and why. JetStream clients, operators and
- * a server that starts again read them; STAN clients have no headers, and get the data as they were.
+ * The headers of a dead letter or a requeued message: where the original was, and why it moved. JetStream clients,
+ * operators and recovery read them. STAN clients have no headers and receive the data unchanged.
  */
 import type { Sequence } from "./units.ts";
 
-/** Where a copy came from. */
+/** The position of the original message. */
 export interface Provenance {
   readonly channel: string;
   readonly sequence: Sequence;
 }
 
-/** Why a message became a dead letter, and for whom. */
+/** Why a message became a dead letter, and for which subscriber. */
 export interface Letter extends Provenance {
   readonly deliveries: number;
-  /** These are empty where there is none. */
+  /** The following fields are empty if they do not apply. */
   readonly clientId: string;
   readonly durableName: string;
   readonly queueGroup: string;
@@ -21,13 +21,13 @@ export interface Letter extends Provenance {
 
 const VERSION = "NATS/1.0";
 const REASON = "max_deliver";
-/** Of dead letters, and of those that were put back. */
+/** The headers of dead letters and of requeued messages. */
 const OWN = /^(Dead-Letter|Requeued)-/i;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The headers of a dead letter; `before`: those of the message, which stay. */
+/** Returns the headers of a dead letter. The message's own headers, `before`, are kept. */
 export function letterHeaders(letter: Letter, before: Uint8Array): Uint8Array {
   const { channel, sequence, deliveries, clientId, durableName, queueGroup } = letter;
   return withLines(before, [
@@ -41,7 +41,7 @@ export function letterHeaders(letter: Letter, before: Uint8Array): Uint8Array {
   ]);
 }
 
-/** The headers of a dead letter that is put back: it says from where. */
+/** Returns the headers of a requeued dead letter, which name its position in the dead-letter channel. */
 export function requeuedHeaders({ channel, sequence }: Provenance, before: Uint8Array): Uint8Array {
   return withLines(before, [["Requeued-Channel", channel], ["Requeued-Sequence", sequence]]);
 }
@@ -52,7 +52,7 @@ function withLines(before: Uint8Array, own: readonly (readonly [string, string |
   return encoder.encode([VERSION, ...lines, ...kept, "", ""].join("\r\n"));
 }
 
-/** What a dead letter says of itself; `undefined`: it is none. */
+/** Parses the headers of a dead letter. Returns `undefined` for any other message. */
 export function readLetter(headers: Uint8Array): Letter | undefined {
   const values = valuesOf(headers);
   const { channel, sequence } = provenanceIn(values, "Dead-Letter") ?? {};
@@ -67,7 +67,7 @@ export function readLetter(headers: Uint8Array): Letter | undefined {
   };
 }
 
-/** Which message a copy took the place of; `undefined`: it is no such copy. */
+/** Returns the position of the message that this one replaced, or `undefined` if it replaced none. */
 export function readProvenance(headers: Uint8Array): Provenance | undefined {
   const values = valuesOf(headers);
   return provenanceIn(values, "Dead-Letter") ?? provenanceIn(values, "Requeued");
@@ -88,12 +88,12 @@ function valuesOf(headers: Uint8Array): ReadonlyMap<string, string> {
   );
 }
 
-/** Without the line that names the version, and the empty one. */
+/** Returns the header lines without the version line and the final empty line. */
 function linesOf(headers: Uint8Array): readonly string[] {
   return decoder.decode(headers).split("\r\n").slice(1).filter((line) => line !== "");
 }
 
-/** Names may have line ends in them, and spaces at their ends. */
+/** Escapes a header value. Names may contain newlines and leading or trailing spaces. */
 function written(value: string | number): string {
   // deno-lint-ignore no-control-regex -- these end a header, or get lost
   return String(value).replace(/[%\x00-\x1f\x7f]|^ | $/g, (each) => `%${hex(each)}`);

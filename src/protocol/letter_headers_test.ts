@@ -5,7 +5,7 @@ import { letterHeaders, readLetter, readProvenance, requeuedHeaders } from "./le
 const NONE = new Uint8Array(0);
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
-Deno.test("a letter's headers say where it came from, why, and for whom; those it had stay", () => {
+Deno.test("a dead letter's headers name its origin, reason and subscriber, and keep the existing headers", () => {
   const letter = { channel: "orders", sequence: 17, deliveries: 5, clientId: "", durableName: "d", queueGroup: "g" };
   const before = new TextEncoder().encode("NATS/1.0\r\nKind: new\r\nDead-Letter-Channel: older\r\n\r\n");
   assert.equal(
@@ -18,7 +18,7 @@ Deno.test("a letter's headers say where it came from, why, and for whom; those i
   assert.deepEqual([back, NONE, before].map(readLetter), [undefined, undefined, undefined]);
 });
 
-Deno.test("whatever names there are, they are read as they were written, and add no header", () => {
+Deno.test("any name round-trips through the headers and cannot inject a header", () => {
   const name = fc.string({ unit: "binary", minLength: 1 });
   fc.assert(
     fc.property(name, name, name, name, fc.nat(), (channel, clientId, durableName, queueGroup, sequence) => {

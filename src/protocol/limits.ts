@@ -1,19 +1,19 @@
 /**
- * Channel limits and their inheritance: which limits apply to a channel, given those for all channels and those for some
- * names and patterns.
+ * Channel limits and their inheritance: the limits of a channel follow from the global limits and from those of names
+ * and patterns.
  */
 import { goDuration } from "./measures.ts";
 import type { SetLimits } from "./operations.ts";
 import { hasWildcard, isChannelName, isChannelPattern } from "./subjects.ts";
 import type { Millis, Nanos } from "./units.ts";
 
-/** How often a message is delivered to a subscription that does not acknowledge it. Where a field is absent, as ever. */
+/** Limits on the redelivery of unacknowledged messages. An absent field means the Go server's behaviour. */
 export interface DeliveryLimits {
-  /** Deliveries in all; absent: until it is acknowledged. */
+  /** The total number of deliveries. Absent: unlimited. */
   readonly maxDeliver?: number;
-  /** How long each delivery waits for its ack, first to last; the last wait repeats. Absent: as long as the client says. */
+  /** The ack wait of each delivery in turn; the last one repeats. Absent: the subscription's ack wait. */
   readonly backoff?: readonly Millis[];
-  /** The channel that gets what was delivered so often; absent: nobody does. */
+  /** The channel that receives messages that reach `maxDeliver`. Absent: none. */
   readonly deadLetter?: string;
 }
 
@@ -26,13 +26,13 @@ export interface ChannelLimits extends DeliveryLimits {
   readonly maxInactivity: Nanos;
 }
 
-/** What an operator sets: limits for the whole server, and per name or pattern those that differ. */
+/** The configured limits: global ones, and overrides per name or pattern. */
 export interface ConfiguredLimits extends ChannelLimits {
-  /** How many channels there may be; 0 means unlimited. */
+  /** The maximum number of channels; 0 means unlimited. */
   readonly maxChannels: number;
   /**
-   * Per name or pattern: a missing or zero field inherits, a negative one means unlimited, as do an empty list of waits and an
-   * empty name of a channel.
+   * Overrides per name or pattern. A missing or zero field inherits. A negative value, an empty backoff list and an
+   * empty channel name remove the limit.
    */
   readonly channels: ReadonlyMap<string, Partial<ChannelLimits>>;
 }
@@ -49,13 +49,13 @@ export const UNLIMITED: ChannelLimits = {
   maxInactivity: 0n,
 };
 
-/** The reference's defaults. */
+/** The Go server's defaults. */
 export const DEFAULT_LIMITS: ResolvedLimits = {
   maxChannels: 100,
   channels: [{ ...UNLIMITED, pattern: ">", maxSubscriptions: 1000, maxMessages: 1_000_000, maxBytes: 1_024_000_000 }],
 };
 
-/** Why these limits cannot be used, in the words of the reference; `undefined` when they can. */
+/** Returns why these limits are invalid, in the Go server's words, or `undefined` if they are valid. */
 export function limitsProblem(limits: ConfiguredLimits): string | undefined {
   const counts: readonly [string, number | bigint, string][] = [
     ["channels", limits.maxChannels, `${limits.maxChannels}`],
@@ -79,7 +79,7 @@ export function limitsProblem(limits: ConfiguredLimits): string | undefined {
   return deadLetterProblem(limits);
 }
 
-/** Letters must come to rest somewhere. */
+/** Dead-letter channels must not form a cycle. */
 function deadLetterProblem(limits: ConfiguredLimits): string | undefined {
   const targets = [limits, ...limits.channels.values()].flatMap(({ deadLetter = "" }) => deadLetter || []);
   const wrong = targets.find((name) => !isChannelName(name));
@@ -98,7 +98,7 @@ function deadLetterProblem(limits: ConfiguredLimits): string | undefined {
   return undefined;
 }
 
-/** Where messages of the channel go that were delivered too often; in their own dead-letter channel they stay. */
+/** Returns the dead-letter channel of `name`, if any. A channel is never its own dead-letter channel. */
 export function deadLetterOf(name: string, limits: ResolvedLimits): string | undefined {
   const { maxDeliver, deadLetter } = limitsOf(name, limits);
   return maxDeliver === undefined || deadLetter === name ? undefined : deadLetter;
@@ -159,7 +159,7 @@ function walk(start: Level, tokens: readonly string[], from: number, found: stri
   }
 }
 
-/** Every pattern in the order in which inheritance is settled: per level `>`, then `*` with what is below, then names. */
+/** Returns all patterns in inheritance order: at each level `>`, then `*` and its subtree, then literal tokens. */
 function inOrder(level: Level, found: string[] = []): string[] {
   if (level.entry !== undefined) found.push(level.entry);
   const all = level.children.get(">");
@@ -170,7 +170,7 @@ function inOrder(level: Level, found: string[] = []): string[] {
   return found;
 }
 
-/** Settles inheritance. The result lists `>` first; each entry stands for itself, without its parents. */
+/** Resolves inheritance. The result lists `>` first, and each entry is complete without its parents. */
 export function resolveLimits(limits: ConfiguredLimits): ResolvedLimits {
   const root = treeOf(limits.channels.keys());
   const resolved = new Map<string, ChannelLimits>();
@@ -205,19 +205,19 @@ function inherit(own: Partial<ChannelLimits>, parent: ChannelLimits): ChannelLim
   };
 }
 
-/** As they were written down, where each field is there. */
+/** Converts limits from their serialized form, in which every field is present. */
 export function limitsFrom<T extends Required<ChannelLimits>>(
   { maxDeliver, backoff, deadLetter, ...limits }: T,
 ): Omit<T, keyof DeliveryLimits> & DeliveryLimits {
   return { ...limits, ...deliveryLimits({ maxDeliver, backoff, deadLetter }) };
 }
 
-/** With every field, to be written down. */
+/** Converts limits to their serialized form, in which every field is present. */
 export function limitsWritten<T extends ChannelLimits>(limits: T) {
   return { ...limits, maxDeliver: 0, deadLetter: "", ...limits, backoff: [...limits.backoff ?? []] };
 }
 
-/** Without what says nothing. */
+/** Omits the fields that are zero or empty. */
 export function deliveryLimits({ maxDeliver, backoff, deadLetter }: Required<DeliveryLimits>): DeliveryLimits {
   return {
     ...(maxDeliver > 0 ? { maxDeliver } : {}),
@@ -234,7 +234,10 @@ function inheritNanos(own: Nanos | undefined, parent: Nanos): Nanos {
   return own === undefined || own === 0n ? parent : own < 0n ? 0n : own;
 }
 
-/** Finds the limits of a channel by its name: those of the narrowest pattern that matches. For many names of one set of limits. */
+/**
+ * Returns a function that looks up a channel's limits: those of the narrowest matching pattern. Reuse it for many
+ * names.
+ */
 export function limitsLookup({ channels }: ResolvedLimits): (name: string) => ChannelLimits {
   const first = channels[0];
   if (channels.length === 1 && first !== undefined && first.pattern === ">") return () => first;
@@ -243,7 +246,7 @@ export function limitsLookup({ channels }: ResolvedLimits): (name: string) => Ch
   return (name) => byPattern.get(matching(root, name).at(-1) ?? "") ?? UNLIMITED;
 }
 
-/** Kept with the limits they come from: many channels are looked up in the same ones. */
+/** Caches the lookup per set of limits, because many channels are looked up in the same set. */
 const lookups = new WeakMap<ResolvedLimits["channels"], (name: string) => ChannelLimits>();
 
 /** The limits of the channel `name`. */

@@ -78,7 +78,7 @@ Deno.test("per-channel limits inherit what they leave out; -1 is unlimited", () 
   assert.equal(limitsOf("baz", resolved).maxMessages, 10);
 });
 
-Deno.test("limitsProblem names what is wrong in the reference's words", () => {
+Deno.test("limitsProblem names what is wrong in the Go server's words", () => {
   const good: ConfiguredLimits = { ...GLOBAL, channels: new Map() };
   assert.equal(limitsProblem(good), undefined);
   assert.equal(limitsProblem({ ...good, maxChannels: -1 }), "max channels limit cannot be negative (-1)");
@@ -110,7 +110,7 @@ Deno.test("goDuration prints as Go does", () => {
   for (const [nanos, text] of rows) assert.equal(goDuration(nanos), text);
 });
 
-Deno.test("limits on deliveries are inherited field by field, and a circle of dead-letter channels is refused", () => {
+Deno.test("delivery limits are inherited field by field, and a cycle of dead-letter channels is refused", () => {
   const limits = (channels: [string, DeliveryLimits][]): ConfiguredLimits => ({
     ...GLOBAL,
     ...{ maxDeliver: 5, backoff: [1_000], deadLetter: "dead", channels: new Map(channels) },

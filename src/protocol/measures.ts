@@ -1,4 +1,4 @@
-/** Durations, times and sizes as the reference prints them. */
+/** Durations, times and sizes as the Go server prints them. */
 import type { Nanos } from "./units.ts";
 
 /** A duration as Go prints it: `1h0m0s`, `-1.5s`, `15ms`. */
@@ -29,7 +29,7 @@ export function goTime(unix: Nanos): string {
   return `${day} ${time}${fraction} +0000 UTC`;
 }
 
-/** A size as the reference prints it: `512 B`, `1.50 KB`. */
+/** A size as the Go server prints it: `512 B`, `1.50 KB`. */
 export function formatBytes(size: number): string {
   if (size < 1024) return `${size} B`;
   let value = size;

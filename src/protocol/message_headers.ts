@@ -1,7 +1,7 @@
 /**
- * NATS headers of a stored message: one more field of its MsgProto, which the Go server and STAN clients pass over. It stands
- * before the data, which is written even when it is empty: releases that know no headers keep what is between the fields they
- * know.
+ * The NATS headers of a stored message: an extra MsgProto field, which the Go server and STAN clients skip. It precedes
+ * the data field, which is written even if it is empty, because releases without header support preserve only the bytes
+ * between fields that they know.
  *
  *     subject [reply] [headers] data
  */
@@ -9,16 +9,18 @@ import { copyBytes } from "./bytes.ts";
 import type { Offset } from "./units.ts";
 import { varintLength, writeVarint } from "./varint.ts";
 
-/** Number 100, with a length. */
+/** Field 100, length-delimited. */
 export const HEADERS_TAG = 100 << 3 | 2;
 const SUBJECT_TAG = 2 << 3 | 2;
 const DATA_TAG = 4 << 3 | 2;
 const TIMESTAMP_TAG = 5 << 3;
 
-/** The most that the tags and lengths of headers and data take. */
+/** The maximum size of the tags and lengths of headers and data. */
 export const HEADERS_OVERHEAD = 2 + 5 + 1 + 5;
 
-/** Writes `from[start, data)` as headers, where there are any, and `from[data, end)` as data; answers the offset behind. */
+/**
+ * Writes `from[start, data)` as the headers, if any, and `from[data, end)` as the data. Returns the offset after them.
+ */
 export function writeHeadersAndData(
   into: Uint8Array,
   at: Offset,
@@ -37,7 +39,10 @@ export function writeHeadersAndData(
   return copyBytes(from, data, end, into, at);
 }
 
-/** Where the parts of a stored message, or of its fields, were found last; equal offsets where there are no headers or data. */
+/**
+ * The offsets that the last `find` located in a stored message or its fields. Missing headers or data have equal start
+ * and end.
+ */
 export class MessageParts {
   subjectStart: Offset = 0;
   subjectEnd: Offset = 0;
@@ -45,10 +50,10 @@ export class MessageParts {
   headersEnd: Offset = 0;
   dataStart: Offset = 0;
   dataEnd: Offset = 0;
-  /** Where the number begins that says when it was stored; 0 where it does not say so. */
+  /** The offset of the timestamp's varint, or 0 if there is no timestamp. */
   timeStart: Offset = 0;
 
-  /** Finds them in `bytes[start, end)`, which this server has written itself. */
+  /** Locates the parts in `bytes[start, end)`, which must have been written by this server. */
   find(bytes: Uint8Array, start: Offset, end: Offset): void {
     this.subjectStart =
       this.subjectEnd =
@@ -64,7 +69,7 @@ export class MessageParts {
       at += varintLength(tag);
       if (tag === TIMESTAMP_TAG) this.timeStart = at;
       const value = numberAt(bytes, at);
-      at = behindNumber(bytes, at);
+      at = skipNumber(bytes, at);
       if ((tag & 7) !== 2) continue;
       if (tag === HEADERS_TAG) {
         this.headersStart = at;
@@ -81,7 +86,7 @@ export class MessageParts {
   }
 }
 
-/** The fields of a message as they are stored, with these headers in place of its own; empty: with none. */
+/** Returns a message's stored fields with its headers replaced. Empty `headers` remove them. */
 export function withHeaders(fields: Uint8Array, headers: Uint8Array): Uint8Array {
   const parts = new MessageParts();
   parts.find(fields, 0, fields.length);
@@ -95,7 +100,7 @@ export function withHeaders(fields: Uint8Array, headers: Uint8Array): Uint8Array
   return into.subarray(0, writeHeadersAndData(into, head, content, 0, headers.length, content.length));
 }
 
-/** A message as it is stored or delivered, without its headers. */
+/** Returns a stored or delivered message without its headers. */
 export function withoutHeaders(message: Uint8Array): Uint8Array {
   const parts = new MessageParts();
   parts.find(message, 0, message.length);
@@ -108,7 +113,7 @@ export function withoutHeaders(message: Uint8Array): Uint8Array {
   return into;
 }
 
-/** Where what stands before headers and data ends. */
+/** Returns the end of the fields that precede headers and data. */
 function endOfHead(bytes: Uint8Array, { headersStart, headersEnd, dataStart, dataEnd }: MessageParts): Offset {
   if (headersEnd > headersStart) {
     return headersStart - varintLength(headersEnd - headersStart) - varintLength(HEADERS_TAG);
@@ -127,7 +132,7 @@ function numberAt(bytes: Uint8Array, at: Offset): number {
   return value;
 }
 
-function behindNumber(bytes: Uint8Array, at: Offset): Offset {
+function skipNumber(bytes: Uint8Array, at: Offset): Offset {
   while (bytes[at++]! >= 0x80);
   return at;
 }

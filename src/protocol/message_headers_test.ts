@@ -4,7 +4,7 @@ import { withHeaders, withoutHeaders } from "./message_headers.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-Deno.test("headers are put in, replaced and taken out, and the rest stays", () => {
+Deno.test("headers can be added, replaced and removed without changing other fields", () => {
   const fields = { subject: "foo", reply: "there", data: bytes("data") };
   for (const each of [fields, { ...fields, data: bytes("") }, { subject: "foo" }]) {
     const plain = MsgWithHeaders.encode(each);

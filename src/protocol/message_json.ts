@@ -1,4 +1,4 @@
-/** A message as commands and pages show it to programs. */
+/** The JSON form of a message in command output and on monitoring pages. */
 import { base64Of } from "./bytes.ts";
 import type { MsgWithHeaders } from "./client_messages.ts";
 import { type Letter, readLetter } from "./letter_headers.ts";
@@ -8,13 +8,13 @@ export interface MessageJson {
   readonly sequence: number;
   /** RFC 3339. */
   readonly time: string;
-  /** Data that is no text stands as `data_base64`. */
+  /** Data that is not text is in `data_base64` instead. */
   readonly data?: string;
   readonly data_base64?: string;
   readonly redelivered?: true;
-  /** What came with it from a JetStream client, without the line that names the version. */
+  /** The header lines, without the version line. */
   readonly headers?: readonly string[];
-  /** Of a dead letter. */
+  /** Set for a dead letter. */
   readonly dead_letter?: {
     readonly channel: string;
     readonly sequence: number;
@@ -39,10 +39,10 @@ export function jsonOf({ subject, sequence, timestamp, data, redelivered, header
   };
 }
 
-/** Bytes of a message that a page gets. */
+/** The most bytes of a message that a page receives. */
 const SHOWN_MAX = 32 * 1024;
 
-/** The same for a browser, which makes of the bytes what it is asked for; of large messages the beginning. */
+/** Returns the JSON for the status page, which formats the bytes itself. Large messages are truncated. */
 export function shownJson(message: MsgWithHeaders): object {
   const { data } = message;
   const { data: _data, data_base64: _bytes, ...rest } = jsonOf(message);

@@ -1,6 +1,6 @@
 /**
- * Gathers the messages of one channel's batch into {@link PackedMessages}, from decoded PubMsgs. One copy a message; the
- * buffers are kept from batch to batch.
+ * Packs the decoded PubMsgs of one channel's batch into {@link PackedMessages}. Each message is copied once, and the
+ * buffers are reused between batches.
  */
 import { copyBytes } from "./bytes.ts";
 import { HEADERS_OVERHEAD, writeHeadersAndData } from "./message_headers.ts";
@@ -10,9 +10,12 @@ import type { Offset } from "./units.ts";
 
 const FIRST_CAPACITY = 16 * 1024;
 const FIRST_MESSAGES = 64;
-/** Up to here a buffer doubles, from here on it grows by an eighth: with large messages many batches wait at the same time. */
+/**
+ * A buffer doubles up to this size and then grows by an eighth, because with large messages many batches are queued at
+ * once.
+ */
 const DOUBLED_CAPACITY = 512 * 1024;
-/** Buffers above this are let go after a batch: one burst of large messages must not hold memory for ever. */
+/** Larger buffers are released after a batch, so that one burst of large messages does not hold memory indefinitely. */
 const KEPT_CAPACITY = 4 * 1024 * 1024;
 
 const NONE = new Uint8Array(0);
@@ -27,14 +30,14 @@ export class MessagePacker {
     return this.#count;
   }
 
-  /** Bytes gathered so far. */
+  /** The bytes packed so far. */
   get size(): number {
     return this.#used;
   }
 
   /**
-   * Adds the message whose PubMsg was decoded from `buffer`; `reply[replyStart, replyEnd)` is the NATS reply subject to
-   * acknowledge to, `client` the clientID it was recognised as. Answers its index.
+   * Adds the message whose PubMsg was decoded from `buffer`, and returns its index. `reply[replyStart, replyEnd)` is
+   * the NATS reply subject for the ack, and `client` the publisher's clientID.
    */
   add(
     buffer: Uint8Array,
@@ -72,8 +75,8 @@ export class MessagePacker {
   }
 
   /**
-   * Adds a message without a client, as it was published to a stream: `buffer[replyStart, replyEnd)` is the NATS reply subject,
-   * `buffer[headers, data)` its headers, and its data reach up to `end`. `mark` stands where others have their guid.
+   * Adds a message that was published to a stream and has no client. `buffer[replyStart, replyEnd)` is the NATS reply
+   * subject, `buffer[headers, data)` the headers and `buffer[data, end)` the data. `mark` takes the place of the guid.
    */
   addPlain(
     channel: Uint8Array,
@@ -104,7 +107,7 @@ export class MessagePacker {
     return this.#count++;
   }
 
-  /** What was gathered, as views: valid until {@link reset}. */
+  /** Returns the batch as views, which are valid until {@link reset}. */
   packed(): PackedMessages {
     return {
       count: this.#count,

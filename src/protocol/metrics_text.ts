@@ -1,10 +1,7 @@
-/** The text format in which Prometheus reads metrics. */
+/** The Prometheus text exposition format. */
 import type { Histogram } from "./histogram.ts";
 
-/**
- * `untyped` is for names that were given long ago and say something else than the type they are of: a counter without
- * `_total`, a gauge with it.
- */
+/** `untyped` is for established names that contradict their type: a counter without `_total`, or a gauge with it. */
 export type MetricType = "counter" | "gauge" | "untyped";
 
 export interface Sample {
@@ -17,14 +14,14 @@ export const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 const ESCAPES = new Map([["\\", "\\\\"], ['"', '\\"'], ["\n", "\\n"]]);
 
-/** `{a="b"}` with the values escaped, whatever they hold; empty without labels. */
+/** Returns `{a="b"}` with escaped values, or an empty string if there are no labels. */
 export function labelText(labels: Readonly<Record<string, string>>): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
 }
 
 function escaped(value: string): string {
-  // A half of a surrogate pair has no form in UTF-8.
+  // UTF-8 cannot encode a lone surrogate.
   return value.toWellFormed().replace(/[\\"\n]/g, (character) => ESCAPES.get(character)!);
 }
 
@@ -33,14 +30,14 @@ function numberText(value: number): string {
   return Number.isNaN(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf";
 }
 
-/** One metric with all its samples; nothing without any. */
+/** Formats one metric with its samples. Returns an empty string if there are none. */
 export function family(name: string, type: MetricType, help: string, samples: readonly Sample[]): string {
   if (samples.length === 0) return "";
   const lines = samples.map(({ labels, value }) => `${name}${labels} ${numberText(value)}\n`);
   return head(name, type, help) + lines.join("");
 }
 
-/** A histogram with its buckets added up, as the format wants them. */
+/** Formats a histogram with cumulative buckets, as the format requires. */
 export function histogram(
   name: string,
   help: string,

@@ -1,9 +1,9 @@
 /**
- * Unique ids in NATS' form: 22 base-62 characters, 12 of them random and 10 counting on from a random number in random
- * steps. One generator per process; chance comes from outside.
+ * NUIDs, the unique ids of NATS: 22 base-62 characters, of which 12 are a random prefix and 10 a counter with a random
+ * start and step. A process has one generator, and injects its source of randomness.
  */
 
-/** A source of whole numbers from 0 up to, not including, `bound`. */
+/** A source of random integers in `[0, bound)`. */
 export interface Chance {
   below(bound: number): number;
 }
@@ -16,17 +16,17 @@ const STEP_MIN = 33;
 const STEP_END = 333;
 
 export class Nuid {
-  readonly #chance: Chance;
+  readonly #random: Chance;
   #prefix = "";
   #counter = 0;
   #step = 0;
 
-  constructor(chance: Chance) {
-    this.#chance = chance;
+  constructor(random: Chance) {
+    this.#random = random;
     this.#begin();
   }
 
-  /** The next id; never the same twice from one generator. */
+  /** Returns the next id. A generator never repeats an id. */
   next(): string {
     this.#counter += this.#step;
     if (this.#counter >= COUNTER_END) this.#begin();
@@ -41,8 +41,8 @@ export class Nuid {
 
   #begin(): void {
     this.#prefix = "";
-    for (let i = 0; i < PREFIX_LENGTH; i++) this.#prefix += DIGITS[this.#chance.below(62)]!;
-    this.#counter = this.#chance.below(2 ** 32) * 2 ** 20 % COUNTER_END;
-    this.#step = STEP_MIN + this.#chance.below(STEP_END - STEP_MIN);
+    for (let i = 0; i < PREFIX_LENGTH; i++) this.#prefix += DIGITS[this.#random.below(62)]!;
+    this.#counter = this.#random.below(2 ** 32) * 2 ** 20 % COUNTER_END;
+    this.#step = STEP_MIN + this.#random.below(STEP_END - STEP_MIN);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Operations and delivery facts as bytes: what a replicated log holds. The bytes of published messages are written once
+ * Operations and delivery facts in the encoding of the Raft log. The bytes of published messages are written once
  * and read as views.
  *
  *     operation:  | kind u8 | body length varint | body |
@@ -54,9 +54,9 @@ const KINDS = [
   "settle messages",
   "restart consumer",
 ] as const satisfies readonly Operation["kind"][];
-/** A publish with conditions: releases that know none must not take it for one without. */
+/** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
-/** A copy that takes the place of another message: releases that know none must not keep both. */
+/** A copy that replaces another message. It has its own kind so that older releases do not keep both messages. */
 const COPY = 33;
 const PUBLISHES: readonly number[] = [CONDITIONAL_PUBLISH, COPY];
 
@@ -333,10 +333,10 @@ function readPublish(encoded: Uint8Array, start: number, end: number, kind: numb
 
 function readOriginal(encoded: Uint8Array, reader: VarintReader, end: number): Original {
   const length = reader.readNumber();
-  const behind = reader.at + length;
-  if (behind > end) throw new Malformed("original ends early", reader.at);
-  const original = OriginalBody.decode(encoded, reader.at, behind);
-  reader.at = behind;
+  const afterField = reader.at + length;
+  if (afterField > end) throw new Malformed("original ends early", reader.at);
+  const original = OriginalBody.decode(encoded, reader.at, afterField);
+  reader.at = afterField;
   return original;
 }
 

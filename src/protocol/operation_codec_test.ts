@@ -95,7 +95,7 @@ const operations: Operation[] = [
   },
 ];
 
-Deno.test("decodeOperations() gives back what encodeOperations() was given", () => {
+Deno.test("decodeOperations() inverts encodeOperations()", () => {
   const decoded = decodeOperations(encodeOperations(operations));
   assert.equal(decoded.length, operations.length);
   decoded.forEach((operation, i) => {
@@ -130,7 +130,7 @@ Deno.test("decodeOperations() refuses every proper prefix that cuts an operation
   }
 });
 
-Deno.test("decodeFacts() gives back what encodeFacts() was given", () => {
+Deno.test("decodeFacts() inverts encodeFacts()", () => {
   const facts = [{ channel: "foo", incarnation: 4, subscriptionId: 9, sent: [1, 2, 2 ** 40], acknowledged: [] }, {
     channel: "foo",
     incarnation: 4,

@@ -1,8 +1,8 @@
 /**
- * What replicas agree on: operations, and facts about deliveries. An operation holds everything that its outcome depends
- * on besides the replicated state: times, ids and inboxes were settled when it was admitted, so that applying it twice,
- * anywhere, ends in the same state. Sequences, subscription ids and channel incarnations are counted while applying, so
- * that an operation that was never agreed uses none up.
+ * The replicated data: operations, and facts about deliveries. An operation contains everything that its outcome
+ * depends on besides the replicated state. Times, ids and inboxes are fixed at admission, so every replica reaches the
+ * same state. Sequences, subscription ids and channel incarnations are assigned at apply time, so an operation that is
+ * never committed consumes none.
  */
 import type { Millis, Nanos, Sequence } from "./units.ts";
 
@@ -57,12 +57,14 @@ export function messageKind({ bounds }: PackedMessages, i: number): MessageKind 
   return bounds[mark + 2]! > bounds[mark + 1]! ? "copy" : "plain";
 }
 
-/** Whether these were stored before: a client's publish always has a guid. Copies keep their time. */
+/**
+ * Whether these messages are copies of stored ones, which keep their timestamp. A client's publish always has a guid.
+ */
 export function isCopy({ bounds }: PackedMessages): boolean {
   return bounds[1] === bounds[2];
 }
 
-/** Where a new subscription begins; what depends on the channel's newest message is resolved while applying. */
+/** The start position of a new subscription. Positions relative to the newest message are resolved at apply time. */
 export type Start =
   | { readonly kind: "new" }
   | { readonly kind: "last" }
@@ -77,53 +79,59 @@ export interface Connect {
   readonly protocol: number;
   readonly pingInterval: number;
   readonly pingMaxOut: number;
-  /** Close the client that is registered under this id first: it did not answer. */
+  /** First close the client that is registered under this id, because it did not reply. */
   readonly replace: boolean;
 }
 
 export interface Disconnect {
   readonly kind: "disconnect";
   readonly clientId: string;
-  /** Meant for the connection with this heartbeat inbox only, not for one that took its place; absent or empty: for any. */
+  /**
+   * Restricts the operation to the connection with this heartbeat inbox, so that it cannot affect a successor. Absent
+   * or empty: any connection.
+   */
   readonly heartbeatInbox?: string;
 }
 
 export interface CreateChannel {
   readonly kind: "create channel";
   readonly channel: string;
-  /** Its messages are numbered from the one after this on: those before are none of its own. From 1 where it is absent. */
+  /** The channel's first message gets the sequence after this one. Absent: sequences start at 1. */
   readonly last?: Sequence;
 }
 
-/** Only takes effect on the incarnation it was meant for, and only when nothing was published since. */
+/** Takes effect only on the given incarnation, and only if nothing was published since it was proposed. */
 export interface DeleteChannel {
   readonly kind: "delete channel";
   readonly channel: string;
   readonly incarnation: number;
   /** The channel's newest sequence when this was proposed. */
   readonly last: Sequence;
-  /** An operator asked for it. */
+  /** An admin command requested the deletion. */
   readonly ordered?: boolean;
 }
 
 export interface Publish {
   readonly kind: "publish";
   readonly channel: string;
-  /** Wall time for all of them; raised while applying if the channel's newest message is younger, see {@link CorrectTime}. */
+  /**
+   * The wall time of all messages. It is raised at apply time if the channel's newest message has a later one: see
+   * {@link CorrectTime}.
+   */
   readonly time: Nanos;
   readonly messages: PackedMessages;
-  /** Some may only be stored under conditions, which their headers name: each replica judges them while applying. */
+  /** Some messages have preconditions in their headers, which each replica checks at apply time. */
   readonly conditional?: boolean;
-  /** What this copy, a single message, takes the place of. */
+  /** The message that this copy replaces. The operation then has exactly one message. */
   readonly original?: Original;
 }
 
-/** A message of another channel that is done with at the moment when its copy is stored. */
+/** A message of another channel that is retired atomically with the storing of its copy. */
 export interface Original {
   readonly channel: string;
   readonly incarnation: number;
   readonly sequence: Sequence;
-  /** Who does not get it any more; 0: nobody does, it leaves its channel together with those before it. */
+  /** The subscription that no longer receives it. 0: the message and all earlier ones are removed from the channel. */
   readonly subscriptionId: number;
 }
 
@@ -139,18 +147,18 @@ export interface Subscribe {
   readonly ackWaitInSecs: number;
   readonly durableName: string;
   readonly start: Start;
-  /** For debug lines of the server that took the request: how the client put its start. Others do not hear of it. */
+  /** The start position as the client gave it, for the debug log of the receiving server. It is not replicated. */
   readonly asked?: string;
-  /** The durable of the same name may be closed to make room (option `replace_durable`). */
+  /** An active durable of the same name may be closed and replaced (option `replace_durable`). */
   readonly replaceDurable: boolean;
 }
 
-/** Ends a subscription. `remove` also forgets a durable; otherwise it goes offline. */
+/** Ends a subscription. With `remove` a durable is deleted; otherwise it goes offline. */
 export interface Unsubscribe {
   readonly kind: "unsubscribe";
   readonly clientId: string;
   readonly channel: string;
-  /** The ack inbox, or the message inbox where that is unknown. */
+  /** The ack inbox, or the message inbox if the ack inbox is unknown. */
   readonly inbox: string;
   readonly remove: boolean;
 }
@@ -161,7 +169,7 @@ export interface Expire {
   readonly channel: string;
   readonly incarnation: number;
   readonly first: Sequence;
-  /** An operator asked for it: they are not too old by themselves when the server starts again. */
+  /** An admin command requested the removal, so the age limit would not repeat it after a restart. */
   readonly ordered?: boolean;
 }
 
@@ -183,17 +191,17 @@ export interface SetLimits {
   }[];
 }
 
-/** Makes a channel a stream to JetStream clients, or changes what it is like. */
+/** Makes a channel a JetStream stream, or updates the stream's configuration. */
 export interface SetStream {
   readonly kind: "set stream";
   readonly channel: string;
   /** A `StreamConfig` in JSON. Empty, from {@link STRICT_STREAMS_VERSION} on: only the version changes. */
   readonly config: string;
-  /** Wall time; a stream that is there keeps its own. */
+  /** Wall time. An existing stream keeps its creation time. */
   readonly created: Nanos;
   /**
-   * Where a channel's stream gets many subjects: its first message, and what each counts in bytes, one like the other. 0 where
-   * that is not asked for.
+   * Set when a channel-backed stream becomes indexed: its first sequence, and in `size` the bytes that each existing
+   * message counts for. 0 otherwise.
    */
   readonly first?: Sequence;
   readonly size?: number;
@@ -204,21 +212,21 @@ export interface SetStream {
   readonly version?: number;
 }
 
-/** Gives a queue group a consumer, by which JetStream clients take part in it, or changes what that is like. */
+/** Creates or updates a consumer, through which JetStream clients take part in a queue group. */
 export interface SetConsumer {
   readonly kind: "set consumer";
   readonly channel: string;
   readonly consumer: string;
-  /** The queue group's name as stored; a missing one is made, and begins at `start`. */
+  /** The queue group's stored name. A missing group is created at `start`. */
   readonly group: string;
   readonly start: Start;
   /** A `ConsumerConfig` in JSON. */
   readonly config: string;
-  /** Wall time; a consumer that is there keeps its own. */
+  /** Wall time. An existing consumer keeps its creation time. */
   readonly created: Nanos;
 }
 
-/** Has a consumer begin anew with its group, unless others are in that: what it was sent before is forgotten. */
+/** Resets a consumer, and its group unless that has other members. Earlier deliveries are forgotten. */
 export interface RestartConsumer {
   readonly kind: "restart consumer";
   readonly channel: string;
@@ -226,14 +234,14 @@ export interface RestartConsumer {
   readonly start: Start;
 }
 
-/** Ends a consumer with its group, unless others are in that. */
+/** Deletes a consumer, and its group unless that has other members. */
 export interface DeleteConsumer {
   readonly kind: "delete consumer";
   readonly channel: string;
   readonly consumer: string;
 }
 
-/** Forgets a single message. */
+/** Deletes a single message. */
 export interface DeleteMessage {
   readonly kind: "delete message";
   readonly channel: string;
@@ -241,31 +249,31 @@ export interface DeleteMessage {
   readonly sequence: Sequence;
 }
 
-/** Forgets messages of a stream of many subjects. */
+/** Purges messages of an indexed stream. */
 export interface Purge {
   readonly kind: "purge";
   readonly channel: string;
   readonly incarnation: number;
-  /** Those whose subjects match. */
+  /** Only messages whose subject matches are purged. */
   readonly filter: string;
-  /** Those with sequences below this one; 0: all. */
+  /** Only messages below this sequence are purged; 0 means all. */
   readonly before: Sequence;
-  /** The newest of them stay, so many. */
+  /** The number of newest messages to keep. */
   readonly keep: number;
 }
 
-/** Consumers have done with messages of a stream that keeps none but those that are needed. */
+/** Consumers have finished with messages of a stream that has interest or work-queue retention. */
 export interface SettleMessages {
   readonly kind: "settle messages";
   readonly channel: string;
   readonly incarnation: number;
-  /** Runs of those that go, by their first and last. */
+  /** The messages to remove, as pairs of the first and last sequence of each range. */
   readonly removed: readonly Sequence[];
-  /** Runs of those that stay, though they are not delivered any more. */
+  /** The ranges of messages that are retained but no longer delivered. */
   readonly spared: readonly Sequence[];
 }
 
-/** The newest message of a channel has a time that is yet to come, as a clock was ahead: the next ones begin at `time` again. */
+/** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
 export interface CorrectTime {
   readonly kind: "correct time";
   readonly channel: string;
@@ -292,8 +300,8 @@ export type Operation =
   | CorrectTime;
 
 /**
- * What a leader tells its followers about one subscription some time after the fact. Not agreed upon: a leader that dies
- * first takes it along, and messages are delivered again.
+ * A leader's asynchronous report to its followers about one subscription. The leader does not wait for it to commit: if
+ * the leader fails first, the report is lost and messages are redelivered.
  */
 export interface DeliveryFact {
   readonly channel: string;
@@ -303,12 +311,12 @@ export interface DeliveryFact {
   readonly sent: readonly Sequence[];
   readonly acknowledged: readonly Sequence[];
   /**
-   * Set where a new leader states all it knows: `sent` is everything pending and this is where delivery stands. What a
-   * replica believed otherwise, such as the leader before who never reported it, is wrong.
+   * Set if a new leader reports its full state: `sent` is all pending messages, and this is the delivery position. It
+   * overrides a replica's own state, such as a former leader's unreported deliveries.
    */
   readonly complete?: { readonly lastSent: Sequence };
-  /** Of a consumer's group: how often messages were delivered again so far, as pairs of sequence and count. */
+  /** For a consumer's group: the redelivery counts, as pairs of sequence and count. */
   readonly redeliveries?: readonly number[];
-  /** Of a consumer: the number of its last delivery to JetStream clients. */
+  /** For a consumer: its last delivery sequence. */
   readonly delivered?: number;
 }

@@ -1,38 +1,38 @@
-/** What applying an operation gives: the same on every replica. */
+/** The results of applying an operation, which are the same on every replica. */
 import type { ApiError } from "./jetstream/mod.ts";
 import type { Sequence } from "./units.ts";
 
-/** A request that breaks a rule. `text` is what the client gets, to the letter. */
+/** A refused request. The client receives `text` verbatim. */
 export interface Refusal {
   readonly kind: "refused";
   readonly text: string;
-  /** The store could not take it; it may be able to later. */
+  /** The store refused the write; a retry may succeed. */
   readonly byStore?: boolean;
 }
 
-/** A message that was not stored: its conditions did not hold, or it is there already. */
+/** A message that was not stored, because a precondition failed or it is a duplicate. */
 export interface Unstored {
-  /** Its place among the messages of the operation. */
+  /** The message's index in the operation. */
   readonly index: number;
   readonly why: ApiError | { readonly duplicateOf: Sequence };
 }
 
 export type Outcome =
   | Refusal
-  /** Done, with nothing more to say (connect, disconnect, unsubscribe, expire, set limits). */
+  /** Success without a result (connect, disconnect, unsubscribe, expire, set limits). */
   | { readonly kind: "done" }
-  /** `incarnation`: tells this channel from earlier ones of the same name. */
+  /** `incarnation` distinguishes this channel from earlier ones of the same name. */
   | { readonly kind: "channel created"; readonly incarnation: number }
   | { readonly kind: "channel deleted" }
-  /** So many messages are gone. */
+  /** `count` messages were removed. */
   | { readonly kind: "purged"; readonly count: number }
-  /** Stored under the sequences from `first` on, one for each message but those of `unstored`. */
+  /** The messages, except those in `unstored`, were stored under consecutive sequences from `first`. */
   | {
     readonly kind: "published";
     readonly first: Sequence;
     readonly count: number;
     readonly unstored?: readonly Unstored[];
-    /** Of each stored message the one of its subject before it, 0 for none, where copies are to tell it. */
+    /** For each stored message, the previous sequence of its subject, or 0. Set if republished messages need it. */
     readonly previous?: readonly Sequence[];
   }
   | { readonly kind: "subscribed"; readonly subscriptionId: number; readonly ackInbox: string };

@@ -1,6 +1,6 @@
-/** Numbers in runs of bytes as this machine has them: for what is kept only until the same machine reads it again. */
+/** Typed arrays as bytes in native byte order, for data that only the same machine reads back. */
 
-/** Fewer pieces came than were announced, or others. */
+/** A piece is missing or malformed. */
 export class PiecesMissing extends Error {
   override readonly name = "PiecesMissing";
 }
@@ -9,7 +9,7 @@ export function pieceOf({ buffer, byteOffset, byteLength }: Uint32Array | Float6
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
-/** Gives pieces back one after the other. Each is in a buffer of its own, and the caller's from then on. */
+/** Returns pieces in order. Each has its own buffer, whose ownership passes to the caller. */
 export class PieceReader {
   readonly #pieces: Iterator<Uint8Array>;
 
@@ -17,7 +17,7 @@ export class PieceReader {
     this.#pieces = pieces[Symbol.iterator]();
   }
 
-  /** Throws PiecesMissing, here and below. */
+  /** Throws PiecesMissing, as do the other read methods. */
   bytes(): Uint8Array<ArrayBuffer> {
     const { done, value } = this.#pieces.next();
     if (done) throw new PiecesMissing("there is no piece left");
@@ -34,7 +34,7 @@ export class PieceReader {
     return new Float64Array(buffer, 0, length / Float64Array.BYTES_PER_ELEMENT);
   }
 
-  /** Nothing more is wanted. */
+  /** Stops reading and releases the source. */
   end(): void {
     this.#pieces.return?.();
   }

@@ -1,29 +1,29 @@
-/** What became of each message of a publish. */
+/** The result for each message of a publish. */
 import { type ApiError, ApiErrors, notStored } from "./jetstream/mod.ts";
 import { isRefusal, type Outcome } from "./outcomes.ts";
 import type { Sequence } from "./units.ts";
 
 export interface Stored {
   readonly sequence: Sequence;
-  /** It was stored before. */
+  /** The message was already stored. */
   readonly isDuplicate: boolean;
-  /** The message of its subject before it, where that is of interest. */
+  /** The previous sequence of the message's subject, if it is needed. */
   readonly previous?: Sequence | undefined;
 }
 
-/** Goes through the messages in their order. */
+/** Iterates over the results in message order. */
 export class PublishOutcomes {
   readonly #outcome: Outcome;
   #index = -1;
   #stored = 0;
-  /** The place in the list of those that were not stored. */
+  /** The next index in the list of unstored messages. */
   #exception = 0;
 
   constructor(outcome: Outcome) {
     this.#outcome = outcome;
   }
 
-  /** Of the next message. */
+  /** Returns the result for the next message. */
   next(): Stored | ApiError {
     const outcome = this.#outcome;
     if (isRefusal(outcome)) {

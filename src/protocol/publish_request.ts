@@ -1,18 +1,18 @@
 /**
- * PubMsg, PubAck and Ack by hand, on bytes: the path that every message takes. Decoding leaves offsets in one reused object
- * and makes nothing new.
+ * Hand-written codecs for PubMsg, PubAck and Ack, the hot path. Decoding stores offsets in a reused object and
+ * allocates nothing.
  */
 import { copyBytes } from "./bytes.ts";
 import type { Offset } from "./units.ts";
 
-/** Numbers of the fields of a PubMsg, a bit each: 1 to 6, and the checksum, which is not looked at. */
+/** A bit mask of the field numbers of a PubMsg: 1 to 6, and the checksum, which is ignored. */
 const PUB_MSG_FIELDS = 0b100_0111_1110;
-/** Numbers of the fields of an Ack, a bit each. */
+/** A bit mask of the field numbers of an Ack. */
 const ACK_FIELDS = 0b110;
 
 /**
- * Where the fields of a decoded PubMsg stand in its buffer. A field that is missing has equal start and end. When a field
- * occurs twice the last one counts.
+ * The offsets of the fields of a decoded PubMsg. A missing field has equal start and end. If a field occurs twice, the
+ * last occurrence wins.
  */
 export class PubMsgOffsets {
   clientStart: Offset = 0;
@@ -88,10 +88,10 @@ export class PubMsgOffsets {
   }
 }
 
-/** What {@link readLength} read. */
+/** The value that {@link readLength} read last. */
 let lengthRead = 0;
 
-/** Reads a length of up to five bytes at `at`; answers the offset behind it, or -1. */
+/** Reads a length of up to five bytes at `at`. Returns the offset after it, or -1. */
 function readLength(buffer: Uint8Array, at: Offset, end: Offset): Offset {
   let value = 0;
   let scale = 1;
@@ -108,8 +108,8 @@ function readLength(buffer: Uint8Array, at: Offset, end: Offset): Offset {
 }
 
 /**
- * Passes over the field whose tag begins at `at`; answers the offset behind it, or -1 when it is malformed. `known`: a bit
- * for each number of a field that has another form.
+ * Skips the field whose tag is at `at`. Returns the offset after it, or -1 if it is malformed. `known` is a bit mask of
+ * the field numbers that must have another wire type.
  */
 function skipField(buffer: Uint8Array, at: Offset, end: Offset, known: number): Offset {
   at = readLength(buffer, at, end);
@@ -130,7 +130,7 @@ function skipField(buffer: Uint8Array, at: Offset, end: Offset, known: number): 
   return at <= end ? at : -1;
 }
 
-/** Where the fields of a decoded Ack stand, and the sequence it names. */
+/** The field offsets and the sequence of a decoded Ack. */
 export class AckOffsets {
   sequence = 0;
   subjectStart: Offset = 0;
@@ -176,7 +176,7 @@ export class AckOffsets {
   }
 }
 
-/** Writes tag, length and bytes of a length-delimited field (numbers below 16); answers the offset behind it. */
+/** Writes tag, length and bytes of a length-delimited field (numbers below 16). Returns the offset after it. */
 export function writeField(
   into: Uint8Array,
   at: Offset,

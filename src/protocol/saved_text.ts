@@ -1,7 +1,6 @@
 /**
- * Text as people save it: UTF-8, or UTF-16 where a mark says so; the mark is no part of it. A byte that is neither stands
- * as U+DC80 to U+DCFF, which no text has: code that needs that place can say which byte it was, and two names are never
- * taken for one.
+ * Decodes text files: UTF-8, or UTF-16 with a byte order mark. The mark is removed. An invalid byte becomes a lone
+ * surrogate from U+DC80 to U+DCFF, so that errors can name the byte and different names never compare equal.
  */
 export function savedText(bytes: Uint8Array): string {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return new TextDecoder("utf-16le").decode(bytes);
@@ -14,7 +13,7 @@ export function savedText(bytes: Uint8Array): string {
   }
 }
 
-/** What {@link savedText} makes of bytes that are no text. */
+/** Matches the characters that {@link savedText} substitutes for invalid bytes. */
 export const FOREIGN_BYTE = /[\udc80-\udcff]/u;
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -34,7 +33,7 @@ function withForeignBytes(bytes: Uint8Array): string {
   return parts.join("");
 }
 
-/** How many bytes a character takes that begins with `first`. */
+/** Returns the length of the UTF-8 sequence that starts with `first`. */
 function sequenceLength(first: number): number {
   if (first < 0xc0) return 1;
   if (first < 0xe0) return 2;

@@ -1,7 +1,7 @@
 /**
  * Protobuf (proto3), declared once: a declaration gives the type, the encoder and the decoder of a message. Writers emit
  * fields in ascending number and omit zero and empty values; readers skip unknown fields and accept any order. Text that is
- * not UTF-8 is read with replacement characters, never refused: the reference takes it, too.
+ * not UTF-8 is read with replacement characters, never refused: the Go server takes it, too.
  *
  *     const Ping = message({ connId: bytes(1) });
  *     type Ping = Message<typeof Ping>;
@@ -18,12 +18,12 @@ const NOTHING = new Uint8Array(0);
 interface Field<T> {
   readonly number: number;
   readonly wireType: number;
-  /** An empty value; a fresh one where it could be changed. */
+  /** Returns the default value; a new object if it is mutable. */
   empty(): T;
   /** Size of the field with its tag; 0 when it is omitted. */
   size(value: T): number;
   write(value: T, into: Uint8Array, at: number): number;
-  /** Reads one occurrence; `previous` is what earlier ones gave. */
+  /** Reads one occurrence. `previous` is the result of earlier occurrences. */
   read(reader: VarintReader, bytes: Uint8Array, end: number, previous: T): T;
 }
 
@@ -39,7 +39,7 @@ export interface Declared<F extends Fields> {
   complete(value: Partial<Values<F>>): Values<F>;
   /** Encoded size in bytes. */
   size(value: Partial<Values<F>>): number;
-  /** Encodes at `at` and returns the offset behind it; `into` must have room for {@link size}. */
+  /** Encodes at `at` and returns the offset after the message. `into` must have space for {@link size} bytes. */
   encodeInto(value: Partial<Values<F>>, into: Uint8Array, at: number): number;
 }
 
@@ -126,7 +126,7 @@ function readLength(reader: VarintReader, end: number): number {
   return length;
 }
 
-/** The bytes a text takes in UTF-8, without encoding it. */
+/** Returns the UTF-8 length of a text without encoding it. */
 function utf8Length(text: string): number {
   let length = text.length;
   for (let i = 0; i < text.length; i++) {
@@ -167,7 +167,7 @@ export function string(number: number): Field<string> {
   };
 }
 
-/** Bytes. What decoding gives is a copy. */
+/** A bytes field. Decoding returns a copy. */
 export function bytes(number: number): Field<Uint8Array> {
   return {
     number,
@@ -201,7 +201,7 @@ export function uint64(number: number): Field<number> {
   };
 }
 
-/** uint64 as a `number`; what is above 2^53 - 1 is read as that. For what clients may set to "as much as there is". */
+/** uint64 as a `number`, clamped to 2^53 - 1. For fields that clients set to the maximum to mean "unlimited". */
 export function uint64Capped(number: number): Field<number> {
   return {
     ...uint64(number),
@@ -209,7 +209,7 @@ export function uint64Capped(number: number): Field<number> {
   };
 }
 
-/** uint32; wider values are cut to 32 bits as protobuf asks. */
+/** uint32; wider values are truncated to 32 bits, as protobuf specifies. */
 export function uint32(number: number): Field<number> {
   return {
     ...uint64(number),
@@ -228,7 +228,7 @@ export function int64(number: number): Field<bigint> {
   };
 }
 
-/** int32 and enums: a negative number takes 10 bytes; wider values are cut to 32 bits. */
+/** int32 and enums: a negative number takes 10 bytes; wider values are truncated to 32 bits. */
 export function int32(number: number): Field<number> {
   return {
     number,

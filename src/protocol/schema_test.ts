@@ -13,7 +13,7 @@ import { ClientInfo, ServerInfo, SubscriptionState } from "./stored_records.ts";
 import { Malformed } from "./varint.ts";
 import { anyCharacter } from "../../tests/support/any_character.ts";
 
-/** The message `name` as another implementation of protobuf knows it; `fields`: name, number, type. */
+/** Declares the message `name` in an independent protobuf implementation. `fields` are name, number and type. */
 function oracle(name: string, fields: readonly (readonly [string, number, Type, unknown])[]): DescMessage {
   const file = create(FileDescriptorProtoSchema, {
     name: `${name}.proto`,
@@ -184,7 +184,7 @@ Deno.test("PubMsgOffsets finds what the schema decodes, and refuses what it refu
       assert.deepEqual(bytes.slice(offsets.dataStart, offsets.dataEnd), wanted.data);
       assert.deepEqual(bytes.slice(offsets.connIdStart, offsets.connIdEnd), wanted.connId);
     }),
-    // A known field that has the form of another type, and a group.
+    // A known field with the wrong wire type, and a group.
     {
       numRuns: 500,
       examples: [[40, 0], [80, 0], [11, 3, 0, 194, 128]].map((each): [Uint8Array] => [Uint8Array.from(each)]),
@@ -192,7 +192,7 @@ Deno.test("PubMsgOffsets finds what the schema decodes, and refuses what it refu
   );
 });
 
-Deno.test("AckOffsets refuses fields in the form of another type", () => {
+Deno.test("AckOffsets refuses fields with the wrong wire type", () => {
   const offsets = new AckOffsets();
   const decodes = (...bytes: number[]) => offsets.decode(Uint8Array.from(bytes), 0, bytes.length);
   assert.deepEqual([decodes(16, 7), offsets.sequence], [true, 7]);

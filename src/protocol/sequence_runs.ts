@@ -1,4 +1,4 @@
-/** Ascending sequences, told by the first and the last one of each run. */
+/** Range encoding of ascending sequences: the first and the last sequence of each consecutive run. */
 import type { Sequence } from "./units.ts";
 
 export function runsOf(sequences: readonly Sequence[]): Sequence[] {

@@ -1,6 +1,6 @@
-/** Names in commands that people copy into a shell. */
+/** Quoting of names in commands that users paste into a shell. */
 
-/** `text` as one word of a POSIX shell: as it is where that is safe, else in quotation marks. */
+/** Returns `text` as one POSIX shell word, quoted if necessary. */
 export function shellWord(text: string): string {
   return /^[\w.,:=@%+/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,4 +1,4 @@
-/** What stores keep besides messages, in the reference's protobuf fields. */
+/** The records that stores keep besides messages, with the Go server's protobuf fields. */
 import { bool, bytes, int32, type Message, message, string, uint64 } from "./schema.ts";
 
 /** The server's identity and subjects, written on first start. */
@@ -12,11 +12,11 @@ export const ServerInfo = message({
   subClose: string(7),
   acksSubs: string(8),
   nodeId: string(9),
-  /** The cluster's identity, 32 hexadecimal digits; empty alone. The reference knows no such field and passes over it. */
+  /** The cluster's identity, 32 hexadecimal digits; empty on a standalone server. The Go server skips this field. */
   clusterIdentity: string(100),
   /**
-   * How the store of a cluster's node was used last: `clustered`; `alone`, without the cluster; or `apart`, when messages were
-   * stored there since, of which the cluster does not know. Empty where that was not noted, and for stores that are no node's.
+   * How the store of a cluster node was last used: `clustered`; `alone`, as a standalone server; or `apart`, if it has
+   * since stored messages that the cluster does not know. Empty if it was not recorded or the store is not a node's.
    */
   mode: string(101),
   /** The NATS account that owns the data. Empty until a server with an embedded NATS server has opened the store. */

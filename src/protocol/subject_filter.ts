@@ -1,10 +1,10 @@
-/** Patterns of subjects, prepared once to be compared with many. */
+/** Subject patterns that are compiled once and matched against many subjects. */
 import { type ByteRun, sameBytes } from "./bytes.ts";
 import { hasWildcard } from "./subjects.ts";
 
 export type SubjectFilter = (subject: string) => boolean;
 
-/** Whether a published subject matches this pattern. */
+/** Returns a predicate for the subjects that match `pattern`. */
 export function subjectFilter(pattern: string): SubjectFilter {
   if (pattern === ">") return () => true;
   if (!hasWildcard(pattern)) return (subject) => subject === pattern;
@@ -30,18 +30,18 @@ export function subjectFilter(pattern: string): SubjectFilter {
   };
 }
 
-/** As {@link SubjectFilter}, for subjects in bytes: nothing is made of them. */
+/** Like {@link SubjectFilter}, for subjects in bytes. It allocates nothing. */
 export type ByteFilter = (subject: ByteRun) => boolean;
 
 const DOT = 0x2e;
 
-/** Whether a published subject matches this pattern. */
+/** Returns a predicate for the subjects that match `pattern`. */
 export function byteFilter(pattern: string): ByteFilter {
   if (pattern === ">") return () => true;
   const tokens = pattern.split(".");
   const isOpen = tokens.at(-1) === ">";
   if (isOpen) tokens.pop();
-  /** What stands between the tokens that may be any: `undefined` is such a one. */
+  /** The literal segments between wildcards. `undefined` stands for a `*`. */
   const parts: (Uint8Array | undefined)[] = [];
   let literal = "";
   const close = () => {
@@ -72,7 +72,7 @@ export function byteFilter(pattern: string): ByteFilter {
   };
 }
 
-/** Whether a subject matches one of these patterns; without any, all do. */
+/** Returns a predicate for the subjects that match any of the patterns. An empty list matches all subjects. */
 export function anyByteFilter(patterns: readonly string[]): ByteFilter {
   const filters = patterns.map(byteFilter);
   const [first = () => true] = filters;

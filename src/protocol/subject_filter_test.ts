@@ -4,7 +4,7 @@ import { rounds } from "../../tests/support/series.ts";
 import { byteFilter, subjectFilter } from "./subject_filter.ts";
 import { matches } from "./subjects.ts";
 
-Deno.test("prepared patterns match what patterns match, as text and as bytes", () => {
+Deno.test("compiled filters agree with pattern matching, on text and on bytes", () => {
   const tokens = fc.array(fc.constantFrom("a", "ab", "b", "é", "*", "**", "a*"), { minLength: 1, maxLength: 4 });
   const patterns = fc.tuple(tokens, fc.boolean()).map(([tokens, isOpen]) =>
     [...tokens, ...isOpen ? [">"] : []].join(".")

@@ -1,4 +1,4 @@
-/** Where messages go instead of the subject that they are published to. Texts hold one character a byte. */
+/** Subject mappings, which redirect published messages. Strings hold one character per byte. */
 import { BadTransform, numbered, SubjectTransform } from "./subject_transform.ts";
 import { hasWildcard, matches } from "./subjects.ts";
 
@@ -13,11 +13,13 @@ export interface SubjectMapping {
 export interface MappingDestination {
   readonly subject: string;
   readonly weight: number;
-  /** Only servers of this cluster choose among its destinations, and among no others; empty: all servers. */
+  /**
+   * Restricts the destination to servers of this cluster, which then ignore all other destinations. Empty: all servers.
+   */
   readonly cluster: string;
 }
 
-/** What is wrong with a mapping; `undefined` when nothing is. */
+/** Returns why a mapping is invalid, or `undefined` if it is valid. */
 export function mappingFault({ subject, destinations }: SubjectMapping): string | undefined {
   const totals = new Map<string, number>();
   for (const { subject: to, weight, cluster } of destinations) {
@@ -37,7 +39,7 @@ export function mappingFault({ subject, destinations }: SubjectMapping): string 
   return undefined;
 }
 
-/** A destination, and up to which draw from 0 to 99 it is chosen. */
+/** A destination, which is chosen if the random draw from 0 to 99 is less than `below`. */
 interface Choice {
   readonly below: number;
   readonly transform: SubjectTransform;
@@ -50,31 +52,34 @@ interface Rule {
 
 export class SubjectMappings {
   readonly #rules: readonly Rule[];
-  /** A whole number from 0 up to, not including, `bound`. */
-  readonly #chance: (bound: number) => number;
+  /** Returns a random integer in `[0, bound)`. */
+  readonly #random: (bound: number) => number;
 
   /** The mappings must have no {@link mappingFault}. */
-  constructor(mappings: readonly SubjectMapping[], chance: (bound: number) => number) {
+  constructor(mappings: readonly SubjectMapping[], random: (bound: number) => number) {
     this.#rules = mappings.map(({ subject, destinations }) => {
       const clusters = new Set(["", ...destinations.map(({ cluster }) => cluster)]);
       const choices = new Map([...clusters].map((cluster) => [cluster, choicesOf(subject, destinations, cluster)]));
       return { subject, choices };
     });
-    this.#chance = chance;
+    this.#random = random;
   }
 
-  /** Where a message goes on a server of that cluster; empty: nowhere, since the weights leave some of them out. */
+  /** Returns the mapped subject on a server of `cluster`, or an empty string if the weights drop the message. */
   apply(subject: string, cluster: string): string {
     const rule = this.#rules.find((one) => one.subject === subject) ??
       this.#rules.find((one) => matches(one.subject, subject));
     if (rule === undefined) return subject;
     const choices = rule.choices.get(cluster) ?? rule.choices.get("")!;
-    const draw = choices[0]?.below === FULL_WEIGHT ? 0 : this.#chance(FULL_WEIGHT);
+    const draw = choices[0]?.below === FULL_WEIGHT ? 0 : this.#random(FULL_WEIGHT);
     return choices.find(({ below }) => draw < below)?.transform.apply(subject) ?? "";
   }
 }
 
-/** What the weights leave over stays as it is, unless the subject is a destination itself: then it is lost on purpose. */
+/**
+ * The remaining weight keeps the original subject. If that subject is itself a destination, the remainder is dropped on
+ * purpose.
+ */
 function choicesOf(subject: string, all: readonly MappingDestination[], cluster: string): Choice[] {
   let below = 0;
   const choices = all.filter((one) => one.cluster === cluster).map(({ subject: to, weight }) => {

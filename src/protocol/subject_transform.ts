@@ -1,10 +1,10 @@
 /**
- * Subjects that follow a pattern, written anew: `orders.*` to `shop.$1`. Texts hold one character a byte, as subjects on their
- * way do; a destination's functions are those of NATS 2.9.
+ * Subject transforms, such as `orders.*` to `shop.$1`. Strings hold one character per byte, like subjects on the wire.
+ * The functions in a destination are those of NATS 2.9.
  */
 import { hasWildcard } from "./subjects.ts";
 
-/** One token of a destination: a text to be taken as it is, or something made from tokens of the source. */
+/** One token of a destination: a literal, or a function of the source's tokens. */
 type Part = string | ((wildcards: readonly string[], subject: string) => string);
 
 /**
@@ -13,13 +13,13 @@ type Part = string | ((wildcards: readonly string[], subject: string) => string)
  */
 export type TransformRules = "mapping" | "stream";
 
-/** What stands for a wildcard's token, by its number from 1 on; `undefined` for any other token. */
+/** Returns the 1-based wildcard number of a placeholder, or `undefined` for any other token. */
 function placeholder(token: string): number | undefined {
   const number = /^\$(\d+)$/.exec(token)?.[1] ?? /^\{\{\s*wildcard\s*\(\s*(\d+)\s*\)\s*\}\}$/i.exec(token)?.[1];
   return number === undefined ? undefined : Number(number);
 }
 
-/** Why a subject cannot be written anew as a destination says. */
+/** The source and destination do not form a valid transform. */
 export class BadTransform extends Error {}
 
 const BAD = "invalid mapping destination";
@@ -32,7 +32,7 @@ export class SubjectTransform {
   readonly #parts: readonly Part[];
   /** Tokens before the `>` of the source; -1 without one. */
   readonly #head: number;
-  /** Where the wildcards `*` stand in the source. */
+  /** The token positions of the `*` wildcards in the source. */
   readonly #wildcards: readonly number[];
 
   /** Throws BadTransform. */
@@ -45,7 +45,7 @@ export class SubjectTransform {
     this.#wildcards = from.flatMap((token, index) => token === "*" ? [index] : []);
     if (to.includes("")) throw new BadTransform(`${BAD}: invalid subject in `);
     if ((to.at(-1) === ">") !== (this.#head >= 0) || to.includes("*")) throw new BadTransform("invalid subject");
-    // Without a wildcard in the source everything is taken as it is.
+    // If the source has no wildcard, the destination is literal.
     if (!hasWildcard(source)) {
       const isCall = (token: string) => rules === "stream" && WHOLE_PARTITION.test(token);
       this.#parts = to.map((token) => isCall(token) ? partOf(token, 0, [], rules) : token);
@@ -64,7 +64,7 @@ export class SubjectTransform {
     for (const part of this.#parts) if (typeof part === "string") partOf(part, this.#wildcards.length, [], "stream");
   }
 
-  /** The new subject of one that matches the source. */
+  /** Transforms a subject that matches the source. */
   apply(subject: string): string {
     if (this.source === this.destination) return subject;
     const tokens = subject.split(".");
@@ -74,13 +74,13 @@ export class SubjectTransform {
   }
 }
 
-/** `orders.*.*` as a destination: `orders.$1.$2`. */
+/** Numbers the wildcards of a pattern: `orders.*.*` becomes `orders.$1.$2`. */
 export function numbered(pattern: string): string {
   let wildcards = 0;
   return pattern.split(".").map((token) => token === "*" ? `$${++wildcards}` : token).join(".");
 }
 
-/** The other way round: which subjects a destination makes, as a pattern. Each `$n` may be any token. */
+/** The reverse of {@link numbered}: returns a destination's pattern, in which each `$n` becomes `*`. */
 export function patternOf(destination: string): string {
   return destination.split(".").map((token) => placeholder(token) === undefined ? token : "*").join(".");
 }
@@ -92,7 +92,10 @@ export function rangeOf(destination: string): string {
   return (call < 0 ? tokens : [...tokens.slice(0, call), ">"]).join(".");
 }
 
-/** What leads back from {@link patternOf} a destination to the source. Throws BadTransform where functions forbid that. */
+/**
+ * Returns the transform from the destination's {@link patternOf} back to the source. Throws BadTransform if a function
+ * makes it irreversible.
+ */
 export function inverse(source: string, destination: string): SubjectTransform {
   const places = destination.split(".").map(placeholder).filter((number) => number !== undefined);
   let wildcards = 0;
@@ -105,7 +108,7 @@ export function inverse(source: string, destination: string): SubjectTransform {
   return new SubjectTransform(patternOf(destination), back.join("."));
 }
 
-/** What matches both patterns, as a pattern; `undefined` when nothing does. */
+/** Returns the pattern of the subjects that match both patterns, or `undefined` if there are none. */
 export function intersection(a: string, b: string): string | undefined {
   const left = a.split(".");
   const right = b.split(".");
@@ -119,7 +122,7 @@ export function intersection(a: string, b: string): string | undefined {
   }
 }
 
-/** Reads one token of a destination; notes the wildcards it needs in `used`. */
+/** Parses one token of a destination. The wildcards that it uses are appended to `used`. */
 function partOf(token: string, wildcards: number, used: number[], rules: TransformRules): Part {
   const take = (number: number): number => {
     if (number < 1 || number > wildcards) {
@@ -154,7 +157,7 @@ function partOf(token: string, wildcards: number, used: number[], rules: Transfo
   return make.of({ count: texts.length, text, whole, wildcard: (index) => take(whole(index)) });
 }
 
-/** What stands between a function's parentheses; each throws BadTransform for what is not there or no such thing. */
+/** The arguments of a function. Each accessor throws BadTransform for a missing or invalid argument. */
 interface Arguments {
   readonly count: number;
   text(index: number): string;
@@ -203,7 +206,7 @@ const FUNCTIONS = new Map<
   ["slicefromright", { of: ofToken((token, size) => slices(token, token.length % size, size)) }],
 ]);
 
-/** A text in pieces of one size behind the first `head` characters. */
+/** Splits a token into its first `head` characters and then slices of `size`. */
 function slices(token: string, head: number, size: number): string {
   const pieces = head > 0 ? [token.slice(0, head)] : [];
   for (let at = head; at < token.length; at += size) pieces.push(token.slice(at, at + size));

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { BadTransform, intersection, inverse, numbered, SubjectTransform } from "./subject_transform.ts";
 import { matches } from "./subjects.ts";
 
-Deno.test("a subject is written anew as the destination says", () => {
+Deno.test("a subject is transformed according to the destination", () => {
   const cases: [source: string, destination: string, subject: string, result: string][] = [
     ["a", "b", "a", "b"],
     ["a", "b.$1", "a", "b.$1"],
@@ -26,7 +26,7 @@ Deno.test("a subject is written anew as the destination says", () => {
   }
 });
 
-Deno.test("a destination that cannot be followed says why", () => {
+Deno.test("an invalid destination is refused with the reason", () => {
   const cases: [source: string, destination: string, why: RegExp][] = [
     ["a.*", "b", /not using all of the token wildcard/],
     ["a.*", "b.$2", /wildcard index out of range in \$2: \[2\]/],
@@ -54,14 +54,14 @@ const subject = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLeng
   tokens.join(".")
 );
 
-Deno.test("what matches two patterns matches their intersection, and nothing else does", () => {
+Deno.test("a subject matches the intersection exactly if it matches both patterns", () => {
   fc.assert(fc.property(pattern, pattern, subject, (one, other, text) => {
     const both = intersection(one, other);
     assert.equal(both !== undefined && matches(both, text), matches(one, text) && matches(other, text));
   }));
 });
 
-Deno.test("the inverse leads back", () => {
+Deno.test("the inverse transform restores the subject", () => {
   const reordered = pattern.chain((source) => {
     const tokens = numbered(source).split(".");
     const last = tokens.at(-1) === ">" ? tokens.splice(-1) : [];

@@ -18,22 +18,22 @@ export function serverInfo(clusterId: string, discoverPrefix: string, nodeId: st
   };
 }
 
-/** Where client pings arrive. */
+/** The subject of client pings. */
 export function pingSubject(info: ServerInfo): string {
   return `${info.discovery}.pings`;
 }
 
-/** Where active and standby servers of a fault tolerant group hear of each other. */
+/** The subject on which the active and standby servers of a fault tolerance group exchange heartbeats. */
 export function faultToleranceSubject(clusterId: string, group: string): string {
   return `_STAN.ft.${clusterId}.${group}`;
 }
 
-/** Where the active servers of all fault tolerance groups of a cluster id do. */
+/** Matches the subjects of all fault tolerance groups of a cluster id. */
 export function allFaultToleranceSubjects(clusterId: string): string {
   return `_STAN.ft.${clusterId}.>`;
 }
 
-/** Where partitioned servers compare their channels. */
+/** The subject on which partitioned servers compare their channels. */
 export function partitionSubject(clusterId: string): string {
   return `_STAN.part.${clusterId}`;
 }
@@ -56,7 +56,7 @@ const SLASH = 0x2f;
 const STAR = 0x2a;
 const GREATER = 0x3e;
 
-/** Whether `name` may stand in the limits' or partitions' list: wildcards as whole tokens, `>` last. */
+/** Whether `name` is valid in the list of limits or partitions: wildcards are whole tokens, and `>` is last. */
 export function isChannelPattern(name: string): boolean {
   if (name.includes("/")) return false;
   const tokens = name.split(".");
@@ -90,7 +90,7 @@ export function covers(wide: string, narrow: string): boolean {
   for (let i = 0; i < outer.length; i++) {
     if (outer[i] === ">" && i === outer.length - 1) return inner.length > i;
     if (i >= inner.length) return false;
-    // The rest of the narrow one can be longer than one token.
+    // The `>` of the narrow pattern can match more than one token.
     if (inner[i] === ">" && i === inner.length - 1) return false;
     if (outer[i] !== "*" && outer[i] !== inner[i]) return false;
   }
@@ -117,7 +117,7 @@ export function firstOverlap(names: readonly string[], others: readonly string[]
   );
 }
 
-/** What a name is compared by, so that two channels never differ in case alone. */
+/** Returns the key by which names are compared, so that two channels never differ only in case. */
 export function foldCase(name: string): string {
   return name.toLowerCase();
 }

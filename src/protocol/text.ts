@@ -1,18 +1,18 @@
 /**
- * Short texts in UTF-8. A call of the runtime's encoder costs more than the letters of a name: what is short and ASCII is
- * copied here, and names that come again and again are recognised instead of being made anew.
+ * Fast UTF-8 coding of short strings. A call to the runtime's encoder costs more than copying a name, so short ASCII
+ * strings are copied in a loop, and recurring names are cached instead of being allocated again.
  */
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Longer texts are left to the runtime. */
 const MAX_SHORT = 64;
-/** How many texts are remembered, a power of two. */
+/** The number of cached strings; a power of two. */
 const CACHE_SLOTS = 512;
 
 const known: string[] = new Array<string>(CACHE_SLOTS).fill("");
 
-/** Writes `text` at `at`, where its bytes must fit (three for each unit always do), and returns the offset behind it. */
+/** Writes `text` at `at` and returns the offset after it. The bytes must fit; three per UTF-16 unit always suffice. */
 export function encodeText(text: string, into: Uint8Array, at: number): number {
   const { length } = text;
   if (length > MAX_SHORT) return encodeLong(text, into, at);
@@ -28,7 +28,7 @@ function encodeLong(text: string, into: Uint8Array, at: number): number {
   return at + encoder.encodeInto(text, into.subarray(at)).written;
 }
 
-/** The text of `bytes[start, end)`; what is not UTF-8 becomes U+FFFD. */
+/** Decodes `bytes[start, end)`. Invalid UTF-8 becomes U+FFFD. */
 export function decodeText(bytes: Uint8Array, start: number, end: number): string {
   const length = end - start;
   if (length === 0) return "";
@@ -41,7 +41,7 @@ export function decodeText(bytes: Uint8Array, start: number, end: number): strin
   return known[slot] = decoder.decode(bytes.subarray(start, end));
 }
 
-/** Only what is ASCII compares equal. */
+/** Only ASCII text can compare equal. */
 function isText(text: string, bytes: Uint8Array, start: number, length: number): boolean {
   if (text.length !== length) return false;
   for (let i = 0; i < length; i++) {

@@ -23,7 +23,7 @@ Deno.test("texts are written and read as the runtime's encoder does", () => {
   }
 });
 
-Deno.test("texts that share a place are told apart, however many come", () => {
+Deno.test("texts that share a cache slot are not confused", () => {
   const bytes = new Uint8Array(16);
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 5_000; i++) {
@@ -33,7 +33,7 @@ Deno.test("texts that share a place are told apart, however many come", () => {
   }
 });
 
-Deno.test("bytes that are no UTF-8 become U+FFFD, and are not taken for a text that holds the same units", () => {
+Deno.test("invalid UTF-8 becomes U+FFFD and does not match a cached text with the same code units", () => {
   const latin = Uint8Array.of(0xe9, 0x41);
   for (let round = 0; round < 2; round++) assert.equal(decodeText(latin, 0, 2), "\ufffdA");
   const proper = new TextEncoder().encode("\ufffdA");

@@ -1,4 +1,4 @@
-/** JSON from outside, whose types nobody has checked: what is of another type than asked for counts as absent. */
+/** Lenient access to unvalidated JSON: a field of the wrong type counts as absent. */
 
 export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
@@ -38,7 +38,7 @@ export class Fields {
     return Array.isArray(value) ? value : [];
   }
 
-  /** A list of texts; the first version of NATS' tokens had some in one text, with commas. */
+  /** A list of strings. Version 1 of NATS JWTs has some lists as one comma-separated string. */
   texts(name: string): string[] {
     const value = this.#of(name);
     if (typeof value === "string") return value.split(",").map((text) => text.trim()).filter((text) => text !== "");

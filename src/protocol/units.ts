@@ -1,12 +1,12 @@
-/** The units that every part of the server counts in, and the conversions between them. */
+/** The units that the whole server uses, and the conversions between them. */
 
 /** A message's place in its channel: 1 for the first ever stored. 0 means "none". A safe integer, see {@link sequence}. */
 export type Sequence = number;
 
-/** A span or a monotonic instant in milliseconds; may have a fraction. */
+/** A duration or a monotonic instant in milliseconds; may have a fraction. */
 export type Millis = number;
 
-/** Wall-clock nanoseconds since 1970 UTC, as they stand in stored messages. */
+/** Wall-clock nanoseconds since 1970 UTC, as in stored messages. */
 export type Nanos = bigint;
 
 /** A byte position in a file or buffer. */
@@ -24,8 +24,8 @@ export function millisFromNanos(nanos: Nanos): Millis {
 }
 
 /**
- * The number whose halves of 32 bits these are. A small one is a small integer to the engine, too: `low + high * 2 ** 32` is a
- * floating one, which makes everything slower that keeps it.
+ * Combines two 32-bit halves. A small result stays a small integer (Smi) in V8; `low + high * 2 ** 32` would be a
+ * float, which slows down all code that stores it.
  */
 export function fromHalves(low: number, high: number): number {
   return high === 0 ? low : low + high * 0x1_0000_0000;
@@ -37,10 +37,10 @@ export function sequence(value: number): Sequence {
   return value;
 }
 
-/** A value that may come at once or later: fast implementations answer without a promise. */
+/** A value or a promise of it. Fast implementations return the value directly. */
 export type Awaitable<T> = T | Promise<T>;
 
-/** Whether an {@link Awaitable} is still on its way. */
+/** Whether an {@link Awaitable} is a promise. */
 export function isLater<T>(value: Awaitable<T>): value is Promise<T> {
   return value instanceof Promise;
 }

@@ -1,10 +1,10 @@
 /**
- * Protobuf varints. Values up to 2^53 are `number`s; readers leave the position behind the value in {@link VarintReader.at},
- * so that reading makes no object.
+ * Protobuf varints. Values up to 2^53 are `number`s. Readers leave the offset after the value in
+ * {@link VarintReader.at}, so that reading allocates nothing.
  */
 import type { Offset } from "./units.ts";
 
-/** Bytes that are not what the wire format asks for. `at` is the offset in the decoded buffer. */
+/** The bytes violate the wire format. `at` is the offset in the decoded buffer. */
 export class Malformed extends Error {
   override readonly name = "Malformed";
   constructor(readonly reason: string, readonly at: Offset) {
@@ -22,7 +22,7 @@ export function varintLength(value: number): number {
   return length;
 }
 
-/** Writes `value` (0 to 2^53 - 1) and returns the offset behind it. */
+/** Writes `value` (0 to 2^53 - 1) and returns the offset after it. */
 export function writeVarint(into: Uint8Array, at: Offset, value: number): Offset {
   while (value > 0x7fffffff) {
     into[at++] = (value % 0x80) | 0x80;
@@ -47,7 +47,7 @@ export function varint64Length(value: bigint): number {
   return length;
 }
 
-/** Writes `value` as a two's complement 64-bit varint and returns the offset behind it. */
+/** Writes `value` as a two's complement 64-bit varint and returns the offset after it. */
 export function writeVarint64(into: Uint8Array, at: Offset, value: bigint): Offset {
   const unsigned = BigInt.asUintN(64, value);
   let low = Number(unsigned & 0xfffffffn);
@@ -112,7 +112,7 @@ export class VarintReader {
 
   /** The 64 bits as a signed value. */
   readInt64(): bigint {
-    // Septets are gathered in whole numbers: a bigint for each would cost more than the rest of a message.
+    // The 7-bit groups are accumulated in numbers: a bigint for each would cost more than the rest of a message.
     let low = 0;
     let middle = 0;
     let high = 0;
@@ -131,7 +131,7 @@ export class VarintReader {
     throw new Malformed("varint longer than 10 bytes", this.at);
   }
 
-  /** Passes over a field's value of this wire type. */
+  /** Skips a field's value of this wire type. */
   skip(wireType: number): void {
     if (wireType === 0) this.readInt64();
     else if (wireType === 1) this.#advance(8);

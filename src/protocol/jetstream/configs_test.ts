@@ -32,7 +32,7 @@ Deno.test("a stream without subjects has its own name as the only one, and nats-
   ]);
 });
 
-Deno.test("stream options that are not there are refused by name", () => {
+Deno.test("unsupported stream options are refused by name", () => {
   const refused = (request: object) => refusal(readStreamConfig({ name: "a", ...request }, ALONE));
   assert.match(refused({ retention: "some" }), /^10025 .*"retention"/);
   assert.match(refused({ mirror: { name: "b", domains: "c" } }), /^10052 .*"domains"/);
@@ -99,7 +99,7 @@ Deno.test("a shown configuration says that nothing is compressed, and is the sam
   assert.ok(!isSameStream(config, stream({ ...shown, metadata: { a: "2" } })));
 });
 
-Deno.test("a stream of one plain subject is the channel of that name; others are stored apart", () => {
+Deno.test("a stream on one literal subject is the channel of that name; others are indexed streams", () => {
   const place = (request: object) => channelOf(stream({ name: "s", ...request }));
   assert.equal(place({ subjects: ["orders.new"], max_msgs_per_subject: 3 }), "orders.new");
   for (
@@ -116,7 +116,7 @@ Deno.test("a stream of one plain subject is the channel of that name; others are
   }
 });
 
-Deno.test("a cluster says how many servers may hold a stream, also while it has but one", () => {
+Deno.test("a refusal of too many replicas names the number of voters, even in a cluster of one", () => {
   const refused = (surroundings: Parameters<typeof readStreamConfig>[1]) =>
     refusal(readStreamConfig({ name: "a", num_replicas: 3 }, surroundings));
   assert.match(refused({ replicas: 1 }), /not supported in non-clustered mode/);
@@ -124,7 +124,7 @@ Deno.test("a cluster says how many servers may hold a stream, also while it has 
   assert.match(refused({ replicas: 2, isClustered: true }), /^10005 .*more than 2 voting/);
 });
 
-Deno.test("what a stream cannot become", () => {
+Deno.test("forbidden stream updates are refused", () => {
   const present = stream({ name: "a", deny_purge: true });
   assert.equal(refusalToChange(present, stream({ name: "a", deny_purge: true, max_msgs: 3 })), undefined);
   assert.match(refusal(refusalToChange(present, stream({ name: "a" }))), /cancel deny purge/);
@@ -134,7 +134,7 @@ Deno.test("what a stream cannot become", () => {
   assert.match(refusal(refusalToChange(stream({ name: "a" }), mirror)), /^10055 /);
 });
 
-Deno.test("consumers get nats-server's defaults, by their kind", () => {
+Deno.test("consumers get nats-server's defaults for their kind", () => {
   const config = stream({ name: "a" });
   const pull = readConsumerConfig({ durable_name: "c", ack_policy: "explicit" }, config);
   assert.deepEqual(pull, {
@@ -152,7 +152,7 @@ Deno.test("consumers get nats-server's defaults, by their kind", () => {
   assert.deepEqual(["max_waiting" in push, "ack_wait" in push], [false, false]);
 });
 
-Deno.test("a consumer may repeat messages after growing waits without an end, or as often as there are waits", () => {
+Deno.test("a consumer with backoff may redeliver without limit, or once per backoff step", () => {
   for (const most of [undefined, -1, 2]) {
     const config = readConsumerConfig({ name: "c", backoff: [1, 2], max_deliver: most ?? null }, stream({ name: "a" }));
     assert.ok(!("err_code" in config), JSON.stringify(config));
@@ -160,7 +160,7 @@ Deno.test("a consumer may repeat messages after growing waits without an end, or
   }
 });
 
-Deno.test("consumers that cannot be are refused as nats-server does", () => {
+Deno.test("invalid consumers are refused as in nats-server", () => {
   const config = stream({ name: "a" });
   const refused = (request: object) => refusal(readConsumerConfig(request, config)).slice(0, 5);
   assert.equal(refused({ idle_heartbeat: 1_000_000_000 }), "10088");
@@ -194,7 +194,7 @@ Deno.test("consumers that cannot be are refused as nats-server does", () => {
   assert.equal(refused({ ...overflow, deliver_subject: "x" }), "10178");
 });
 
-Deno.test("what a consumer cannot become", () => {
+Deno.test("forbidden consumer updates are refused", () => {
   const config = stream({ name: "a" });
   const read = (request: object) => {
     const consumer = readConsumerConfig(request, config);

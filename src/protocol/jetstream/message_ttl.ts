@@ -1,10 +1,10 @@
-/** How long a message is to stay, as its publisher says: seconds, a duration such as `1h30m`, or `never` to go by itself. */
+/** Parses a per-message TTL: a number of seconds, a duration such as `1h30m`, or `never`. */
 import type { Millis } from "../units.ts";
 
 const UNITS: ReadonlyMap<string, Millis> = new Map([["h", 3_600_000], ["m", 60_000], ["s", 1_000], ["ms", 1]]);
 const SHORTEST: Millis = 1_000;
 
-/** `undefined`: it says nothing that counts. */
+/** Returns `undefined` if the text is not a valid TTL. */
 export function readTtl(text: string): Millis | undefined {
   if (text === "never") return Infinity;
   let ttl = 0;

@@ -1,17 +1,19 @@
-/** Which clients of a consumer get its messages first: what consumers, and requests for messages, say of it. */
+/**
+ * Priority groups, which decide which pull clients of a consumer are served first: configuration and request fields.
+ */
 import { type ApiError, ApiErrors, invalidConsumer } from "./api_error.ts";
 import { type JsonFields, WrongField } from "./json_fields.ts";
 import { SECOND } from "./names.ts";
 
 export interface Priorities {
-  /** One name, which requests have to give. */
+  /** Exactly one name, which pull requests must specify. */
   readonly priority_groups?: readonly string[];
   /**
-   * Some clients get messages only where many are waiting; or one client gets them all, for as long as it asks; or those that
-   * say a lower number come first.
+   * `overflow`: a request may be served only above a backlog. `pinned_client`: one client gets all messages while it
+   * keeps pulling. `prioritized`: requests with a lower priority number are served first.
    */
   readonly priority_policy?: "overflow" | "pinned_client" | "prioritized";
-  /** How long a client that does not ask stays the one that gets them all. */
+  /** How long the pinned client stays pinned without pulling. */
   readonly priority_timeout?: number;
 }
 
@@ -44,12 +46,12 @@ export function prioritiesProblem(
   return groups.length === 1 ? undefined : invalidConsumer("this server does not support several priority groups");
 }
 
-/** What a request for messages says; 0 and empty where it says nothing. */
+/** The priority fields of a pull request; 0 or empty if absent. */
 export interface PriorityOptions {
   readonly group: string;
-  /** Of the client that gets all messages, as it was told. */
+  /** The pin id that the server gave to the pinned client. */
   readonly id: string;
-  /** It wants some if so many are waiting, or if so many are with others and not acknowledged. */
+  /** The request is served if this many messages are pending, or if `minAckPending` are unacknowledged. */
   readonly minPending: number;
   readonly minAckPending: number;
   readonly priority: number;
@@ -65,7 +67,7 @@ export function readPriorityOptions(fields: JsonFields): PriorityOptions {
   };
 }
 
-/** The status that refuses the request; `undefined`: none does. */
+/** Returns the status with which to refuse the pull request, or `undefined` if it is valid. */
 export function refusalOfPriorityOptions(
   { group, id, minPending, minAckPending, priority }: PriorityOptions,
   { priority_groups: groups = [], priority_policy: policy }: Priorities,

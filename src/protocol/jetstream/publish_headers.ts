@@ -1,26 +1,26 @@
-/** What publishers ask of a stream by a message's headers. */
+/** The headers with which a JetStream publisher sets preconditions and options. */
 import { type ApiError, ApiErrors, rollupFailed, wrongLastMessageId, wrongLastSequence } from "./api_error.ts";
 import { SOURCE_HEADER } from "./sources.ts";
 import { readTtl } from "./message_ttl.ts";
 import type { Offset, Sequence } from "../units.ts";
 
-/** Conditions under which a message may be stored; absent ones ask for nothing. */
+/** The preconditions and options of a publish. An absent field imposes nothing. */
 export interface PublishConditions {
-  /** Names the message: one of the same id is a repetition. */
+  /** The deduplication id: a later message with the same id is a duplicate. */
   readonly id?: string;
   readonly expectedStream?: string;
   readonly expectedLast?: Sequence;
   readonly expectedLastOfSubject?: Sequence;
-  /** Whose last message `expectedLastOfSubject` means, as a pattern; absent: the message's own subject. */
+  /** The subject pattern that `expectedLastOfSubject` refers to. The default is the message's own subject. */
   readonly expectedSubject?: string;
   readonly expectedLastId?: string;
-  /** The message takes the place of all before it, or of those of its subject: `all` or `sub`. */
+  /** `all`: the message replaces all earlier messages. `sub`: it replaces those of its subject. */
   readonly rollup?: string;
-  /** How long the message is to stay. */
+  /** The per-message TTL. */
   readonly ttl?: string;
-  /** It is a copy: the origin's key, and its sequence there. Nothing else is asked for then. */
+  /** The origin's key and sequence of a sourced message. If it is set, no other condition applies. */
   readonly source?: string;
-  /** The message is one of several that are to be stored together or not at all. */
+  /** The atomic batch that the message belongs to. */
   readonly batch?: string;
 }
 
@@ -40,7 +40,7 @@ const SEQUENCES: ReadonlySet<keyof PublishConditions> = new Set(["expectedLast",
 
 const decoder = new TextDecoder();
 
-/** Reads a header block; `undefined` where it sets no condition. */
+/** Parses a header block. Returns `undefined` if it sets no condition. */
 export function readPublishConditions(bytes: Uint8Array, start: Offset, end: Offset): PublishConditions | undefined {
   if (end === start) return undefined;
   const conditions: Partial<Record<keyof PublishConditions, string | number>> = {};
@@ -60,18 +60,18 @@ export function readPublishConditions(bytes: Uint8Array, start: Offset, end: Off
   return any ? conditions as PublishConditions : undefined;
 }
 
-/** What a message meets in its stream. */
+/** The state of the stream against which preconditions are checked. */
 export interface StreamEnd {
   readonly stream: string;
   readonly last: Sequence;
-  /** The last one of the message's subject that is left; 0: there is none. */
+  /** The last stored sequence of the message's subject, or 0. */
   readonly lastOfSubject: () => Sequence;
   readonly lastId: string;
   readonly allowsRollup: boolean;
   readonly allowsTtl: boolean;
 }
 
-/** Why the message cannot be stored there; `undefined`: it can. */
+/** Returns the reason to refuse the message, or `undefined` if it can be stored. */
 export function refusalToStore(conditions: PublishConditions, end: StreamEnd): ApiError | undefined {
   const { expectedStream = end.stream, expectedLast = end.last, expectedLastOfSubject } = conditions;
   if (conditions.batch !== undefined) return ApiErrors.atomicPublishDisabled;

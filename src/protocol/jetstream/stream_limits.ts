@@ -1,9 +1,9 @@
-/** What a stream's configuration means for the channel that holds its messages. */
+/** Derives the limits of a stream's channel from the stream's configuration. */
 import { type ChannelLimits, deliveryLimits } from "../limits.ts";
 import { JETSTREAM_VERSION, STRICT_STREAMS_VERSION } from "../operations.ts";
 import { isChannel, messageLimit, type StreamConfig } from "./stream_config.ts";
 
-/** Under which key a channel's store keeps that it is a stream. */
+/** The key of the channel metadata record that holds the stream. */
 export const STREAM_KEY = "stream";
 
 /** `isApart`: it is an indexed stream, which is no channel to STAN clients. */

@@ -1,14 +1,14 @@
-/** Names for streams and consumers, which take fewer characters than channels and durables do. */
+/** Derives names for streams and consumers, which allow fewer characters than channels and durables do. */
 
-/** JetStream takes 255; what is added to make a name unique needs room. */
+/** JetStream allows 255 characters; the rest is reserved for the suffix that makes a name unique. */
 const LONGEST = 200;
 
-/** Gives each text a name of its own; the same one again as long as this lives. */
+/** Assigns each text a unique name, which is stable for the lifetime of this object. */
 export class Names {
   readonly #names = new Map<string, string>();
   readonly #taken = new Set<string>();
 
-  /** Names all of them; where two would get the same, the one that is a name already keeps it. */
+  /** Assigns names to all texts. On a collision, the text that is already a valid name keeps it. */
   add(texts: readonly string[]): void {
     const isName = (text: string) => plain(text) === text;
     for (const text of texts.filter(isName)) this.of(text);

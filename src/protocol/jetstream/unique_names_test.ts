@@ -1,9 +1,9 @@
-/** Names of streams are possible, apart from each other, and stay. */
+/** Derived stream names are valid, unique and stable. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Names } from "./unique_names.ts";
 
-Deno.test("any texts get names of their own that JetStream takes, whatever is added later", () => {
+Deno.test("all texts get unique, valid JetStream names that later additions do not change", () => {
   const texts = fc.uniqueArray(
     fc.oneof(fc.string({ unit: "binary", minLength: 1 }), fc.stringMatching(/^[a.b_]{1,4}$/)),
   );
@@ -19,7 +19,7 @@ Deno.test("any texts get names of their own that JetStream takes, whatever is ad
   }));
 });
 
-Deno.test("what is a name already keeps it, and long ones differ", () => {
+Deno.test("a valid name is kept, and long texts get different names", () => {
   const names = new Names();
   names.add(["a.b", "a_b"]);
   assert.equal(names.of("a_b"), "a_b");
