@@ -1,4 +1,4 @@
-/** Addresses `host:port` and URLs, checked in Go's words. */
+/** Parses `host:port` addresses and URLs, with Go's error texts. */
 import { ConfigError, quoted } from "./language/mod.ts";
 
 export interface Address {
@@ -6,7 +6,10 @@ export interface Address {
   readonly port: string;
 }
 
-/** Splits at the last colon; brackets around IP version 6 are removed. Throws `address x: missing port in address` and the like. */
+/**
+ * Splits at the last colon; brackets around an IPv6 address are removed. Throws `address x: missing port in address`
+ * and the like.
+ */
 export function splitHostPort(address: string): Address {
   const fault = (reason: string): ConfigError =>
     new ConfigError(address === "" ? reason : `address ${address}: ${reason}`);
@@ -25,7 +28,7 @@ export function splitHostPort(address: string): Address {
   return { host: address.slice(0, colon), port: address.slice(colon + 1) };
 }
 
-/** Where to listen, from `host:port`: without a host `host` is empty, and port 0 is any free one. Throws a ConfigError. */
+/** Parses a listen address `host:port`. `host` may be empty, and port 0 means any free port. Throws a ConfigError. */
 export function parseListenAddress(text: string): { readonly host: string; readonly port: number } {
   const { host, port } = splitHostPort(text);
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) {
@@ -34,17 +37,17 @@ export function parseListenAddress(text: string): { readonly host: string; reado
   return { host, port: Number(port) };
 }
 
-/** A URL with what routes need of it. */
+/** The parts of a URL that routes need. */
 export interface NatsUrl extends Address {
   readonly user: string;
-  /** `undefined` when only a user, or nothing, stands before the `@`. */
+  /** `undefined` if the URL has no password. */
   readonly password: string | undefined;
   readonly hasUser: boolean;
   /** `host:port` as written. */
   readonly address: string;
 }
 
-/** Takes a URL apart. Throws a ConfigError `parse "…": …` when it cannot be read. Host and port are empty where they do not stand. */
+/** Parses a URL; a missing host or port is empty. Throws a ConfigError `parse "…": …` if the URL is malformed. */
 export function parseNatsUrl(text: string): NatsUrl {
   const fault = urlFault(text);
   if (fault !== undefined) throw new ConfigError(`parse ${quoted(text)}: ${fault}`);
@@ -84,14 +87,14 @@ function urlFault(text: string): string | undefined {
   return after === "" || /^:\d*$/.test(after) ? undefined : `invalid port ${quoted(after)} after host`;
 }
 
-/** Text without `scheme://` is a path, whose first part must hold no colon unless a scheme ends there. */
+/** Text without `scheme://` is a path, whose first segment may contain a colon only if it ends a scheme. */
 function schemeFault(text: string): string | undefined {
   const first = text.split("/")[0] ?? "";
   if (!first.includes(":") || /^[A-Za-z][A-Za-z0-9+.-]*:/.test(text)) return undefined;
   return "first path segment in URL cannot contain colon";
 }
 
-/** Percent escapes resolved; as written where they are no UTF-8. */
+/** Decodes percent escapes. Returns the text unchanged if they are not valid UTF-8. */
 function unescaped(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -1,4 +1,4 @@
-/** From the arguments of a process to what it is to do. */
+/** Turns the arguments of a process into a request: run, exit or signal. */
 import {
   applyClusterFlag,
   applyLastFlags,
@@ -30,13 +30,13 @@ export type CommandLineResult = RunRequest | ExitRequest | ({ readonly kind: "si
 export interface RunRequest {
   readonly kind: "run";
   readonly options: Options;
-  /** To be logged as warnings, e.g. about keys that mean nothing. */
+  /** To be logged as warnings, e.g. about unknown keys. */
   readonly warnings: readonly string[];
-  /** To be printed on stderr as it is before the start; often empty. */
+  /** To be printed verbatim on stderr before the start; often empty. */
   readonly stderr: string;
 }
 
-/** Print and end. */
+/** Print and exit. */
 export interface ExitRequest {
   readonly kind: "exit";
   readonly code: number;
@@ -44,11 +44,11 @@ export interface ExitRequest {
   readonly stderr: string;
 }
 
-/** What a command line is read with. */
+/** The dependencies of command-line parsing. */
 export interface CommandLineIo extends ConfigIo {
-  /** The types of store that there are. Absent: whoever opens the store says whether there is such a type. */
+  /** The available store types. Absent: the type is checked when the store is opened. */
   readonly stores?: readonly StoreType[];
-  /** The commit that is noted beside the sources; empty where there is none. */
+  /** Returns the commit that is recorded with the sources, or an empty string. */
   readonly sourceCommit?: () => string;
 }
 
@@ -56,7 +56,7 @@ export interface CommandLineIo extends ConfigIo {
 export function parseCommandLine(args: readonly string[], io: CommandLineIo): CommandLineResult {
   const flags = parseFlags(args);
   if ("mistake" in flags) return { kind: "exit", code: 0, stdout: usage(io.stores), stderr: `${flags.mistake}\n` };
-  const answer = answerRequests(flags, io);
+  const answer = handleInfoFlags(flags, io);
   if (answer !== undefined) return answer;
   const gathered: Gathered = { options: defaultOptions(), warnings: lostBytes(flags), stderr: "" };
   const refuse = (code: number, stdout: string, stderr: string): ExitRequest => ({
@@ -71,7 +71,7 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
     gatherOptions(flags, io, gathered);
     const options = effectiveOptions(gathered.options, io.env);
     const refusal = checkBeforeLogging(options, io.stores);
-    // What was ignored may be the reason.
+    // An ignored setting may be the cause of the refusal.
     const ignored = [...gathered.warnings, ...options.process.securityErrors ?? []].map((line) => `${line}\n`).join("");
     if (refusal !== undefined) return refuse(1, `${refusal}\n`, ignored);
     const unused = [...unusedFolder(options, io.stores), ...unusedKey(options, io.env, io.stores)];
@@ -83,13 +83,13 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
   }
 }
 
-/** Keys that differ from node to node, and say neither where servers are nor who may ask them. */
+/** Keys that differ between nodes and that a client needs neither to find the servers nor to log in. */
 const OF_ONE_NODE = new Set([
   ...["node_id", "peers", "secret", "dir", "encryption_key", "key", "ek", "syslog_name"],
   ...["server_name", "server_tags", "routes", "advertise", "client_advertise", "cluster_advertise"],
 ]);
 
-/** The options of servers that run, for whoever connects as they do. Throws {@link ConfigError}. */
+/** Reads the options of running servers, for a command that connects to them. Throws {@link ConfigError}. */
 export function optionsOfServers(args: readonly string[], io: ConfigIo): Options {
   const flags = parseFlags(args);
   if ("mistake" in flags) throw new ConfigError(flags.mistake);
@@ -100,14 +100,17 @@ export function optionsOfServers(args: readonly string[], io: ConfigIo): Options
   return effectiveOptions(gathered.options, io.env);
 }
 
-/** The runtime hands arguments over as text: what was none is lost, and a folder of another name would be used unnoticed. */
+/**
+ * Warns of arguments that were not UTF-8. The runtime replaces invalid bytes, so a different directory would be used
+ * unnoticed.
+ */
 function lostBytes({ given }: ParsedFlags): string[] {
   return given.filter(({ value }) => typeof value === "string" && value.includes("\ufffd"))
     .map(({ name }) => `the value of -${name} was not given in UTF-8: bytes that are no text became \ufffd`);
 }
 
-/** Requests for information, and what is no flag. */
-function answerRequests(
+/** Handles informational flags such as `-help`, and arguments that are not flags. */
+function handleInfoFlags(
   flags: ParsedFlags,
   { stores, sourceCommit = () => "" }: CommandLineIo,
 ): ExitRequest | undefined {
@@ -123,19 +126,19 @@ function answerRequests(
   return { kind: "exit", code: 1, stdout: "", stderr: `unrecognized command: ${quoted(word)}\n` };
 }
 
-/** What files and flags say, before anything is filled in; grows while they are read. */
+/** The options from files and flags, before effective values are filled in. It is updated as they are read. */
 export interface Gathered {
   readonly options: Options;
   readonly warnings: string[];
   /** Warnings of the NATS part. */
   stderr: string;
-  /** Warnings are never fatal: for a reload. */
+  /** Warnings are never fatal, as in a reload. */
   readonly lenient?: boolean;
 }
 
 /**
- * Applies files and flags in the reference's order, on which it depends what wins: a flag, but for `-cluster_peers` and
- * `-encryption_key`, which files override, and for `-DV` and `-routes` beside a file given with `-sc` alone. Throws
+ * Applies files and flags in the Go server's order, which determines precedence. Flags win, except that files override
+ * `-cluster_peers` and `-encryption_key`, and a file given only with `-sc` overrides `-DV` and `-routes`. Throws
  * {@link ConfigError}.
  */
 export function gatherOptions(flags: ParsedFlags, io: CommandLineIo, into: Gathered): void {
@@ -197,7 +200,7 @@ function readNatsPart(tree: ConfigMap, into: Gathered, file: string, strict: boo
   into.stderr += problems.text();
 }
 
-/** `-sc`; alone it is read for the NATS part too, strictly. */
+/** Reads the `-sc` file. Without `-c`, it is also read for the NATS part, in strict mode. */
 function readStreamingFile(into: Gathered, io: ConfigIo): ConfigMap {
   const { configFile, streamingConfigFile } = into.options.process;
   if (configFile !== "") return parseFile(streamingConfigFile, io, "error opening config file: ");

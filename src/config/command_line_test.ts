@@ -1,4 +1,4 @@
-/** What a command line with its files makes of the options, or answers. */
+/** The options or the output that result from a command line and its files. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/parts.ts";
 import { checkStart } from "./start_checks.ts";
@@ -43,19 +43,19 @@ for (const [args, stderr] of syntaxMistakes) {
     exits(args.split(" "), 0, stderr, usage(STORES)));
 }
 
-Deno.test("booleans take no value behind a blank", () => {
+Deno.test("a boolean flag takes no separate value argument", () => {
   exits(["-D", "false"], 1, 'unrecognized command: "false"\n');
   exits(["--clustered", "true"], 1, 'unrecognized command: "true"\n');
 });
 
-Deno.test("a flag whose value lost bytes is named, and its value is not", () => {
+Deno.test("a flag whose value is not UTF-8 is named in a warning, without the value", () => {
   const result = parseCommandLine(["-store", "file", "-dir", "donn\ufffdes", "-cid", "é"], world());
   assert.deepEqual(result.kind === "run" && result.warnings, [
     "the value of -dir was not given in UTF-8: bytes that are no text became \ufffd",
   ]);
 });
 
-Deno.test("who names a folder but no store in files is told that nothing is kept there", () => {
+Deno.test("a directory without a file store warns that nothing is stored there", () => {
   const warnings = (...args: string[]) => {
     const result = parseCommandLine(args, { ...world(), stores: STORES });
     return result.kind === "run" && result.warnings;
@@ -66,7 +66,7 @@ Deno.test("who names a folder but no store in files is told that nothing is kept
   assert.deepEqual([warnings("-dir", "data", "-store", "file"), warnings()], [[], []]);
 });
 
-Deno.test("words and the end of flags", () => {
+Deno.test("positional arguments and the end of flags", () => {
   assert.equal(parse("--").kind, "run");
   exits(["--", "help"], 0, "", usage(STORES));
   exits(["HELP"], 0, "", usage(STORES));
@@ -77,7 +77,7 @@ Deno.test("words and the end of flags", () => {
   exits(["-"], 1, 'unrecognized command: "-"\n');
 });
 
-Deno.test("a size that is none", () => {
+Deno.test("an invalid size is refused", () => {
   exits(["-mb", "12abc"], 1, "mb should be a size, got '12abc'\n");
   exits(["-mb", ""], 1, "mb should be a size, got ''\n");
   exits(["-mb=0x10"], 1, "mb should be a size, got '0x10'\n");
@@ -251,7 +251,7 @@ Deno.test("a NATS cluster block alone does not switch streaming clustering on; a
   assert.equal(clustered("cluster { node_id: a }\n"), true);
 });
 
-Deno.test("files that are not there", () => {
+Deno.test("missing files", () => {
   const io = world({ "good.conf": "port: 1\n" });
   exits(["-c", "nofile.conf"], 1, "open nofile.conf: no such file or directory\n", "", io);
   exits(["-sc", "nofile.conf"], 1, "open nofile.conf: no such file or directory\n", "", io);
@@ -277,7 +277,7 @@ Deno.test("each part reads its own file when both are given", () => {
   assert.deepEqual([nats.port, streaming.clusterId, nats.configFile], [5, "stan", "n.conf"]);
 });
 
-Deno.test("texts with line feeds and the like warn: mostly they are paths of Windows", () => {
+Deno.test("strings with control characters warn, because most are Windows paths", () => {
   const io = world({
     "n.conf": 'log_file: "C:\\temp.log"\npid_file: "D:\\\\x\\rsa"\n',
     "s.conf":
@@ -294,7 +294,7 @@ Deno.test("texts with line feeds and the like warn: mostly they are paths of Win
   assert.match(warnings[0]!, /write paths with \/ or double each backslash$/);
 });
 
-Deno.test("a block that another one of its name replaces is warned of; a value is not", () => {
+Deno.test("a repeated block warns; a repeated value does not", () => {
   const io = world({
     "a.conf": `port: 1
 streaming { id: shop, store: file, dir: d }
@@ -412,7 +412,7 @@ Deno.test("the effective values of the NATS part", () => {
   );
 });
 
-Deno.test("no error and no warning tells a password", () => {
+Deno.test("errors and warnings never reveal a password", () => {
   const secret = "hunter2";
   const login = `nats://me:${secret}@host`;
   const files = [

@@ -5,7 +5,7 @@ import type { NatsClusterOptions, NatsLeafOptions, NatsOptions, NatsWebSocketOpt
 const SECOND = 1_000;
 export const DEFAULT_CLUSTER_ID = "test-cluster";
 
-/** Fresh, so that a caller may fill it in. Values that are filled in at start are still 0 or empty here. */
+/** Returns a new object that the caller may modify. Values that are filled in at start are still 0 or empty. */
 export function defaultOptions(): Options {
   return {
     streaming: {

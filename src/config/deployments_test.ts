@@ -1,13 +1,13 @@
 /**
- * Command lines and files as they stand in guides, charts, units and courses, and what they have come to with the Go
- * server: the same options, or the same refusal. Where this server answers otherwise, `docs/differences-in-detail.md` says why.
+ * Command lines and files from guides, charts, systemd units and courses give the same options or the same refusal as
+ * with the Go server. `docs/differences-in-detail.md` explains the exceptions.
  */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/parts.ts";
 import { parseCommandLine } from "./command_line.ts";
 import { checkStart } from "./start_checks.ts";
 
-/** Options that differ from those of a start without arguments, by their path; or the line that refuses. */
+/** The options that differ from the defaults, by path; or the error line. */
 type Outcome = Readonly<Record<string, unknown>> | string;
 
 const FILE = { "streaming.store": "FILE", "streaming.dir": "data" };

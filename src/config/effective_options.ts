@@ -6,13 +6,15 @@ import { emptyTls } from "./nats/tls.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import type { Options } from "./options.ts";
 
-/** The environment variable that holds the encryption key. It beats flag and file, but does not switch encryption on. */
+/**
+ * The environment variable that holds the encryption key. It overrides flag and file, but does not enable encryption.
+ */
 export const ENCRYPTION_KEY_VARIABLE = "NATS_STREAMING_ENCRYPTION_KEY";
 
 type Environment = (name: string) => string | undefined;
 
 const SECOND = 1_000;
-/** Values of the NATS block that stand for "not set" and what they become. */
+/** The defaults that replace unset values of the NATS block. */
 export const NATS_FILLED_IN = {
   host: "0.0.0.0",
   port: 4222,
@@ -34,7 +36,7 @@ export const NATS_FILLED_IN = {
 const DEFAULT_TLS_TIMEOUT = 2;
 const DEFAULT_AUTH_TIMEOUT = 2;
 
-/** A copy of `options` with every value that a part can use as it stands. `env` answers a variable of the environment. */
+/** Returns a copy of `options` with all defaults filled in. `env` looks up an environment variable. */
 export function effectiveOptions(options: Options, env: Environment): Options {
   const effective = structuredClone(options);
   becomeLeaf(effective);
@@ -44,8 +46,8 @@ export function effectiveOptions(options: Options, env: Environment): Options {
 }
 
 /**
- * An external NATS server whose URL is that of its port for leaf nodes is the hub of the one inside, which then runs: clients
- * there reach what clients here do, JetStream included.
+ * If the external NATS URL names a leaf node port, the embedded server runs as a leaf node of that hub. The hub's
+ * clients then reach the same services as local clients, including JetStream.
  */
 function becomeLeaf({ streaming, nats }: Options): void {
   const urls = streaming.natsServer.split(",").map((url) => url.trim());

@@ -17,7 +17,7 @@ const PARTS = {
   cluster: 'cluster { name: c, listen: "127.0.0.1:6222", routes: ["nats://b:6222", "nats://c:6222", "nats://d:6222"] }',
 };
 
-Deno.test("what makes NATS servers a cluster of JetStream makes these one, and nothing less does", () => {
+Deno.test("exactly the options that form a JetStream cluster in nats-server form one here", () => {
   const text = (parts: Partial<typeof PARTS>) => Object.values({ ...PARTS, ...parts }).join("\n");
   assert.deepEqual(clusterOf(text({})), { clustered: true, nodeId: "n1", leastNodes: 3 });
   const withOne = 'cluster { name: c, listen: "127.0.0.1:6222", routes: ["nats://b:6222"] }';

@@ -1,9 +1,9 @@
-/** What variables of the environment do to the options. */
+/** How environment variables affect the options. */
 import assert from "node:assert/strict";
 import { optionsOf, parse, world } from "../../tests/support/command_lines.ts";
 import { optionsOfServers } from "./command_line.ts";
 
-Deno.test("who gives a key but does not switch encryption on is told that nothing is encrypted", () => {
+Deno.test("a key without encryption enabled warns that nothing is encrypted", () => {
   const warnings = (line: string, key: string) => {
     const result = parse(line, world({}, { NATS_STREAMING_ENCRYPTION_KEY: key }));
     return result.kind === "run" && result.warnings;
@@ -18,7 +18,7 @@ Deno.test("who gives a key but does not switch encryption on is told that nothin
 Deno.test("names and passwords from the environment are text, whatever they look like", () => {
   const file = `authorization { users: [ { user: $X, password: $X } ] }
     streaming { id: $X, store: file, dir: d, password: $X, cluster { node_id: $X, peers: [$X, b] } }`;
-  // Names of containers, passwords with blanks, and hashed ones.
+  // Container names, passwords with spaces, and password hashes.
   for (
     const X of [
       "3e567890abcd",
@@ -46,7 +46,7 @@ Deno.test("the environment's encryption key wins where encryption is on, and doe
   assert.equal(optionsOf("-encrypt", world({}, env)).streaming.encryptionKey, "of the environment");
 });
 
-Deno.test("whoever connects to a server needs no variable that only the server's own name or disk comes from", () => {
+Deno.test("a command that connects to a server does not need the variables for the server's name or directory", () => {
   const text = "port: 4333, server_name: $NODE, streaming { id: shop, cluster { node_id: $NODE, peers: [$A, b] } }";
   const io = (text: string) => ({ read: () => text, env: () => undefined });
   const { nats, streaming } = optionsOfServers(["-c", "x.conf"], io(text));

@@ -1,9 +1,9 @@
-/** Files that our own connections to NATS need, looked at before anything starts. */
+/** Checks the files that the server's own NATS connections need, before anything starts. */
 import type { StartRefusal } from "./start_checks.ts";
 import { ConfigError, openErrorText } from "./language/mod.ts";
 import type { Options } from "./options.ts";
 
-/** What is wrong with the first file that cannot be used. `read` answers a file's text or throws as `ConfigIo.read`. */
+/** Returns the problem with the first unusable file. `read` behaves like `ConfigIo.read`. */
 export function checkFiles({ streaming }: Options, read: (path: string) => string): StartRefusal | undefined {
   const { nkeySeedFile, tls } = streaming;
   const text = (path: string): string => {

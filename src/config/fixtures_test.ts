@@ -1,5 +1,5 @@
 /**
- * Every configuration fixture gives the options, or the error and exit code, that the reference server gave. The few
+ * Every configuration fixture gives the options, or the error and exit code, that the Go server gave. The few
  * places where this server does better are named with their reason.
  */
 import assert from "node:assert/strict";
@@ -25,9 +25,9 @@ interface Run {
   readonly log?: readonly string[];
 }
 
-/** Errors that say better what is wrong than the reference does; the exit code is 1 for all. */
+/** Errors that are clearer than the Go server's; the exit code is 1 for all. */
 const clearerErrors = new Map<string, string>([
-  // The reference stores the map around it under such a key.
+  // The Go server stores the enclosing map under such a key.
   [
     "bad-empty-value-in-map",
     "Parse error on line 3: 'Expected a value for the key \"id\", but got '}' instead.'\n",
@@ -38,11 +38,11 @@ const clearerErrors = new Map<string, string>([
     "(powers of 1024)'\n",
   ],
   ["bad-missing-value", 'config is invalid (bad-missing-value.conf:3:1): "host" on line 2 has no value\n'],
-  // The reference crashes.
+  // The Go server crashes.
   ["bad-peers-int", 'parameter "peers" value is expected to be string, got int64\n'],
 ]);
 
-/** Starts that the reference refuses for reasons outside of the options, or that need not fail here. */
+/** Starts that the Go server refuses for reasons outside of the options, or that need not fail here. */
 const laterErrors = new Map<string, string>([
   ["sql-options", "the database is dialled"],
   ["bad-users-without-streaming-user", "the streaming part needs no login within the process"],

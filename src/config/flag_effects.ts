@@ -1,4 +1,4 @@
-/** Puts flags into the options: those that are simply stored, and those with more to do. */
+/** Applies flags to the options: plain flags, and flags with further effects. */
 import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { ConfigError, type ConfigIo, parseText } from "./language/mod.ts";
 import { type FlagValue, givenValue, type ParsedFlags } from "./flags.ts";
@@ -6,10 +6,10 @@ import { checkTlsFiles, emptyTls, routeFault } from "./nats/mod.ts";
 import { setField } from "./rows/mod.ts";
 import type { Options } from "./options.ts";
 
-/** Settings that are applied at a step of their own. */
+/** Settings that are applied in a separate step. */
 const OWN_STEP = ["streaming.encryptionKey", "streaming.cluster.peers", "streaming.cluster.forceMembers"];
 
-/** Every flag that is simply stored. Done again after each file, so that it wins. */
+/** Applies the plain flags. It runs again after each file, so that flags take precedence. */
 export function applyPlainFlags(options: Options, flags: ParsedFlags): void {
   for (const flag of flags.given) {
     const { field, kind } = flag.row;
@@ -46,7 +46,7 @@ export function applyNatsFlags(options: Options, flags: ParsedFlags, io: ConfigI
   applyTlsFlags(options, flags, io);
 }
 
-/** `-cluster`: where to listen for routes, and what these must present. */
+/** `-cluster`: the listen address for routes, and the credentials that they must present. */
 export function applyClusterFlag(options: Options, flags: ParsedFlags): void {
   const text = givenValue(flags, "nats.cluster.listenFlag");
   if (typeof text !== "string") return;
@@ -80,7 +80,7 @@ function applyRoutesFlag(options: Options, flags: ParsedFlags): void {
   }
 }
 
-/** Any flag whose name begins with `tls` asks for server TLS, those of our own client certificate too. */
+/** Any flag whose name begins with `tls` enables server TLS, including the flags for the client certificate. */
 function applyTlsFlags(options: Options, flags: ParsedFlags, io: ConfigIo): void {
   const isOfServer = ({ name }: FlagValue) =>
     name.startsWith("tls") && !(io.startsNothing && name.startsWith("tls_client"));

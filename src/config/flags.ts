@@ -1,4 +1,4 @@
-/** Reads a command line by Go's rules for flags: one or two dashes, and booleans take no value behind a blank. */
+/** Parses a command line by Go's flag rules: one or two dashes, and a boolean takes no separate value argument. */
 import { type OptionRow, rowOfFlag, settingOf } from "./rows/mod.ts";
 import { parseDuration } from "./language/mod.ts";
 
@@ -11,13 +11,13 @@ export interface FlagValue {
 }
 
 export interface ParsedFlags {
-  /** By name as typed; of a repeated flag the last. In the order of the last occurrence. */
+  /** One entry per name as typed, in the order of the last occurrence, which also gives the value. */
   readonly given: readonly FlagValue[];
-  /** What stands behind the flags. */
+  /** The arguments after the flags. */
   readonly rest: readonly string[];
 }
 
-/** A mistake in the syntax of flags; `text` is the line for the terminal. */
+/** A syntax error in the flags; `mistake` is the line for the terminal. */
 export interface FlagMistake {
   readonly mistake: string;
 }
@@ -83,7 +83,10 @@ const BOOLEANS = new Map<string, boolean>([
   ...["0", "f", "F", "false", "FALSE", "False"].map((text): [string, boolean] => [text, false]),
 ]);
 
-/** A 64-bit integer with optional sign, base prefix and `_` between digits; else what is wrong with it. */
+/**
+ * Parses a 64-bit integer with optional sign, base prefix and `_` between digits. Returns Go's error text if it is
+ * invalid.
+ */
 export function parseFlagInteger(text: string): bigint | "parse error" | "value out of range" {
   const sign = /^[+-]/.test(text) ? text.slice(0, 1) : "";
   const body = text.slice(sign.length).toLowerCase();

@@ -1,9 +1,12 @@
-/** Texts of a configuration file that hold a line feed or the like: mostly a Windows path, whose backslashes were read as escapes. */
+/**
+ * Finds control characters in configuration strings. Most come from Windows paths whose backslashes were read as
+ * escapes.
+ */
 import { ConfigMap, type Entry, type Node } from "./language/mod.ts";
 
 const REMEDY = "in double quotes a backslash begins such a character: write paths with / or double each backslash";
 
-/** A warning for each value in which something is hidden. The value itself may be a secret. */
+/** Returns a warning for each value with a control character. The value is not shown, because it may be a secret. */
 export function hiddenCharacters(tree: ConfigMap): string[] {
   return [...tree.entries.values()].flatMap((entry) => hiddenIn(entry, entry));
 }

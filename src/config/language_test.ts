@@ -1,4 +1,4 @@
-/** The configuration language held against what the reference made of the same texts. */
+/** Compares the configuration language with the Go server's results for the same texts. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/parts.ts";
 import { parseCommandLine } from "./command_line.ts";
@@ -29,7 +29,7 @@ function valueOrError(text: string, io = world()): { value: string } | { error: 
 
 const recorded = JSON.parse(Deno.readTextFileSync(new URL("language.json", folder))) as { text: string }[];
 
-/** The reference shows an escape that the end of the file cuts off with the character before. */
+/** For an escape that the end of the file cuts off, the Go server also shows the preceding character. */
 const cutEscape = {
   error: "Parse error on line 1: 'Expected two hexadecimal digits after '\\x', but hit end of line'",
 };
@@ -52,9 +52,9 @@ Deno.test("a key at the end of the file without a value is named with its line",
   });
 });
 
-/** Texts for which the error of this server is another one, with the reason. */
+/** Texts for which this server's error differs, with the reason. */
 const otherErrors = new Map<string, string>([
-  // Said more clearly.
+  // This server's error is clearer.
   [
     "accounts: {A: { mappings: { foo: [{weight: 5}]} }}",
     "t.conf:1:35: Missing destination of mapping\n\n",
@@ -70,8 +70,8 @@ const otherErrors = new Map<string, string>([
   ],
 ]);
 
-/** Of a map with two mistakes the reference names one by chance. */
-const byChance = [
+/** For a map with two mistakes, the Go server reports a random one. */
+const nondeterministic = [
   "accounts: {A: { exports: [ {service: x, stream: y} ]}}",
   "accounts: {A: { exports: [ {stream: x, service: y} ]}}",
 ];
@@ -82,7 +82,7 @@ const mistakes = JSON.parse(Deno.readTextFileSync(new URL("nats_errors.json", fo
 }[];
 
 for (const { text, stderr } of mistakes) {
-  if (byChance.includes(text)) continue;
+  if (nondeterministic.includes(text)) continue;
   Deno.test(`NATS part: ${JSON.stringify(text)}`, () => {
     const result = parseCommandLine(["-c", "t.conf", "-sc", "none.conf"], world({ "t.conf": text }));
     assert.equal(result.kind, "exit");
@@ -120,7 +120,7 @@ Deno.test("every flag with a word and a number", () => {
   assert.ok(cases.length > 200);
 });
 
-/** The reference lists errors in no order. */
+/** The Go server lists errors in no order. */
 function sortedLines(text: string): string[] {
   return text.split("\n").sort();
 }
@@ -131,7 +131,7 @@ Deno.test("a key without value before the end of its map is an error that says s
   });
 });
 
-Deno.test("a size suffix that means nothing is an error with its line", () => {
+Deno.test("an unknown size suffix is an error with its line", () => {
   const result = valueOrError("a: 1\nb: 10kbb\n");
   assert.match("error" in result ? result.error : "", /^Parse error on line 2: 'Unknown size suffix in 10kbb;/);
 });
@@ -142,7 +142,7 @@ Deno.test("a size beyond 64 bits is an error instead of another number", () => {
   });
 });
 
-/** What a file holds that was saved with these bytes. */
+/** Parses a file that consists of these bytes. */
 function savedAs(...parts: (string | number[])[]): { value: string } | { error: string } {
   const bytes = parts.flatMap((part) => typeof part === "string" ? [...new TextEncoder().encode(part)] : part);
   return valueOrError(savedText(Uint8Array.from(bytes)));
@@ -155,13 +155,13 @@ function utf16(text: string, littleEndian: boolean): number[] {
   });
 }
 
-Deno.test("a file in UTF-16 with its mark is read, either way round", () => {
+Deno.test("a UTF-16 file with a byte order mark is read in either byte order", () => {
   for (const littleEndian of [true, false]) {
     assert.deepEqual(savedAs(utf16("\ufeffdir: données\r\n", littleEndian)), { value: "map[dir:données]" });
   }
 });
 
-Deno.test("bytes that are no UTF-8 are refused in names and values, with their place", () => {
+Deno.test("invalid UTF-8 is refused in names and values, with its position", () => {
   const error = (place: string, byte: string) => ({
     error: `b.conf:${place}: the byte 0x${byte} is not valid UTF-8: save the file as UTF-8`,
   });
@@ -173,7 +173,7 @@ Deno.test("bytes that are no UTF-8 are refused in names and values, with their p
   assert.deepEqual(savedAs("# donn", [0xe9], "es\na: 5 // ", [0xff]), { value: "map[a:5]" });
 });
 
-Deno.test("what only looks like a blank, or like a quotation mark, does not become part of a name", () => {
+Deno.test("look-alike blanks and quotation marks do not become part of a name", () => {
   const file = "\u00a0\u00a0dir\u00a0:\u00a0/my\u00a0data\u00a0\n\u200bport:\u00a04222\u202f# x\nid: 'a'\u00a0\n";
   assert.deepEqual(valueOrError(file), { value: "map[dir:/my\u00a0data id:a port:4222]" });
   const error = "Parse error on line 2: 'Expected a straight quotation mark, but got `“` instead.'";
@@ -183,7 +183,7 @@ Deno.test("what only looks like a blank, or like a quotation mark, does not beco
   assert.deepEqual(valueOrError('dir: "“/data”"'), { value: "map[dir:“/data”]" });
 });
 
-Deno.test("a variable of the environment that is no text is named", () => {
+Deno.test("an environment variable that is not valid text is named in the error", () => {
   const env = () => {
     throw new Error("not valid unicode");
   };
@@ -195,7 +195,7 @@ Deno.test("a byte order mark is skipped", () => {
   assert.deepEqual(valueOrError("\ufeffa: 5\n"), { value: "map[a:5]" });
 });
 
-Deno.test("closing braces at the end belong to nothing", () => {
+Deno.test("trailing closing braces are ignored", () => {
   assert.deepEqual(valueOrError("a: 5\n}\n}\n"), { value: "map[a:5]" });
 });
 
@@ -204,7 +204,7 @@ Deno.test("a block string may end the file or have Windows line ends", () => {
   assert.deepEqual(valueOrError("a: (\r\nx\r\n)\r\nb: 5\r\n"), { value: "map[a:\r\nx\r\n b:5]" });
 });
 
-Deno.test("variables of the environment are values of the language", () => {
+Deno.test("environment variables are parsed as values of the language", () => {
   const env = { N: "7", S: '"a b"', T: "a b", L: "[x, y]", EMPTY: "", SELF: "$SELF" };
   assert.deepEqual(valueOrError("a: $N, b: $S, c: $L, d: $EMPTY\n", world({}, env)), {
     value: "map[a:7 b:a b c:[x y] d:]",

@@ -1,11 +1,11 @@
-/** Tells files that were written for a `nats-server` with an operator from those that ask for streaming. */
+/** Distinguishes files that were written for a `nats-server` in operator mode from those that ask for streaming. */
 import { defaultOptions } from "./defaults.ts";
 import type { Options } from "./options.ts";
 import { same } from "./same.ts";
 
 /**
- * Whether an operator says who there is, and nothing is said of streaming: it has no user then, and no account that
- * somebody else could be in.
+ * Whether the server is in operator mode with no streaming or JetStream settings. Streaming then has neither a user nor
+ * an account that clients could share.
  */
 export function isNatsAlone({ streaming, nats }: Options): boolean {
   if (nats.operators.keys.length === 0 || nats.jetstream) return false;

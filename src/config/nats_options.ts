@@ -4,7 +4,7 @@ import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
 
-/** Options of the embedded NATS server; logging, pid file and monitoring address also hold for the streaming part. */
+/** Options of the embedded NATS server; logging, pid file and monitoring address also apply to the streaming part. */
 export interface NatsOptions {
   /** The file that the block came from, for `Using configuration file`, and for reload; empty when none. */
   configFile: string;
@@ -20,7 +20,7 @@ export interface NatsOptions {
   logtime: boolean;
   logtimeUtc: boolean;
   logFile: string;
-  /** Bytes from which the log file is rotated; 0 never. */
+  /** The size in bytes at which the log file is rotated; 0: never. */
   logSizeLimit: number;
   syslog: boolean;
   remoteSyslog: string;
@@ -77,9 +77,9 @@ export interface NatsOptions {
   jetstreamEncryption?: { key: string; cipher: string };
   /** Whether JetStream clients are served. */
   jetstream: boolean;
-  /** Under which name clients may ask for it as well; empty: none. */
+  /** The JetStream domain; empty: none. */
   jetstreamDomain: string;
-  /** Keys of the `jetstream` block that mean nothing here, as they were written. */
+  /** The ignored keys of the `jetstream` block, as written. */
   jetstreamUnused: string[];
   /** Route URLs; `null` when none were given. */
   routes: string[] | null;
@@ -102,18 +102,18 @@ export interface NatsLeafOptions {
   user: string;
   password: string;
   nkey: string;
-  /** Empty: the global one. */
+  /** Empty: the global account. */
   account: string;
   users: { user: string; password: string; account: string }[];
-  /** Seconds; 0: the usual. */
+  /** Seconds; 0: the default. */
   authTimeout: number;
   /** Empty: any. */
   minVersion: string;
-  /** Seconds; 0: the usual. */
+  /** Seconds; 0: the default. */
   reconnect: number;
   remotes: NatsLeafRemote[];
   compression?: NatsLeafCompression;
-  /** Keys that mean nothing here, as they were written. */
+  /** The ignored keys, as written. */
   unused: string[];
 }
 
@@ -128,7 +128,7 @@ export interface NatsLeafCompression {
 export interface NatsLeafRemote {
   urls: string[];
   inOrder: boolean;
-  /** Empty: the global one. */
+  /** Empty: the global account. */
   account: string;
   /** Path of a credentials file. */
   credentials: string;
@@ -147,61 +147,61 @@ export interface NatsLeafRemote {
   unused: string[];
 }
 
-/** Who says by tokens which accounts and users there are. */
+/** Operator mode, in which JWTs define the accounts and users. */
 export interface NatsOperatorOptions {
   /** Public keys that sign accounts; empty: there is no operator. */
   keys: string[];
-  /** Those of them whose accounts sign users with signing keys only. */
+  /** The operator keys whose accounts must sign users with signing keys. */
   strictKeys: string[];
-  /** What each operator says of it; empty: nothing. */
+  /** The system account that each operator names; empty if it names none. */
   systemAccounts: string[];
   resolver: NatsResolverOptions | undefined;
-  /** Towards the web server that has them. */
+  /** TLS for connections to the URL resolver. */
   resolverTls: NatsTlsOptions | undefined;
   preload: { account: string; jwt: string }[];
   /** The only accounts whose users may connect; empty: all. */
   pinnedAccounts: string[];
 }
 
-/** Where accounts' tokens are kept. */
+/** Where account JWTs are stored. */
 export interface NatsResolverOptions {
   type: "memory" | "url" | "full" | "cache";
   url: string;
   dir: string;
   allowDelete: boolean;
   hardDelete: boolean;
-  /** Of asking others for what is missing here; 0: the usual. */
+  /** The interval of synchronization with other servers; 0: the default. */
   interval: Millis;
-  /** Tokens that are kept; 0: any number. */
+  /** The most JWTs to store; 0: unlimited. */
   limit: number;
-  /** Of asking others for an account; 0: the usual. */
+  /** The timeout of an account lookup; 0: the default. */
   timeout: Millis;
-  /** How long a cached token holds; 0: the usual. */
+  /** How long a cached JWT is valid; 0: the default. */
   ttl: Millis;
 }
 
-/** The port for clients in browsers. */
+/** The WebSocket listener. */
 export interface NatsWebSocketOptions {
   host: string;
   /** 0: none. -1: a free port. */
   port: number;
   advertise: string;
-  /** Set by who wants connections without encryption. */
+  /** Explicitly allows unencrypted connections. */
   noTls: boolean;
   tls: NatsTlsOptions | undefined;
   sameOrigin: boolean;
   allowedOrigins: string[];
   compression: boolean;
-  /** 0: the usual. */
+  /** 0: the default. */
   handshakeTimeout: Millis;
-  /** These four replace those of other clients, once one of them but the password is set. */
+  /** These four override the settings for other clients if any of them except the password is set. */
   user: string;
   password: string;
   token: string;
   noAuthUser: string;
   /** Seconds; 0: as for other clients. */
   authTimeout: number;
-  /** Names of cookies that say who a client is; empty: none. */
+  /** The names of the cookies that carry credentials; empty: none. */
   jwtCookie: string;
   userCookie: string;
   passwordCookie: string;
@@ -224,7 +224,7 @@ export interface NatsClusterOptions {
   advertise: string;
   noAdvertise: boolean;
   connectRetries: number;
-  /** Keys that mean nothing here. */
+  /** The ignored keys. */
   unused: string[];
   tls: NatsTlsOptions | undefined;
   /** `import` limits what routes may send us, `export` what they may ask for; `null` when nothing is limited. */
@@ -251,7 +251,10 @@ export interface NatsTlsOptions {
   connectionRateLimit: number;
   /** Lower-case SHA-256 of the public key. */
   pinnedCerts: string[];
-  /** Not `false`: TLS comes before INFO; a number is how many milliseconds to wait for the client to begin it. */
+  /**
+   * Unless `false`, the TLS handshake precedes INFO. A number is how many milliseconds to wait for the client to start
+   * it.
+   */
   handshakeFirst: boolean | Millis;
 }
 
@@ -287,7 +290,7 @@ export interface SubjectPermission {
   deny?: string[];
 }
 
-/** Permission to answer: at most `max` publishes to a received reply subject, within `expires`. */
+/** Permission to reply: at most `max` publishes to a received reply subject, within `expires`. */
 export interface ResponsePermission {
   max: number;
   expires: Millis;

@@ -1,8 +1,8 @@
-/** What the operator asked for, as one plain nested object: the result of flags, files and environment together. */
+/** The options as one plain nested object: the combined result of flags, files and the environment. */
 import type { NatsOptions } from "./nats_options.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
 
-/** Everything that can be configured. Effective values: what {@link Options} holds can be used as it stands. */
+/** Everything that can be configured. The values are effective ones and need no further defaults. */
 export interface Options {
   streaming: StreamingOptions;
   nats: NatsOptions;
@@ -24,11 +24,11 @@ export interface ProcessOptions {
 export interface StreamingOptions {
   clusterId: string;
   discoverPrefix: string;
-  /** The type of the store, in upper case; empty: what fits is filled in at start. Whether there is such a type {@link checkStart} says. */
+  /** The store type in upper case; empty: it is chosen at start. {@link checkStart} checks that the type exists. */
   store: string;
   /** Root folder of a file store; empty when not set. */
   dir: string;
-  /** Nobody named a directory, so `dir` is in the system's temporary directory. */
+  /** No directory was configured, so `dir` is in the system's temporary directory. */
   isDirTemporary?: true;
   debug: boolean;
   trace: boolean;
@@ -40,28 +40,28 @@ export interface StreamingOptions {
   password: string;
   token: string;
   nkeySeedFile: string;
-  /** The account that has owned the store so far and gives it up to the account of the login. */
+  /** The account that owned the store so far. Ownership passes to the account of the login. */
   previousAccount: string;
   secure: boolean;
   tls: ClientTlsOptions;
   heartbeatInterval: Millis;
   heartbeatTimeout: Millis;
   heartbeatFailCount: number;
-  /** Fault tolerance group; empty when this server is in none. */
+  /** The fault tolerance group; empty: none. */
   ftGroup: string;
   partitioning: boolean;
   syslogName: string;
   encrypt: boolean;
   /** `AES`, `CHACHA`, in any letter case, or empty for the default of the platform. */
   encryptionCipher: string;
-  /** `null` when none was given; the environment's key is already put in where encryption is on. */
+  /** `null` if none was given. If encryption is on, the environment's key is already applied. */
   encryptionKey: string | null;
   replaceDurable: boolean;
-  /** Whether operators' orders over NATS are carried out. */
+  /** Whether admin commands over NATS are enabled. */
   administration: boolean;
   /** Users of NATS may sign in on the status page. */
   pageLogin: boolean;
-  /** Publishes gathered into one batch at most. */
+  /** The most publishes in one batch. */
   ioBatchSize: number;
   /** Microseconds to wait for more publishes. */
   ioSleepTime: number;
@@ -71,7 +71,7 @@ export interface StreamingOptions {
   cluster: ClusterOptions;
 }
 
-/** TLS of our own connections to NATS; empty paths are not set. */
+/** TLS for the server's own connections to NATS; an empty path is unset. */
 export interface ClientTlsOptions {
   clientCert: string;
   clientKey: string;
@@ -81,7 +81,7 @@ export interface ClientTlsOptions {
   insecure: boolean;
 }
 
-/** Limits that hold for every channel unless an entry of `channels` says otherwise; 0 means unlimited. */
+/** Limits that apply to every channel unless an entry of `channels` overrides them; 0 means unlimited. */
 export interface StoreLimitsOptions {
   maxChannels: number;
   maxSubscriptions: number;
@@ -115,7 +115,7 @@ export interface ChannelLimitsEntry {
 /** Sizes in bytes. */
 export interface FileStoreOptions {
   compact: boolean;
-  /** Per cent of dead records from which a file is compacted. */
+  /** The percentage of dead records at which a file is compacted. */
   compactFragmentation: number;
   /** Seconds between compactions of a file. */
   compactInterval: number;
@@ -128,10 +128,10 @@ export interface FileStoreOptions {
   sliceMaxBytes: number;
   sliceMaxAge: Nanos;
   sliceArchiveScript: string;
-  /** 0 means no limit of our own. */
+  /** 0 means unlimited. */
   fileDescriptorsLimit: number;
   parallelRecovery: number;
-  /** 0 switches reading ahead off. */
+  /** 0 disables read-ahead. */
   readBufferSize: number;
   /** Zero or negative switches it off. */
   autoSync: Millis;
@@ -153,31 +153,31 @@ export interface ClusterOptions {
   bootstrap: boolean;
   /** Other nodes by id; `null` when no list was given at all. */
   peers: string[] | null;
-  /** Without peers: how many nodes have to be there before they form a cluster by themselves; 0: they only join one. */
+  /** Without peers: the number of nodes needed to bootstrap a cluster automatically. 0: the node only joins one. */
   leastNodes: number;
-  /** Not empty: the process sets the membership up anew on this node's disk, without the others, and ends. */
+  /** If not empty, the process rewrites the membership on this node's disk, without a quorum, and exits. */
   forceMembers: string[];
-  /** Empty: the default place. */
+  /** Empty: the default path. */
   logPath: string;
   logCacheSize: number;
   logSnapshots: number;
   trailingLogs: number;
-  /** `undefined` when not set: the journal decides (the reference's default is false). */
+  /** `undefined` when not set: the journal decides (the Go server's default is false). */
   sync: boolean | undefined;
   raftLogging: boolean;
   proceedOnRestoreFailure: boolean;
   allowAddRemoveNode: boolean;
-  /** With which nodes sign what they tell one another; empty: they do not. */
+  /** The secret with which nodes sign their messages to each other; empty: they are unsigned. */
   secret: string;
-  /** Whether nodes that reach each other talk directly, too. */
+  /** Whether nodes also use direct links when they can reach each other. */
   links: boolean;
   /** `host:port` where others reach this node directly; empty: any free port. */
   linksListen: string;
-  /** Read and ignored: tuning of a database that this server does not have. */
+  /** Accepted and ignored: these tune BoltDB, which this server does not use. */
   boltFreeListSync: boolean;
   boltFreeListMap: boolean;
   nodesConnections: boolean;
-  /** 0, as for the three below: not set, the journal decides. */
+  /** 0, here and in the next three, means unset: the journal chooses the value. */
   raftHeartbeatTimeout: Millis;
   raftElectionTimeout: Millis;
   raftLeaseTimeout: Millis;

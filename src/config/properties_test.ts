@@ -1,4 +1,4 @@
-/** What holds for any text: only declared errors, positions inside the text, and values that survive being written. */
+/** Properties of any input: only declared errors, positions inside the text, and values that round-trip. */
 import { goDuration } from "../protocol/measures.ts";
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -20,7 +20,7 @@ const io: ConfigIo = {
 
 const seed = { seed: 20_251_122 };
 
-/** Pieces that steer a text into the corners of the language. */
+/** Fragments that exercise the edge cases of the language. */
 const piece = fc.constantFrom(
   ..."{}[]():=,;#/\\\"'$-.\n\r\t 0123456789abk\0é".split(""),
   "include ",
@@ -112,7 +112,7 @@ const tree = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 })).value;
 
-Deno.test("what is written in the language is read back", () => {
+Deno.test("values round-trip through the language", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.stringMatching(/^[a-z]{1,5}$/), tree, { maxKeys: 5 }), (value) => {
       const text = Object.entries(value).map(([key, item]) => `"${key}" = ${written(item)}\n`).join("");
@@ -185,7 +185,7 @@ Deno.test("any command line with any file gives a result", () => {
   );
 });
 
-Deno.test("a duration that is printed is read back", () => {
+Deno.test("a printed duration round-trips", () => {
   fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n) + 1n, max: 2n ** 63n - 1n }), (nanoseconds) => {
       assert.equal(parseDuration(goDuration(nanoseconds)), nanoseconds);

@@ -1,4 +1,4 @@
-/** What a reload changes, what it cannot change, and how the log tells. */
+/** Configuration reload: which options change, which cannot, and what is logged. */
 import { checkValues } from "./start_checks.ts";
 import { type CommandLineIo, gatherOptions } from "./command_line.ts";
 import { defaultOptions } from "./defaults.ts";
@@ -12,16 +12,16 @@ import { same } from "./same.ts";
 /** The outcome of comparing the options in use with those read again. */
 export type ReloadResult = ReloadApplied | ReloadRefused;
 
-/** Take `options`; log `lines` as notices, then `Reloaded server configuration`. */
+/** The caller adopts `options`, and logs `lines` as notices and then `Reloaded server configuration`. */
 export interface ReloadApplied {
   readonly kind: "applied";
-  /** The options to use from now on: the NATS block and our own credentials are new, the rest is as it was. */
+  /** The options to use from now on. Only the NATS block and the server's own credentials are new. */
   readonly options: Options;
-  /** Groups of options that changed, for who has to act. */
+  /** The groups of options that changed, so that the affected components can react. */
   readonly changed: readonly ReloadGroup[];
   /** Without level, e.g. `Reloaded: max_payload = 2097152`. */
   readonly lines: readonly string[];
-  /** Streaming options that differ in the file but stay as they were; to be logged as warnings. */
+  /** Warnings about streaming options that changed in the file but are not reloaded. */
   readonly warnings: readonly string[];
 }
 
@@ -31,10 +31,10 @@ export interface ReloadRefused {
   readonly line: string;
 }
 
-/** `users` is always among the changed groups: clients are checked against them anew. */
+/** `users` is always among the changed groups, so clients are authorized again. */
 export type ReloadGroup = "logging" | "tls" | "users" | "routes" | "limits" | "timers" | "files" | "other";
 
-/** The line after the others when a reload was applied. */
+/** The last log line of a successful reload. */
 export const RELOADED = "Reloaded server configuration";
 
 /** The line when there is no file to read again; an error. */
@@ -47,7 +47,7 @@ export const RELOAD_EXTERNAL = "STREAM: Reload supported only for embedded NATS 
 interface Reloadable {
   readonly field: keyof NatsOptions;
   readonly group: ReloadGroup;
-  /** What stands behind `Reloaded: `; `undefined` where nothing is logged. */
+  /** Returns the text after `Reloaded: `. `undefined` if nothing is logged. */
   readonly line: ((nats: NatsOptions) => string) | undefined;
 }
 
@@ -75,7 +75,10 @@ export function reloadOptions(args: readonly string[], before: Options, io: Comm
   return { kind: "refused", line: `STREAM: Reload: ${refusal.hint ?? refusal.line}` };
 }
 
-/** A typo must not open a running server. An error that the server started with does not block reloads. */
+/**
+ * A typo must not disable the security of a running server. An error that the server started with does not block
+ * reloads.
+ */
 function newSecurityError({ process: before }: Options, { process: after }: Options): string | undefined {
   const withoutPlace = (line: string) => line.replace(/:\d+:\d+: /, "");
   const known = new Set(before.securityErrors?.map(withoutPlace));
@@ -111,7 +114,7 @@ export function diffForReload(before: Options, after: Options): ReloadResult {
   };
 }
 
-/** Our own connections must be able to log in with what is configured now. */
+/** The server's own connections must be able to log in with the new configuration. */
 function credentials({ streaming }: Options): Partial<Options["streaming"]> {
   const { username, password, token, previousAccount } = streaming;
   return { username, password, token, previousAccount };
@@ -130,7 +133,7 @@ function fixedCluster(before: NatsOptions, after: NatsOptions): ReloadRefused | 
   return old.port === now.port ? undefined : refused("cluster port", old.port, now.port);
 }
 
-/** Where browsers connect, and whether encrypted, cannot change; the rest of the block can. */
+/** The WebSocket address and whether it uses TLS cannot change; the rest of the block can. */
 function fixedWebSocket({ webSocket: old }: NatsOptions, { webSocket: now }: NatsOptions): ReloadRefused | undefined {
   if (old.port !== now.port) return refused("websocket port", old.port, now.port);
   if (old.host !== now.host) return refused("websocket host", old.host, now.host);
@@ -138,7 +141,7 @@ function fixedWebSocket({ webSocket: old }: NatsOptions, { webSocket: now }: Nat
   return was === is ? undefined : refused("websocket tls", was, is);
 }
 
-/** Where leaf nodes connect, and whether encrypted, cannot change; the rest of the block can. */
+/** The leaf node address and whether it uses TLS cannot change; the rest of the block can. */
 function fixedLeafPort({ leafNodes: old }: NatsOptions, { leafNodes: now }: NatsOptions): ReloadRefused | undefined {
   if (old.port !== now.port) return refused("leafnodes port", old.port, now.port);
   if (old.host !== now.host) return refused("leafnodes host", old.host, now.host);
@@ -146,7 +149,7 @@ function fixedLeafPort({ leafNodes: old }: NatsOptions, { leafNodes: now }: Nats
   return was === is ? undefined : refused("leafnodes tls", was, is);
 }
 
-/** The fields that stay, with the names by which errors call them; `unset` is shown as nothing. */
+/** The options that cannot be reloaded, with their names in errors. The value `unset` is shown as empty. */
 const FIXED_OPTIONS: readonly {
   readonly field: keyof NatsOptions;
   readonly name: string;

@@ -13,7 +13,7 @@ function ioOf(text: string): ConfigIo {
   return { read: () => text, env: () => undefined };
 }
 
-/** Starts with `first` behind the base and reloads with `second`. */
+/** Starts with `first` appended to the base configuration, and reloads with `second`. */
 function reload(first: string, second: string, flags: readonly string[] = [], file = "-c"): ReloadResult {
   const args = [...flags, file, "r.conf"];
   const started = parseCommandLine(args, ioOf(BASE + first));
@@ -75,7 +75,7 @@ for (const [second, expected] of lines) {
   });
 }
 
-Deno.test("routing can change, but not where it listens", () => {
+Deno.test("routing can change, but not its listen address", () => {
   const cluster = (more: string) => `cluster { listen: '127.0.0.1:6222', ${more} }\n`;
   assert.ok(applied(cluster(""), cluster('routes: ["nats://a:1"]')).lines.includes("Reloaded: cluster routes"));
   const changed = applied(cluster(""), cluster("authorization { user: a, password: b }"));
@@ -158,7 +158,7 @@ Deno.test("streaming options stay, with a warning", () => {
   ]);
 });
 
-Deno.test("our own connections get the new credentials", () => {
+Deno.test("the server's own connections get the new credentials", () => {
   const { options } = applied("", "streaming { id: y, user: a, pass: b, token: t }\n");
   const { clusterId, username, password, token } = options.streaming;
   assert.deepEqual([clusterId, username, password, token], ["x", "a", "b", "t"]);

@@ -1,7 +1,7 @@
-/** Blocks of a configuration file that do not count, since another one of their name follows. */
+/** Finds blocks of a configuration file that a later block of the same name replaces. */
 import { ConfigMap, type Node } from "./language/mod.ts";
 
-/** A warning for each: whoever adds a block to a file may take the two for one. */
+/** Returns a warning for each, because the author may expect the two blocks to be merged. */
 export function replacedBlocks(tree: ConfigMap): string[] {
   const here = tree.replaced.map(({ gone, by: { key, file, at } }) => {
     const other = `${gone.file}:${gone.at.line}:${gone.at.column}`;

@@ -1,4 +1,4 @@
-/** Whether two options are equal, as the plain data that they are. */
+/** Deep equality of options, which are plain data. */
 export function same(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (typeof left !== "object" || typeof right !== "object" || left === null || right === null) return false;

@@ -1,7 +1,7 @@
 /** Reads the argument of `-sl`, the request to signal a running server. */
 import { ConfigError, type ConfigIo, quoted } from "./language/mod.ts";
 
-/** What may be asked for. */
+/** The commands that `-sl` accepts. */
 export type SignalCommand = "stop" | "quit" | "reopen" | "reload" | "term" | "ldm";
 
 export interface SignalRequest {
@@ -10,7 +10,7 @@ export interface SignalRequest {
   readonly signal: "SIGKILL" | "SIGINT" | "SIGUSR1" | "SIGHUP" | "SIGTERM" | "SIGUSR2";
   /** `undefined`: the one running server is meant. */
   readonly pid: number | undefined;
-  /** What stood behind `=`; on Windows the name of a service. */
+  /** The text after `=`; on Windows the name of a service. */
   readonly target: string;
 }
 

@@ -1,4 +1,4 @@
-/** Checks options as a whole before anything is opened or written: what would make the start fail is known first. */
+/** Validates the options as a whole, so that a start fails before anything is opened or written. */
 import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
@@ -14,11 +14,11 @@ import { listedStores, type StoreType } from "./store_type.ts";
 export interface StartRefusal {
   /** The fatal log line without level, e.g. `STREAM: Failed to start: unsupported store type: XYZ`. */
   readonly line: string;
-  /** What would help, where the line alone does not say it: to be logged before. */
+  /** A remedy, if the line does not imply one. It is logged first. */
   readonly hint?: string;
 }
 
-/** What is wrong before there is a logger: to be printed on stdout, exit code 1. */
+/** Returns an error that is found before there is a logger. It is printed on stdout, with exit code 1. */
 export function checkBeforeLogging({ streaming }: Options, stores: readonly StoreType[] = []): string | undefined {
   const { cluster, store } = streaming;
   if (!cluster.clustered) return undefined;
@@ -28,13 +28,13 @@ export function checkBeforeLogging({ streaming }: Options, stores: readonly Stor
   return undefined;
 }
 
-/** Who names a folder expects to find the messages there after the next start. */
+/** Warns of an unused directory: the operator expects messages to survive a restart. */
 export function unusedFolder({ streaming: { store, dir } }: Options, stores: readonly StoreType[] = []): string[] {
   if (dir === "" || !forgets(store, stores)) return [];
   return [`messages are kept in memory alone, not in ${JSON.stringify(dir)}: the option -store file is missing`];
 }
 
-/** Who gives a key expects that messages are encrypted. */
+/** Warns of an unused key: the operator expects messages to be encrypted. */
 export function unusedKey({ streaming }: Options, env: ConfigIo["env"], stores: readonly StoreType[] = []): string[] {
   if (streaming.encrypt || forgets(streaming.store, stores)) return [];
   if ((variableOf(env, ENCRYPTION_KEY_VARIABLE) ?? "") === "") return [];
@@ -48,14 +48,14 @@ function forgets(store: string, stores: readonly StoreType[]): boolean {
 }
 
 /**
- * The first reason against starting; `undefined` when the options are fine as far as can be known without doing anything.
- * `stores`: the types that there are; absent: whoever opens the store says so.
+ * Returns the first reason not to start, or `undefined` if none can be found without I/O. `stores` are the available
+ * types; if absent, the type is checked when the store is opened.
  */
 export function checkStart(options: Options, stores?: readonly StoreType[]): StartRefusal | undefined {
   return checkValues(options, stores) ?? checkCredentials(options);
 }
 
-/** The same without regard to how our own connections log in. */
+/** Like {@link checkStart}, without checking the credentials of the server's own connections. */
 export function checkValues({ streaming, nats }: Options, stores?: readonly StoreType[]): StartRefusal | undefined {
   const reason = checkEncryption(streaming) ?? checkStore(streaming, stores) ?? checkNatsUrl(streaming) ??
     checkClusterId(streaming) ??
@@ -151,13 +151,13 @@ function checkClusterRows(cluster: Cluster): string | undefined {
   return checkRows(clusterRows, { cluster } as StreamingOptions);
 }
 
-/** Values that the reference assumes where only some of the timeouts are set, milliseconds. */
-const REFERENCE_TIMEOUTS = { heartbeat: 2_000, election: 2_000, lease: 1_000 } as const;
+/** Values that the Go server assumes where only some of the timeouts are set, milliseconds. */
+const GO_TIMEOUTS = { heartbeat: 2_000, election: 2_000, lease: 1_000 } as const;
 
 function checkTimeouts(cluster: Cluster): string | undefined {
-  const heartbeat = cluster.raftHeartbeatTimeout || REFERENCE_TIMEOUTS.heartbeat;
-  const election = cluster.raftElectionTimeout || REFERENCE_TIMEOUTS.election;
-  const lease = cluster.raftLeaseTimeout || REFERENCE_TIMEOUTS.lease;
+  const heartbeat = cluster.raftHeartbeatTimeout || GO_TIMEOUTS.heartbeat;
+  const election = cluster.raftElectionTimeout || GO_TIMEOUTS.election;
+  const lease = cluster.raftLeaseTimeout || GO_TIMEOUTS.lease;
   if (election < heartbeat) {
     return `ElectionTimeout (${millisText(election)}) must be equal or greater than Heartbeat Timeout (${
       millisText(heartbeat)
@@ -220,7 +220,7 @@ function operatorFault({ operators, accounts, users, nkeys, systemAccount }: Nat
     : "system_account in config and operator JWT must be identical";
 }
 
-/** Tools would ask there in vain. */
+/** Requests to a system account that does not exist would get no reply. */
 function systemAccountFault({ operators, accounts, systemAccount: name }: NatsOptions): string | undefined {
   const known = operators.keys.length > 0 || ["", "$SYS", ...accounts.map((account) => account.name)].includes(name);
   return known ? undefined : `error resolving system account: there is no account ${JSON.stringify(name)}`;
@@ -231,7 +231,7 @@ function guestFault({ users }: NatsOptions, guest: string): string | undefined {
   return known ? undefined : `no_auth_user: "${guest}" is not one of the users`;
 }
 
-/** Accounts that leaf connections name must be there. */
+/** The accounts that leaf connections name must exist. */
 function leafNodesFault({ leafNodes, accounts, systemAccount, operators }: NatsOptions): string | undefined {
   if (operators.keys.length > 0) {
     if (leafNodes.users.length > 0) return "operator mode does not allow specifying user in leafnode config";
@@ -282,8 +282,8 @@ function checkModes(
 const BCRYPT = /^\$2[abxy]\$\d\d\$/;
 
 /**
- * Our own connections to the embedded server need no login; one that is given has to be right. What cannot work is refused;
- * hashes of users and keys in files are left to the login itself.
+ * The server's own connections to the embedded server need no login, but a configured one must be valid. Credentials
+ * that cannot work are refused here; password hashes and key files are checked by the login itself.
  */
 function checkCredentials(options: Options): StartRefusal | undefined {
   const { streaming, nats } = options;
@@ -303,7 +303,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
       "the only user's password is a hash, with which our own connections cannot log in: use a users array",
     );
   }
-  // Then it is our client certificate that names the user.
+  // The client certificate identifies the user then.
   if (nats.tls?.verifyAndMap === true) return undefined;
   const name = nats.user || streaming.username;
   const password = nats.password || streaming.password;

@@ -1,4 +1,4 @@
-/** What makes a start fail is known before anything is opened. */
+/** Invalid options are refused before anything is opened. */
 import assert from "node:assert/strict";
 import { STORES } from "../compose/parts.ts";
 import { isChannelPattern } from "../protocol/subjects.ts";
@@ -132,7 +132,7 @@ Deno.test("routes need an address to listen on", () => {
   );
 });
 
-Deno.test("a login of our own connections has to be right, where one is given", () => {
+Deno.test("a configured login for the server's own connections must be valid", () => {
   const violation = failed("nats: Authorization Violation");
   const users = [{ user: "stan", password: "s" }, { user: "hashed", password: BCRYPT }];
   const login = (nats: Partial<Options["nats"]>, streaming: Partial<Options["streaming"]> = {}) =>
@@ -158,7 +158,7 @@ Deno.test("a login of our own connections has to be right, where one is given", 
   assert.equal(login({ user: "a", password: "plain" }), undefined);
 });
 
-Deno.test("with an operator streaming needs credentials, unless the file says nothing of it", () => {
+Deno.test("in operator mode streaming needs credentials, unless the file has no streaming settings", () => {
   const login = (change: (all: Options) => unknown) =>
     refusal((all) => {
       all.nats.operators.keys = ["O"];
@@ -173,7 +173,7 @@ Deno.test("with an operator streaming needs credentials, unless the file says no
   assert.equal(login(({ nats }) => nats.jetstream = true), violation);
 });
 
-Deno.test("with an operator each hub is for an account that its public key names", () => {
+Deno.test("in operator mode each remote names its account by public key", () => {
   const withAccount = (account: string) =>
     checkStart(options(({ nats }) => {
       nats.operators.keys = ["O"];
@@ -184,7 +184,7 @@ Deno.test("with an operator each hub is for an account that its public key names
   for (const account of ["", "$G", "SHOP"]) assert.match(withAccount(account)!, /requires account nkeys in remotes/);
 });
 
-Deno.test("files of our own connections: seed, authorities, certificate and key, in this order", () => {
+Deno.test("the files of the server's own connections are checked in order: seed, CAs, certificate and key", () => {
   const files = new Map([
     ["plain", "x"],
     ["cert", "-----BEGIN CERTIFICATE-----"],
@@ -228,7 +228,7 @@ Deno.test("files of our own connections: seed, authorities, certificate and key,
   assert.equal(reason({}, { clientKey: "none" }), undefined, "without a certificate the key is not used");
 });
 
-Deno.test("dead letters need a channel that there can be, and come to rest", () => {
+Deno.test("dead-letter channels need valid names and must not form a cycle", () => {
   const limited = (change: Partial<Options["streaming"]["limits"]>, partitioning = false) =>
     refusal(({ streaming }) => {
       Object.assign(streaming.limits, { maxDeliver: 5, deadLetter: "dead", ...change });

@@ -1,11 +1,11 @@
-/** What options have to know of a type of store. Which types there are is told from outside: here none is listed. */
+/** The properties of a store type that the options depend on. The list of types is injected. */
 
 export interface StoreType {
   /** As options name it, in upper case. */
   readonly name: string;
-  /** It ends with its process, so that neither a cluster nor a fault tolerance group can build on it. */
+  /** The store is lost when the process exits, so neither a cluster nor a fault tolerance group can use it. */
   readonly forgets?: true;
-  /** It is in the folder that the option `dir` names. */
+  /** The store is in the directory that the option `dir` names. */
   readonly needsFolder?: true;
 }
 

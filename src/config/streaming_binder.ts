@@ -21,14 +21,14 @@ import {
 import type { ChannelLimitsEntry, Options } from "./options.ts";
 import type { StoreType } from "./store_type.ts";
 
-/** Keys that tell a NATS `cluster` block from a streaming one in a file without `streaming` block. */
+/** Keys that distinguish a NATS `cluster` block from a streaming one in a file without a `streaming` block. */
 const NATS_CLUSTER_KEYS = ["listen", "host", "net", "port", "routes", "name"];
 
 /**
- * Binds the `streaming` block of a file, or all its top-level keys when it has none. Warnings about keys that mean nothing
- * are appended to `warnings`. Throws {@link ConfigError} for the first mistake.
+ * Binds the `streaming` block of a file, or all its top-level keys if it has none. Warnings about unknown keys are
+ * appended to `warnings`. Throws {@link ConfigError} for the first mistake.
  *
- * In a file without `streaming` block a `cluster` block that can only be the NATS one leaves streaming clustering alone.
+ * Without a `streaming` block, a `cluster` block that can only be the NATS one does not enable streaming clustering.
  */
 export function bindStreaming(
   tree: ConfigMap,
@@ -69,7 +69,7 @@ class StreamingBinder {
     }
   }
 
-  /** A key beside the streaming block: with a meaning there, for a variable, or for nothing. */
+  /** Warns of a key outside the streaming block, unless it is a NATS key or a variable. */
   outside(entry: Entry): void {
     if (entry.used || isNatsKey("streaming", entry.key)) return;
     this.#ignored(entry, `option "${entry.key}"`, placeInStreaming(entry.key.toLowerCase()));
@@ -86,7 +86,7 @@ class StreamingBinder {
     if (row.field === "streaming.limits.channels") this.#channels(entry);
   }
 
-  /** A nested group, or a key that means nothing here. */
+  /** Handles a nested group or an unknown key. */
   #other(group: KeyGroup, entry: Entry): void {
     const nested = group === "streaming" ? NESTED_GROUPS.get(entry.key.toLowerCase()) : undefined;
     if (nested === undefined) return this.#unknown(group, entry);
@@ -161,7 +161,7 @@ export function nestedGroupOf(key: string): KeyGroup | undefined {
   return NESTED_GROUPS.get(key.toLowerCase())?.group;
 }
 
-/** Those whose keys are sometimes put beside the streaming block. */
+/** The groups whose keys are sometimes misplaced outside the streaming block. */
 const GROUPS: readonly KeyGroup[] = ["streaming", ...[...NESTED_GROUPS.values()].map(({ group }) => group)];
 
 /** Errors of the SQL group show their key in lower case. */
@@ -224,7 +224,7 @@ function isNatsKey(group: KeyGroup, key: string): boolean {
     (rowOfKey("nats", key) !== undefined || UNSUPPORTED_NATS_KEYS.includes(key.toLowerCase()));
 }
 
-/** Where a key belongs that stands beside the streaming block; nothing for one that has no meaning anywhere. */
+/** Returns a hint for a key outside the streaming block, or an empty string if the key is unknown there too. */
 function placeInStreaming(key: string): string {
   const block = "; it belongs into the streaming block";
   if (NESTED_GROUPS.has(key) || rowOfKey("streaming", key) !== undefined) return block;

@@ -1,4 +1,4 @@
-/** Where `-remote_syslog` sends lines to. */
+/** Parses the destination of `-remote_syslog`. */
 import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { ConfigError, quoted } from "./language/mod.ts";
 import type { NatsOptions } from "./nats_options.ts";
@@ -9,7 +9,7 @@ export type SyslogTarget =
   | { readonly network: "udp" | "tcp"; readonly host: string; readonly port: number }
   | { readonly network: "unix"; readonly path: string };
 
-/** The syslog that lines go to; `undefined` when they go elsewhere. Throws {@link ConfigError}. */
+/** Returns the syslog destination, or `undefined` if the log goes elsewhere. Throws {@link ConfigError}. */
 export function syslogTarget({ logFile, syslog, remoteSyslog }: NatsOptions): SyslogTarget | undefined {
   if (logFile !== "") return undefined;
   if (remoteSyslog !== "") return remoteTarget(remoteSyslog);

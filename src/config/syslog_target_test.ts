@@ -1,4 +1,4 @@
-/** Where lines for syslog go, and what is said of addresses that cannot be. */
+/** Syslog destinations, and the errors for invalid addresses. */
 import assert from "node:assert/strict";
 import { defaultOptions } from "./defaults.ts";
 import type { NatsOptions } from "./nats_options.ts";
@@ -8,7 +8,7 @@ function target(nats: Partial<NatsOptions>): ReturnType<typeof syslogTarget> {
   return syslogTarget({ ...defaultOptions().nats, ...nats });
 }
 
-Deno.test("a log file comes before a remote syslog, and that before the local one", () => {
+Deno.test("a log file takes precedence over a remote syslog, and that over the local one", () => {
   assert.equal(target({}), undefined);
   assert.deepEqual(target({ syslog: true }), { network: "local" });
   assert.deepEqual(target({ syslog: true, remoteSyslog: "udp://h:514" }), { network: "udp", host: "h", port: 514 });

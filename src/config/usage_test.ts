@@ -54,7 +54,7 @@ Deno.test("help lists every flag, and the Go server's in their sections", () => 
   }
 });
 
-/** What a flag needs beside it, or a value that fits. */
+/** The other flags that a flag requires, or a valid value for it. */
 const companions: Readonly<Record<string, string>> = {
   store: "-store file -dir d",
   backoff: "-backoff 10s",
@@ -77,7 +77,7 @@ const companions: Readonly<Record<string, string>> = {
   remote_syslog: "-remote_syslog udp://localhost:514",
 };
 
-Deno.test("the start takes every flag that help offers", () => {
+Deno.test("the server accepts every flag that help lists", () => {
   const pem = "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n";
   const io = { read: (path: string) => path === "pem" ? pem : "port: 4222", env: () => undefined, stores: STORES };
   for (const row of OPTION_ROWS) {
@@ -120,7 +120,7 @@ Deno.test("help of TLS shows a block, ciphers and curves", () => {
   assert.ok(text.indexOf("Available cipher suites") < text.indexOf("Available curve preferences"));
 });
 
-Deno.test("the version names both servers as ever, then this project's own release and commit", () => {
+Deno.test("the version names both servers as the Go server does, then this project's release and commit", () => {
   const line = "nats-streaming-server version 0.25.6, nats-server: v2.9.24";
   const own = `nats-streaming-deno ${RELEASE}`;
   const sources = { commit: "", date: "" };

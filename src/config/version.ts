@@ -1,19 +1,19 @@
-/** Which server this is and which it stands for. */
+/** This server's version, and the versions that it is compatible with. */
 import { JETSTREAM_NATS_VERSION } from "../protocol/nats_version.ts";
 
 /** The version of the Go server that this server is compatible with; shown in logs and monitoring. */
 export const VERSION = "0.25.6";
 
-/** The NATS server version that the embedded server stands for. */
+/** The NATS server version that the embedded server is compatible with. */
 export const NATS_VERSION = "2.9.24";
 
-/** What a release was made of, and when. Both are empty in the sources. */
+/** The commit and date of a release build. Both are empty when running from source. */
 export interface Build {
   readonly commit: string;
   readonly date: string;
 }
 
-/** A bundle has the values behind these colons: `scripts/bundle.ts` puts them there. */
+/** `scripts/bundle.ts` appends the values after these colons in a bundle. */
 const STAMPS = ["stamped commit:", "stamped date:"] as const;
 
 export const BUILD: Build = { commit: stamped(STAMPS[0]), date: stamped(STAMPS[1]) };
@@ -22,18 +22,21 @@ function stamped(text: string): string {
   return text.slice(text.indexOf(":") + 1);
 }
 
-/** This project's own version: grows with each release, while {@link VERSION} is what clients and pages get. */
+/** This project's own version. It grows with each release, while clients and pages see {@link VERSION}. */
 export const RELEASE = "1.4.0";
 
-/** Where the sources come from an archive that git made, as those of GitHub and its like do, it put the commit in here. */
+/** `git archive`, which also makes GitHub's source archives, substitutes the commit here. */
 const ARCHIVED = "$Format:%H$";
 
-/** What `-version` prints. `noted`: the commit that git or npm has noted beside the sources, empty where there is none. */
+/**
+ * Returns the output of `-version`. `noted` returns the commit that git or npm recorded with the sources, or an empty
+ * string.
+ */
 export function ownVersionText(noted: () => string, jetstream = false): string {
   return versionText(BUILD, ARCHIVED.startsWith("$") && BUILD.commit === "" ? noted() : ARCHIVED, jetstream);
 }
 
-/** Scripts take words of the first line by their place, so that a release tells its origin behind them. */
+/** Scripts read the words of the first line by position, so the release and its commit come after them. */
 export function versionText({ commit, date }: Build, archived: string, jetstream = false): string {
   const nats = jetstream ? JETSTREAM_NATS_VERSION : NATS_VERSION;
   const versions = `nats-streaming-server version ${VERSION}, nats-server: v${nats}`;

@@ -1,13 +1,16 @@
-/** A place in the text of a configuration file, moved character by character, that can say where it is. */
+/** A cursor over the text of a configuration file that tracks line and column. */
 import { ConfigError } from "./errors.ts";
 
-/** Where a key stands. The column counts bytes: from 0 on line 1 and from 1 on later lines, as operators' tools expect. */
+/**
+ * The position of a key. The column counts bytes: from 0 on line 1 and from 1 on later lines, as operators' tools
+ * expect.
+ */
 export interface Position {
   readonly line: number;
   readonly column: number;
 }
 
-/** Stands for the end of the text, also in error messages. */
+/** Represents the end of the text, also in error messages. */
 export const END = "\0";
 
 /** Walks over `text`. All moves are by whole characters (code points). */
@@ -45,22 +48,21 @@ export class Cursor {
     return character;
   }
 
-  /** Moves on while `test` holds for the character at the cursor, and returns what was passed. */
+  /** Advances while `test` holds for the character at the cursor, and returns the consumed text. */
   takeWhile(test: (character: string) => boolean): string {
     const start = this.position;
     while (!this.atEnd && test(this.peek())) this.position += this.peek().length;
     return this.text.slice(start, this.position);
   }
 
-  /** Where `offset` is; cheap when asked for in ascending order. */
+  /** Returns the line and column of `offset`. It is cheap if the offsets ascend. */
   positionOf(offset: number): Position {
     this.#count(offset);
     return { line: this.#line, column: this.#column };
   }
 
   /**
-   * A lexical error seen when the character before the cursor had been taken: a newline that was taken counts, so the line
-   * is that after it.
+   * Returns a lexical error at the cursor. If the last consumed character was a newline, it names the following line.
    */
   error(reason: string): ConfigError {
     return new ConfigError(`Parse error on line ${this.lineHere()}: '${reason}'`);
@@ -89,18 +91,18 @@ export class Cursor {
 
 const NEWLINE = 10;
 
-/** Bytes of a UTF-16 unit in UTF-8; each half of a pair stands for two of four. */
+/** The UTF-8 length of a UTF-16 unit; each half of a surrogate pair counts two bytes. */
 function utf8Length(unit: number): number {
   if (unit < 0x80) return 1;
   return unit < 0x800 || (unit >= 0xd800 && unit < 0xe000) ? 2 : 3;
 }
 
-/** A blank or tab, or one that only looks like it and comes along with text from web pages and documents. */
+/** A space or tab, or a Unicode look-alike that comes with text pasted from web pages and documents. */
 export function isBlank(character: string): boolean {
   return isPlainBlank(character) || LOOKS_BLANK.test(character);
 }
 
-/** What ends unquoted text: names may have other blanks inside, but neither begin nor end with them. */
+/** A space or tab, which ends unquoted text. Other blanks may occur inside a name, but not at its ends. */
 export function isPlainBlank(character: string): boolean {
   return character === " " || character === "\t";
 }

@@ -1,6 +1,6 @@
-/** The one error that the configuration language and the options raise for what an operator wrote. */
+/** The error for invalid configuration, thrown by both the language and the options. */
 
-/** `message` is the exact text for the terminal, without final line feed, and without logins. */
+/** `message` is the exact text for the terminal, without a final newline and without credentials. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
   constructor(message: string, options?: { cause?: unknown }) {
@@ -8,19 +8,19 @@ export class ConfigError extends Error {
   }
 }
 
-/** A text in which URLs do not tell user and password. */
+/** Redacts the user and password of every URL in a text. */
 export function withoutLogins(text: string): string {
   return text.replaceAll(/:\/\/[^\s"']*@/g, "://[REDACTED]@");
 }
 
-/** Whether what stands under a key is a secret. */
+/** Whether the value of this key is a secret. */
 export function isSecret(key: string): boolean {
   return /pass|token|secret|key|seed/i.test(key);
 }
 
 /**
- * The words of an error of the operating system as Go prints them, e.g. `open a.conf: no such file or directory`. Takes
- * what a `read` function threw: an error with a `code` such as `ENOENT`, or one of the runtime's named errors.
+ * Formats an operating system error as Go does, e.g. `open a.conf: no such file or directory`. `thrown` comes from a
+ * `read` function: an error with a `code` such as `ENOENT`, or one of the runtime's named errors.
  */
 export function openErrorText(path: string, thrown: unknown): string {
   const { code, name, message } = thrown as { code?: unknown; name?: unknown; message?: unknown };

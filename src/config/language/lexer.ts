@@ -1,4 +1,4 @@
-/** Cuts the text of a configuration file into tokens. */
+/** Splits the text of a configuration file into tokens. */
 import { FOREIGN_BYTE } from "../../protocol/saved_text.ts";
 import { Cursor, END, isBlank, isNewline, shown } from "./cursor.ts";
 import { ConfigError } from "./errors.ts";
@@ -12,7 +12,7 @@ type Expectation = "item" | "value" | "terminator";
 /** Nesting above this is refused: no real file comes near it. */
 const MAX_DEPTH = 500;
 
-/** Pull-based: {@link next} until it answers `end`. Throws ConfigError, after which the lexer is of no use. */
+/** A pull lexer: call {@link next} until it returns `end`. Throws ConfigError, after which the lexer is unusable. */
 export class Lexer {
   readonly cursor: Cursor;
   readonly #file: string;
@@ -93,7 +93,7 @@ export class Lexer {
     return undefined;
   }
 
-  /** What must stand behind a value. */
+  /** Reads the terminator that must follow a value. */
   #terminator(around: Surrounding): Token | undefined {
     const { cursor } = this;
     cursor.takeWhile(isBlank);
@@ -212,15 +212,15 @@ export class Lexer {
     return this.#token(scanned.kind, scanned.text, start);
   }
 
-  /** Nothing but the end behind a key: with a separator an empty string, without it a file that is cut off. */
+  /** The file ends after a key. With a separator the value is an empty string; without one the file is truncated. */
   #emptyAtEnd(): Token {
     this.#expect = "terminator";
     return this.#token(this.#separated ? "string" : "end", "", this.cursor.position);
   }
 
   /**
-   * A key without value is an empty string, except before the `}` of a map: there a lenient reader would give the key the
-   * map around it, so it is an error that says so.
+   * A key without a value is an empty string, except before the `}` of a map. That is an error, because the Go server
+   * would assign the enclosing map to the key.
    */
   #missingValue(around: Surrounding, character: string): Token {
     this.#expect = "terminator";
@@ -234,7 +234,7 @@ export class Lexer {
     throw cursor.error(terminatorExpected(around, character));
   }
 
-  /** Documents make them of straight ones; they would become part of the name. */
+  /** Word processors turn straight quotes into curly ones, which would become part of the name. */
   #refuseCurlyQuote(character: string): void {
     if (!"“”„‟‘’‚‛«»".includes(character)) return;
     throw this.#errorAfter(`Expected a straight quotation mark, but got \`${character}\` instead.`);
@@ -275,7 +275,7 @@ export class Lexer {
     return { kind, text, at: this.cursor.positionOf(offset) };
   }
 
-  /** In names and values only: comments may be in whatever an old editor wrote. */
+  /** Applies only to names and values: comments may be in any legacy encoding. */
   #refuseForeignBytes(offset: number): void {
     const { cursor } = this;
     const at = cursor.text.slice(offset, cursor.position).search(NO_TEXT);
@@ -290,7 +290,7 @@ export class Lexer {
   }
 }
 
-/** Zero bytes are what UTF-16 without a mark looks like. */
+/** NUL bytes indicate UTF-16 without a byte order mark. */
 const NO_TEXT = new RegExp(`\\0|${FOREIGN_BYTE.source}`, "u");
 
 const INCLUDE_SURPRISES = new Map([

@@ -1,6 +1,6 @@
 /**
- * The configuration language: the text of a file, with those that it includes, becomes a tree of entries, each with its place.
- * Knows the reference's grammar and the texts of its errors.
+ * The configuration language: parses a file and its includes into a tree of entries, each with its position.
+ * Knows the Go server's grammar and the texts of its errors.
  * Must not know any option.
  */
 export { variableOf } from "./environment.ts";

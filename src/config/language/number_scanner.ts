@@ -1,4 +1,6 @@
-/** Scans values that begin with a digit or a minus: integers with size suffixes, floats, dates, or unquoted text after all. */
+/**
+ * Scans values that begin with a digit or a minus: integers with size suffixes, floats, dates, or else unquoted text.
+ */
 import { type Cursor, END, isBlank, isNewline, shown } from "./cursor.ts";
 import { scanUnquoted, type Unquoted } from "./text_scanner.ts";
 
@@ -7,7 +9,7 @@ export interface Scanned {
   readonly text: string;
 }
 
-/** Takes a value whose first character, a digit, stands at the cursor. */
+/** Scans a value whose first character, a digit, is at the cursor. */
 export function scanNumber(cursor: Cursor): Scanned {
   const digits = takeDigits(cursor);
   const next = cursor.peek();
@@ -18,7 +20,7 @@ export function scanNumber(cursor: Cursor): Scanned {
   return scanUnquoted(cursor, digits + cursor.take());
 }
 
-/** Takes a negative number; the cursor stands behind the minus. */
+/** Scans a negative number; the cursor is after the minus. */
 export function scanNegative(cursor: Cursor): Scanned {
   const first = cursor.take();
   if (first === ".") throw cursor.error("Floats must start with a digit, not '.'.");
@@ -41,7 +43,7 @@ function takeSuffix(cursor: Cursor): string {
   return cursor.take() + cursor.takeWhile((character) => /^[bi]$/i.test(character));
 }
 
-/** A size whose suffix means nothing would leave its key without a value: an error here says where. */
+/** An unknown suffix would leave the key without a value, so it is reported here with its position. */
 function size(cursor: Cursor, text: string): Scanned {
   if (/[kmgtpe](?:|b|i|ib)$/i.test(text)) return { kind: "integer", text };
   throw cursor.error(
@@ -64,7 +66,7 @@ function scanFraction(cursor: Cursor, digits: string): Scanned {
 
 const DATE_FORM = "dddd-dd-ddTdd:dd:ddZ";
 
-/** The rest of a date; the cursor stands on the first `-`. */
+/** Scans the rest of a date; the cursor is on the first `-`. */
 function scanDate(cursor: Cursor, year: string): Scanned {
   if (year.length !== 4) {
     cursor.take();

@@ -8,33 +8,33 @@ import type { Token } from "./tokens.ts";
 import { ConfigMap, type Entry, type Node, type Value } from "./tree.ts";
 import { parseDate, parseFloatText, parseInteger } from "./values.ts";
 
-/** What the language may ask of the world. */
+/** The parser's access to files and the environment. */
 export interface ConfigIo {
   /**
-   * The text of a file, in which bytes that are none stand as in `savedText`. Throws an error with a `code` such as `ENOENT`
-   * when it cannot be read.
+   * Returns the text of a file, with invalid bytes mapped as in `savedText`. Throws an error with a `code` such as
+   * `ENOENT` if the file cannot be read.
    */
   read(path: string): string;
-  /** A variable of the environment. Throws when it is no text. */
+  /** Returns an environment variable. Throws if it is not valid text. */
   env(name: string): string | undefined;
-  /** Why TLS cannot begin with a certificate and its key, both PEM; `undefined` when it can. Absent: they are not tried. */
+  /** Returns why a PEM certificate and key are unusable for TLS, or `undefined`. Absent: the pair is not checked. */
   keyPairFault?(certificate: string, key: string): string | undefined;
-  /** Nothing is started with the options: files that only a start needs are not looked at. */
+  /** No server is started with the options, so files that only a start needs are not checked. */
   readonly startsNothing?: true;
-  /** Whether a key is left out where its variable is not set. Absent: none is. */
+  /** Whether a key is omitted if its variable is not set. Absent: no key is. */
   canSpare?(key: string): boolean;
 }
 
 /** Files that include one another deeper than this are refused. */
 const MAX_INCLUDE_DEPTH = 20;
-/** Environment variables that refer to environment variables. */
+/** The depth to which environment variables may refer to each other. */
 const MAX_VARIABLE_DEPTH = 20;
-/** Values that variables repeat: a bound on memory, since each repetition is a copy. */
+/** The most values that variable references may copy, which bounds memory. */
 const MAX_REPEATED = 100_000;
 
 /**
- * Reads and parses `path`. Throws {@link ConfigError}: `open …`, behind `prefix`, when it cannot be read, else what is wrong
- * in it.
+ * Reads and parses `path`. Throws {@link ConfigError} for a syntax error, or `<prefix>open …` if the file cannot be
+ * read.
  */
 export function parseFile(path: string, io: ConfigIo, prefix = ""): ConfigMap {
   let text: string;
@@ -46,7 +46,7 @@ export function parseFile(path: string, io: ConfigIo, prefix = ""): ConfigMap {
   return parseText(text, path, io);
 }
 
-/** Parses `text`; `file` is named in errors and its folder is where includes are looked for. Throws {@link ConfigError}. */
+/** Parses `text`. Errors name `file`, and includes are relative to its directory. Throws {@link ConfigError}. */
 export function parseText(text: string, file: string, io: ConfigIo): ConfigMap {
   return new Parser(text, file, io, { includes: 0, variables: 0, repeated: { count: 0 } }).parse();
 }
@@ -60,7 +60,7 @@ interface Depth {
 /** A map or array that is open. */
 interface Frame {
   readonly value: ConfigMap | Node[];
-  /** Of a map: the key whose value is being read. */
+  /** For a map: the key whose value is being read. */
   key: { text: string; at: Position } | undefined;
 }
 
@@ -123,7 +123,7 @@ class Parser {
     }
   }
 
-  /** What cannot be a number may still be a password. */
+  /** An invalid number may be a password, so the error for a secret key omits the value. */
   #scalar(token: Token): Value {
     try {
       return scalar(token);
@@ -142,7 +142,7 @@ class Parser {
     this.#add(value, last?.at ?? { line: token.at.line, column: token.at.column + 1 });
   }
 
-  /** `text`: what a variable of the environment holds, where the value is from there. */
+  /** `text` is the raw content of the environment variable, if the value came from one. */
   #add(value: Value, at: Position, text?: string): void {
     const frame = this.#frame();
     const origin = text === undefined ? {} : { text };
@@ -179,7 +179,7 @@ class Parser {
     return new Parser(text, path, this.#io, { ...this.#depth, includes: this.#depth.includes + 1 }).parse();
   }
 
-  /** The maps now open are searched from the innermost, then the environment. */
+  /** Looks up a variable in the open maps, innermost first, and then in the environment. */
   #variable(token: Token): void {
     if (token.text.startsWith("2a$")) return this.#add(`$${token.text}`, token.at);
     const at = this.#frame().key?.at ?? token.at;
@@ -208,7 +208,9 @@ class Parser {
     return undefined;
   }
 
-  /** Text from the environment is a value of the language itself; what is none, as a password may be, is that text. */
+  /**
+   * Parses an environment variable as a value of the language. If that fails, as it may for a password, it is a string.
+   */
   #environmentValue(token: Token, text: string): Value {
     try {
       if (this.#depth.variables >= MAX_VARIABLE_DEPTH) {
@@ -225,7 +227,7 @@ class Parser {
     }
   }
 
-  /** A copy of a value whose parts point to where it is used. */
+  /** Copies a value, and sets all its positions to the place of use. */
   #placed(value: Value, at: Position): Value {
     const placed = { at, file: this.#file };
     if (!Array.isArray(value) && !(value instanceof ConfigMap)) return value;
@@ -242,7 +244,7 @@ class Parser {
   }
 }
 
-/** The value of a token that is one. */
+/** Returns the value of a scalar token. */
 function scalar(token: Token): Value {
   switch (token.kind) {
     case "bool":

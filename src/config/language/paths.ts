@@ -1,13 +1,13 @@
-/** Paths of files, by their text alone. */
+/** Lexical operations on file paths. */
 
-/** The folder that `path` is in; `.` when it names none. Windows' separator counts where it is used. */
+/** Returns the directory of `path`, or `.` if it names none. A backslash also counts as a separator. */
 export function parentFolder(path: string): string {
   const at = Math.max(path.lastIndexOf("/"), path.lastIndexOf("\\"));
   if (at === -1) return ".";
   return at === 0 ? path.slice(0, 1) : path.slice(0, at);
 }
 
-/** Puts `name` below `folder` and removes `.`, `..` and empty parts. */
+/** Joins `folder` and `name`, and removes `.`, `..` and empty segments. */
 export function joinPath(folder: string, name: string): string {
   return cleanPath(`${folder}/${name}`);
 }

@@ -7,7 +7,7 @@ export interface Unquoted {
   readonly text: string;
 }
 
-/** Takes a raw string; the cursor stands behind its opening `'`. */
+/** Scans a raw string; the cursor is after its opening `'`. */
 export function scanRaw(cursor: Cursor): string {
   const text = cursor.takeWhile((character) => character !== "'");
   if (cursor.atEnd) throw cursor.error("Unexpected EOF.");
@@ -15,7 +15,7 @@ export function scanRaw(cursor: Cursor): string {
   return text;
 }
 
-/** Takes a string with escapes; the cursor stands behind its opening `"`. */
+/** Scans a string with escapes; the cursor is after its opening `"`. */
 export function scanQuoted(cursor: Cursor): string {
   const parts = new TextParts();
   while (!cursor.atEnd) {
@@ -28,8 +28,8 @@ export function scanQuoted(cursor: Cursor): string {
 }
 
 /**
- * Takes an unquoted value, of which `begun` was taken already. It ends before a blank, newline, `,` `;` `]` `}` or the end
- * of the text, or with a `'`, which belongs to nothing.
+ * Scans an unquoted value whose start, `begun`, is already consumed. It ends before a blank, newline, `,` `;` `]` `}`
+ * or the end of the text, or at a `'`, which is discarded.
  */
 export function scanUnquoted(cursor: Cursor, begun = ""): Unquoted {
   const parts = new TextParts();
@@ -53,8 +53,8 @@ export function scanUnquoted(cursor: Cursor, begun = ""): Unquoted {
 }
 
 /**
- * Takes a block string; the cursor stands behind its opening `(`. It ends at a `)` that stands alone on its line and keeps
- * the newlines on both sides.
+ * Scans a block string; the cursor is after its opening `(`. It ends at a `)` on a line of its own, and keeps the
+ * newlines on both sides.
  */
 export function scanBlock(cursor: Cursor): string {
   const start = cursor.position;
@@ -66,7 +66,7 @@ export function scanBlock(cursor: Cursor): string {
   throw cursor.error("Unexpected EOF processing block.");
 }
 
-/** Whether the `)` just taken has its line for itself, or ends the text. */
+/** Whether the `)` just consumed is on a line of its own, or ends the text. */
 function aloneOnLine(cursor: Cursor, start: number): boolean {
   const at = cursor.position - 1;
   if (at === start || cursor.text[at - 1] !== "\n") return false;
@@ -113,7 +113,7 @@ function scanEscape(cursor: Cursor, parts: TextParts): void {
   parts.addByte(Number.parseInt(digits, 16));
 }
 
-/** Text put together from characters and from single bytes of UTF-8. */
+/** Builds a string from characters and from single UTF-8 bytes. */
 class TextParts {
   #text = "";
   #bytes: number[] = [];

@@ -1,4 +1,4 @@
-/** The tree that a configuration file is read into, and its values in the words of error messages. */
+/** The syntax tree of a configuration file, and the formatting of its values for error messages. */
 import type { Position } from "./cursor.ts";
 import { isSecret } from "./errors.ts";
 
@@ -10,7 +10,7 @@ export class ConfigDate {
 /** A map of the file. Keys are as written; a repeated key holds the last value, in the place of the last. */
 export class ConfigMap {
   readonly entries = new Map<string, Entry>();
-  /** Maps and arrays that are not here any more, since their key was repeated. */
+  /** Maps and arrays that a repeated key has replaced. */
   readonly replaced: { readonly gone: Entry; readonly by: Entry }[] = [];
 
   set(entry: Entry): void {
@@ -20,7 +20,7 @@ export class ConfigMap {
     this.entries.set(entry.key, entry);
   }
 
-  /** The entry of a key in any letter case; of several the last. */
+  /** Finds a key case-insensitively. If several match, the last one wins. */
   find(key: string): Entry | undefined {
     let found: Entry | undefined;
     for (const entry of this.entries.values()) if (entry.key.toLowerCase() === key) found = entry;
@@ -35,17 +35,20 @@ function isBlock(value: Value): boolean {
 /** Integers are 64 bit, hence `bigint`; `number` is a float. */
 export type Value = string | bigint | number | boolean | ConfigDate | Node[] | ConfigMap;
 
-/** A value and where errors about it point to. */
+/** A value with its position for error messages. */
 export interface Node {
   value: Value;
   /** The file as it was named, with the folder of the including file. */
   file: string;
   at: Position;
-  /** What the variable of the environment holds that the value is from: names and passwords may look like numbers. */
+  /**
+   * The raw text of the environment variable that the value came from, because names and passwords may look like
+   * numbers.
+   */
   text?: string;
 }
 
-/** A key with its value; `at` is the key's place. */
+/** A key with its value; `at` is the key's position. */
 export interface Entry extends Node {
   key: string;
   /** Referenced as a variable somewhere: then it need not be a known option. */
@@ -93,7 +96,7 @@ function shownFloat(value: number): string {
   return `${mantissa}e${power < 0 ? "-" : "+"}${String(Math.abs(power)).padStart(2, "0")}`;
 }
 
-/** Order of UTF-8 bytes, in which code points are ordered too. */
+/** Compares in UTF-8 byte order, which is also code point order. */
 export function compareBytes(left: string, right: string): number {
   const a = [...left];
   const b = [...right];

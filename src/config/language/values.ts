@@ -6,7 +6,7 @@ import { ConfigDate } from "./tree.ts";
 const MAX_INT64 = 2n ** 63n - 1n;
 const MIN_INT64 = -(2n ** 63n);
 
-/** An integer of a file, e.g. `10`, `-1`, `10k` (1000), `10kb` or `10KiB` (1024). Throws when it is no 64-bit number. */
+/** An integer of a file, e.g. `10`, `-1`, `10k` (1000), `10kb` or `10KiB` (1024). Throws if it does not fit 64 bits. */
 export function parseInteger(text: string): bigint {
   const match = /^(-?\d+)(?:([kmgtpe])(b|i|ib|))?$/i.exec(text);
   if (match === null) throw new ConfigError(`integer '${text}' is not a number`);

@@ -104,7 +104,7 @@ function readOtherAuthorization(entry: Entry, part: Entry, nats: NatsOptions, pr
   } else problems.unknownField(part);
 }
 
-/** Seconds from an integer or float; other types are passed over, as in the reference. */
+/** Reads seconds from an integer or a float. Other types are ignored, as in the Go server. */
 export function readSeconds(entry: Node): number | undefined {
   return typeof entry.value === "bigint" || typeof entry.value === "number" ? Number(entry.value) : undefined;
 }

@@ -1,4 +1,4 @@
-/** Reads whether JetStream is on, and what an account has of it. */
+/** Reads the JetStream settings of the server and of accounts. */
 import type { NatsOptions } from "../nats_options.ts";
 import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
@@ -58,7 +58,7 @@ function readCipher(entry: Entry, problems: NatsProblems): string {
   return cipher ?? "";
 }
 
-/** Whether an account has it; there are no limits for accounts. */
+/** Returns whether an account has JetStream. Per-account limits are not supported. */
 export function readAccountJetStream(entry: Entry, problems: NatsProblems): boolean {
   return entry.value instanceof ConfigMap || (switchOf(entry, problems) ?? false);
 }

@@ -1,4 +1,4 @@
-/** Reads how leaf connections travel: `compression` and `proxy`. */
+/** Reads the transport settings of leaf connections: `compression` and `proxy`. */
 import type { Millis } from "../../protocol/units.ts";
 import { ConfigMap, type Entry, natsKind, type Node, parseDuration, quoted } from "../language/mod.ts";
 import type { NatsLeafCompression, NatsLeafRemote } from "../nats_options.ts";

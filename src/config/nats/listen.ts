@@ -3,7 +3,7 @@ import { splitHostPort } from "../addresses.ts";
 import type { NatsProblems } from "./problems.ts";
 import { type Entry, natsKind, quoted } from "../language/mod.ts";
 
-/** The address of an entry; `undefined` after noting an error. An integer leaves the host empty. */
+/** Returns the address of an entry, or `undefined` after recording an error. An integer leaves the host empty. */
 export function readListen(entry: Entry, problems: NatsProblems): { host: string; port: number } | undefined {
   const { value } = entry;
   if (typeof value === "bigint") return { host: "", port: Number(value) };

@@ -7,7 +7,7 @@ import { ConfigMap, type Entry, type Node, quoted, shownValue } from "../languag
 const FULL_WEIGHT = 100;
 const NO_DESTINATION = "Expected an entry for the mapping destination";
 
-/** The mappings of a map; those with mistakes are left out. */
+/** Reads a map of mappings and omits the invalid ones. */
 export function readMappings(entry: Entry, problems: NatsProblems): SubjectMapping[] {
   if (!(entry.value instanceof ConfigMap)) {
     problems.wrongType(entry, "map[string]interface {}");
@@ -70,7 +70,7 @@ function readDestination(node: Node, map: ConfigMap, problems: NatsProblems): De
   return undefined;
 }
 
-/** Per cent, with or without the sign. */
+/** Reads a percentage, with or without `%`. */
 function readWeight(part: Entry, problems: NatsProblems): number | undefined {
   const { value } = part;
   const weight = typeof value === "string" ? Number(value.replace(/%$/, "") || "x") : Number(value);

@@ -27,15 +27,15 @@ const MAX_SUB_TOKENS = 255;
 const MIN_LAME_DUCK_NANOSECONDS = 30_000_000_000n;
 
 /**
- * Binds the top-level keys of a file. Answers all that is wrong instead of throwing, since warnings are fatal in some uses
- * only: with `-t`, and in a file that was given with `-sc` alone.
+ * Binds the top-level keys of a file. Returns all problems instead of throwing, because warnings are fatal only with
+ * `-t` and in a file that was given only with `-sc`.
  */
 export function bindNats(tree: ConfigMap, options: Options, file: string, io: ConfigIo): NatsProblems {
   const problems = new NatsProblems();
   const { nats } = options;
   nats.configFile = file;
   if (tree.entries.size === 0) problems.warnings.push(`${file}: config has no values or is empty`);
-  // Accounts and users of a repeated read replace what was there.
+  // A repeated read replaces the earlier accounts and users.
   nats.users = [];
   nats.nkeys = [];
   nats.accounts = [];
@@ -60,7 +60,7 @@ function readPlain(row: OptionRow, entry: Entry, options: Options, problems: Nat
   if (value !== undefined) setField(options, row.field, value);
 }
 
-/** What the server does not have must not be ignored silently, unless it is switched off. */
+/** An unsupported feature is refused rather than ignored, unless it is switched off. */
 function refuseUnsupported(entry: Entry, problems: NatsProblems): void {
   if (!UNSUPPORTED_NATS_KEYS.includes(entry.key.toLowerCase()) || entry.used || entry.value === false) return;
   problems.error(entry, `"${entry.key}" is not supported by this server`);

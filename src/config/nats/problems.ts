@@ -1,4 +1,4 @@
-/** Collects what is wrong with the NATS part of a file, each with its place. */
+/** Collects the errors and warnings of the NATS part of a file, each with its position. */
 import { type Entry, natsKind, type Node, withoutLogins } from "../language/mod.ts";
 
 /** Strings that would have the expected type without their quotes. */
@@ -31,7 +31,7 @@ export class NatsProblems {
     return undefined;
   }
 
-  /** The string of an entry; `undefined` after noting an error. */
+  /** Returns the string of an entry, or `undefined` after recording an error. */
   string(entry: Node): string | undefined {
     return typeof entry.value === "string" ? entry.value : entry.text ?? this.wrongType(entry, "string");
   }
@@ -44,7 +44,7 @@ export class NatsProblems {
     return typeof entry.value === "bigint" ? Number(entry.value) : this.wrongType(entry, "int64");
   }
 
-  /** One line each and an empty one at the end, as the terminal shows it. */
+  /** Formats the problems for the terminal, one per line. */
   text(): string {
     return withoutLogins([...this.warnings, ...this.errors].map((line) => `${line}\n`).join(""));
   }

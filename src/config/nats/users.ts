@@ -51,7 +51,7 @@ function readUser(node: Node, into: Users, problems: NatsProblems): void {
   else into.users.push({ user, password, ...rest });
 }
 
-/** Whether reading the user goes on. */
+/** Reads one key of a user. Returns whether to continue with that user. */
 function readUserPart(draft: Draft, part: Entry, problems: NatsProblems): boolean {
   switch (canonicalKey("nats.authorization.users", part.key)) {
     case "user":
@@ -104,16 +104,16 @@ function readConnectionTypes(entry: Entry, problems: NatsProblems): string[] | u
   return types;
 }
 
-/** Where users go: their account, and the permissions of those without their own. */
+/** The account of a list of users, and their default permissions. */
 export interface Placement {
-  /** Errors point to it. */
+  /** The position that errors name. */
   readonly place: Entry;
   /** `undefined`: the global account. */
   readonly account: string | undefined;
   readonly permissions: NatsPermissions | undefined;
 }
 
-/** Puts users into the options; a name or key that is there already is an error. */
+/** Adds users to the options. A duplicate name or key is an error. */
 export function addUsers(
   list: Users,
   { place, account, permissions }: Placement,

@@ -1,4 +1,4 @@
-/** Rows of the limits of all channels and of single ones. */
+/** Rows of the global and the per-channel limits. */
 import { ConfigError, parseDuration } from "../language/mod.ts";
 import type { ChannelLimitsEntry } from "../options.ts";
 import type { OptionRow } from "./option_row.ts";

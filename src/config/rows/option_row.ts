@@ -1,4 +1,4 @@
-/** What one option is: a row that feeds its flag, its key in files, its help line, its check and its documentation. */
+/** The row type: it defines an option's flag, its key in files, its help line, its check and its documentation. */
 import type { Options } from "../options.ts";
 
 /** Dotted paths of the values in {@link Options}, e.g. `streaming.limits.maxBytes`. */
@@ -17,7 +17,7 @@ type Leaf<T> = {
  */
 export type ValueKind = "string" | "bool" | "int" | "size" | "duration" | "age" | "strings" | "special";
 
-/** Where in a file a key stands. */
+/** The block of a file that a key belongs to. */
 export type KeyGroup =
   | "streaming"
   | "streaming.tls"
@@ -64,26 +64,26 @@ export interface OptionRow {
   /** Where the value is kept; absent for requests such as `-help` and for keys of repeated blocks. */
   readonly field?: OptionField;
   readonly kind: ValueKind;
-  /** The type for the documentation, where {@link kind} does not tell it, e.g. `string or list`. */
+  /** The type for the documentation if {@link kind} does not determine it, e.g. `string or list`. */
   readonly type?: string;
-  /** Names without dashes, the one of the documentation last. */
+  /** Names without dashes; the documented one is last. */
   readonly flags?: readonly string[];
   readonly group?: KeyGroup;
-  /** Lower-case keys, the one of the documentation first. */
+  /** Lower-case keys; the documented one is first. */
   readonly keys?: readonly string[];
-  /** The group of the help text; absent: not in it. */
+  /** The section of the help text; absent: the option is not listed. */
   readonly section?: HelpSection;
-  /** What it is, in one line. */
+  /** A one-line description. */
   readonly help: string;
-  /** More for the documentation: effects, edges. */
+  /** Further documentation: effects and edge cases. */
   readonly more?: string;
-  /** It does nothing: taken, as old command lines and files have it, but not offered; `help` says why. */
+  /** The option has no effect. It is accepted for old command lines and files, but not advertised; `help` says why. */
   readonly idle?: true;
-  /** For the documentation where it does not follow from {@link field}. */
+  /** The documented default, if it does not follow from {@link field}. */
   readonly defaultText?: string;
-  /** The placeholder in the help text where the kind does not say it. */
+  /** The placeholder in the help text, if the kind does not determine it. */
   readonly placeholder?: string;
-  /** Tells what is wrong with an effective value, in the words of the start error; `undefined` when it is fine. */
+  /** Returns the start error for an invalid effective value, or `undefined` if it is valid. */
   readonly check?: (value: never) => string | undefined;
 }
 
@@ -94,7 +94,7 @@ export function getField(options: Options, field: OptionField): unknown {
   return value;
 }
 
-/** Puts a value at a path. The caller answers for its type, which the row's kind tells. */
+/** Sets the value at a path. The caller must ensure that its type matches the row's kind. */
 export function setField(options: Options, field: OptionField, value: unknown): void {
   const parts = field.split(".");
   const last = parts.pop() as string;
@@ -103,7 +103,7 @@ export function setField(options: Options, field: OptionField, value: unknown): 
   (target as Record<string, unknown>)[last] = value;
 }
 
-/** What identifies the setting of a flag: aliases share it. */
+/** Returns the identifier of a flag's setting, which its aliases share. */
 export function settingOf(row: OptionRow): string {
   return row.field ?? `flag.${row.flags?.at(-1) ?? row.keys?.[0] ?? ""}`;
 }

@@ -1,4 +1,4 @@
-/** Every option there is, by its subject, and the look-ups over them. */
+/** The list of all option rows, and lookups in it. */
 import type { KeyGroup, OptionRow } from "./option_row.ts";
 import { clusterRows } from "./cluster_rows.ts";
 import { natsBlockRows } from "./nats_block_rows.ts";
@@ -41,17 +41,17 @@ export function rowOfKey(group: KeyGroup, key: string): OptionRow | undefined {
   return keyRows.get(`${group} ${key.toLowerCase()}`);
 }
 
-/** The name by which code tells special keys apart: the first of the row. */
+/** Returns the canonical name of a key: the first of its row. */
 export function canonicalKey(group: KeyGroup, key: string): string | undefined {
   return rowOfKey(group, key)?.keys?.[0];
 }
 
-/** The names of all flags that do something, without dashes; of several names, the one of the documentation. */
+/** Returns the documented names of all flags that have an effect, without dashes. */
 export function serverFlags(): string[] {
   return OPTION_ROWS.flatMap(({ flags, idle }) => flags === undefined || idle === true ? [] : [flags.at(-1)!]);
 }
 
-/** All names of the flags that a value follows, without dashes. */
+/** Returns all names of the flags that take a value, without dashes. */
 export function valuedFlags(): string[] {
   return OPTION_ROWS.flatMap(({ flags = [], kind }) => kind === "bool" ? [] : flags);
 }

@@ -1,4 +1,4 @@
-/** The rows agree with one another and with the options that they feed. */
+/** The rows are consistent with each other and with the options that they set. */
 import assert from "node:assert/strict";
 import { defaultOptions } from "../defaults.ts";
 import { getField, type OptionRow, setField } from "./option_row.ts";
@@ -19,10 +19,10 @@ Deno.test("no flag belongs to two rows, and no key of a group", () => {
   }
 });
 
-Deno.test("a field is fed by one row, and every leaf of the options by some", () => {
+Deno.test("each field is set by one row, and every leaf of the options is covered", () => {
   const fields = OPTION_ROWS.flatMap((row) => row.field === undefined ? [] : [row.field]);
   assert.equal(new Set(fields).size, fields.length);
-  // Fed by special keys or by others.
+  // These are set by special keys or derived from other options.
   const others = [
     "nats.configFile",
     "nats.httpHost",
@@ -67,7 +67,7 @@ Deno.test("the kind of a row is that of its field's default", () => {
   }
 });
 
-Deno.test("keys are lower case and found in any", () => {
+Deno.test("keys are lower case and are found in any case", () => {
   for (const row of OPTION_ROWS) for (const key of row.keys ?? []) assert.equal(key, key.toLowerCase());
   assert.equal(rowOfKey("streaming", "Cluster_ID")?.field, "streaming.clusterId");
   assert.equal(rowOfKey("streaming", "sd")?.field, "streaming.debug");
@@ -75,7 +75,7 @@ Deno.test("keys are lower case and found in any", () => {
   assert.equal(rowOfFlag("SD")?.field, "streaming.debug");
 });
 
-Deno.test("a value that is set is there", () => {
+Deno.test("a value that is set can be read back", () => {
   const options = defaultOptions();
   setField(options, "streaming.limits.maxAge", 5n);
   assert.equal(options.streaming.limits.maxAge, 5n);
