@@ -1,6 +1,6 @@
 /**
- * Reads a bbolt database, the file that a Go node keeps its log in: a tree of pages, copied on write. All numbers are
- * little-endian. Pages are read one by one, as the file may be much larger than what is alive in it.
+ * Reads a bbolt database, a copy-on-write B+tree in which a Go node keeps its log. All numbers are little-endian. Pages
+ * are read one at a time, because the file may be much larger than its live data.
  */
 import type { OpenFile } from "../ports/files.ts";
 import type { Offset } from "../protocol/units.ts";
@@ -13,9 +13,9 @@ const MAGIC = 0xed0cdaed;
 const VERSION = 2;
 /** Bytes of a meta page up to the end of its checksum. */
 const META_SIZE = 80;
-/** Trees are far lower; more is a circle. */
-const DEEPEST = 32;
-/** Keys of a branch element are only compared; a page with what belongs to it is never larger. */
+/** Real trees are much shallower; a greater depth indicates a cycle. */
+const MAX_DEPTH = 32;
+/** The maximum size of a page including its overflow pages. */
 const LARGEST_PAGE = 1024 * 1024 * 1024;
 
 interface Meta {
@@ -26,24 +26,24 @@ interface Meta {
   readonly transaction: bigint;
 }
 
-/** A named part of the database: pages of its own, or bytes within the page that names it. */
+/** A named part of the database, with its own pages or inline in its parent's page. */
 export interface Bucket {
   readonly root: number;
   readonly inline: Page | undefined;
 }
 
-/** A page's elements; `at` is where it lies in the file. */
+/** A page's elements; `at` is its offset in the file. */
 interface Page {
   readonly bytes: Uint8Array;
   readonly view: DataView;
   readonly at: Offset;
 }
 
-/** Is handed each entry, in the order of keys; both are valid during the call only. Return `false` to stop. */
+/** Receives each entry in key order. Key and value are valid only during the call. Return `false` to stop. */
 export type EntryVisitor = (key: Uint8Array, value: Uint8Array, at: Offset) => boolean;
 
 export class BoltFile {
-  /** Set where the newest state cannot be read, and the one before it is used. */
+  /** Set if the newest meta page is unreadable and the previous one is used. */
   readonly fallback: string | undefined;
   readonly #file: OpenFile;
   readonly #size: Offset;
@@ -91,7 +91,7 @@ export class BoltFile {
     visit: (key: Uint8Array, value: Uint8Array, at: Offset, flags: number) => boolean,
   ): boolean {
     const { view, at } = page;
-    if (depth > DEEPEST) throw this.#damaged(at, "its pages form a circle");
+    if (depth > MAX_DEPTH) throw this.#damaged(at, "its pages form a circle");
     const flags = view.getUint16(8, true);
     const count = view.getUint16(10, true);
     if (flags !== BRANCH && flags !== LEAF) throw this.#damaged(at, `a page with flags ${flags} instead of entries`);
@@ -99,7 +99,7 @@ export class BoltFile {
     for (let i = 0; i < count; i++) {
       const element = PAGE_HEADER + i * ELEMENT;
       if (flags === BRANCH) {
-        // What lies below an element begins with its key, and ends before the next one's.
+        // An element's subtree holds the keys from its own key up to, but not including, the next element's.
         if (from !== undefined && i + 1 < count && compare(this.#branchKey(page, element + ELEMENT), from) <= 0) {
           continue;
         }
@@ -125,7 +125,7 @@ export class BoltFile {
     return bytes.subarray(start, end);
   }
 
-  /** A page with those that belong to it. */
+  /** Reads a page with its overflow pages. */
   #page(id: number): Page {
     const { pageSize, end } = this.#meta;
     const at = id * pageSize;
@@ -142,7 +142,7 @@ export class BoltFile {
     return { bytes, view: viewOf(bytes), at };
   }
 
-  /** The two states that the file may be in; `undefined` for one that is damaged. */
+  /** Reads the two meta pages; a corrupt one is `undefined`. */
   #metas(): (Meta | undefined)[] {
     const first = this.#metaAt(0);
     if (first !== undefined) return [first, this.#metaAt(first.pageSize)];

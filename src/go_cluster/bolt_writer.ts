@@ -1,4 +1,4 @@
-/** Writes a bbolt database that was never written to before: two meta pages, a leaf with the buckets, and a page for each that is large. */
+/** Writes a new bbolt database: two meta pages, a leaf with the buckets, and a page for each large bucket. */
 import { fnv1a } from "./bolt_file.ts";
 
 const PAGE = 4096;
@@ -8,7 +8,7 @@ const LEAF = 2, META = 4;
 const BUCKET = 1;
 /** Larger buckets get a page of their own. */
 const LARGEST_INLINE = 512;
-/** Elements of one page: their number has 16 bits. */
+/** The element count of a page has 16 bits. */
 export const MOST_ENTRIES = 65_535;
 
 export type Entries = readonly (readonly [key: Uint8Array, value: Uint8Array])[];
@@ -73,7 +73,7 @@ function leaf(id: number, elements: readonly Element[]): Uint8Array {
   return bytes;
 }
 
-/** A page with as many behind it as it needs. */
+/** Returns a page, padded to include the overflow pages that it needs. */
 function onPages(id: number, bytes: Uint8Array): Uint8Array {
   const count = Math.ceil(bytes.length / PAGE);
   const whole = new Uint8Array(count * PAGE);

@@ -1,4 +1,4 @@
-/** The commands in a Go node's log, and its snapshots: protobuf, with the reference's field numbers. */
+/** The commands in a Go node's log, and its snapshots: protobuf, with the Go server's field numbers. */
 import { ConnectRequest, SubscriptionRequest } from "../protocol/client_messages.ts";
 import { bool, bytes, int32, type Message, message, packed, repeated, string, uint64 } from "../protocol/schema.ts";
 import { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
@@ -21,7 +21,7 @@ const Unsubscribe = message({ clientId: string(1), subject: string(2), inbox: st
 const SentAndAcked = message({ channel: string(1), ackInbox: string(2), sent: packed(3), acknowledged: packed(4) });
 const Connect = message({ request: repeated(1, ConnectRequest), refresh: bool(2) });
 
-/** Any command but a publish, whose messages are read by {@link readPublish}. Parts that there is one of are lists of one. */
+/** Any command except a publish, which {@link readPublish} reads. Singular submessages are declared as lists of one. */
 export const Operation = message({
   type: int32(1),
   subscribe: repeated(3, Subscribe),
@@ -48,7 +48,7 @@ const ChannelSnapshot = message({
   channelId: uint64(6),
 });
 
-/** `padding`: zeros up to 1800 bytes in all, from which the reference reckons how long a transfer may take. */
+/** `padding`: zeros up to a total of 1800 bytes, because the Go server derives the transfer timeout from the size. */
 export const Snapshot = message({
   clients: repeated(1, ClientInfo),
   channels: repeated(2, ChannelSnapshot),
@@ -57,7 +57,7 @@ export const Snapshot = message({
 export type Snapshot = Message<typeof Snapshot>;
 export type ChannelSnapshot = Message<typeof ChannelSnapshot>;
 
-/** Messages of one channel, ascending and without holes. */
+/** Messages of one channel with consecutive sequences. */
 export interface Publish {
   readonly channel: string;
   readonly channelId: number;
@@ -66,7 +66,7 @@ export interface Publish {
   readonly lastTimestamp: Nanos;
 }
 
-/** Is handed each message as it would be stored (MsgProto). */
+/** Receives each message in its stored form (MsgProto). */
 export type MessageTaker = (sequence: Sequence, bytes: Uint8Array, start: Offset, end: Offset) => void;
 
 /** Whether a command is a publish: its type is 0, which is left out. */
@@ -76,7 +76,10 @@ export function isPublish(data: Uint8Array): boolean {
 
 const outer = new VarintReader(), inner = new VarintReader(), field = new VarintReader();
 
-/** Reads a publish without making an object a message. `undefined` when it holds none. Throws Malformed. */
+/**
+ * Reads a publish without allocating an object per message. Returns `undefined` if it has no messages. Throws
+ * Malformed.
+ */
 export function readPublish(data: Uint8Array, take?: MessageTaker): Publish | undefined {
   let channel = "";
   let channelId = 0;

@@ -1,7 +1,7 @@
-/** What cannot be read, with its file, the place in it, and what to do. */
+/** The error for a corrupt file of a Go node. */
 import type { Offset } from "../protocol/units.ts";
 
-/** A file of a Go node cannot be used. The message names file, place and remedy. */
+/** A file of a Go node is unusable. The message names the file, the position and the remedy. */
 export class GoFileDamaged extends Error {
   override readonly name = "GoFileDamaged";
   constructor(readonly path: string, readonly at: Offset, readonly problem: string, remedy = REFILL) {

@@ -1,4 +1,4 @@
-/** Damaged files of a Go node are told with file and place, or done without; keys that do not fit are refused. */
+/** Corrupt files of a Go node are reported with file and position, or skipped; wrong keys are refused. */
 import assert from "node:assert/strict";
 import { goClusterInMemory, goClusterNames } from "../../tests/support/go_cluster_fixtures.ts";
 import { readFile, writeFile } from "../../tests/support/store_fixtures.ts";
@@ -16,7 +16,7 @@ Deno.test("the checksum of snapshots is CRC-64/XZ", () => {
   assert.equal(sum.reduce((text, byte) => text + byte.toString(16).padStart(2, "0"), ""), "995dc9bbdf1939fa");
 });
 
-Deno.test("one damaged meta page is done without, two are not", () => {
+Deno.test("one corrupt meta page is tolerated, two are not", () => {
   const files = goClusterInMemory("single");
   const whole = readNodePast(files, PATH);
   files.rot(LOG, 64);
@@ -31,7 +31,7 @@ Deno.test("one damaged meta page is done without, two are not", () => {
   );
 });
 
-Deno.test("a log that is cut short is refused with file and place", () => {
+Deno.test("a truncated log is refused with file and position", () => {
   const files = goClusterInMemory("single");
   writeFile(files, LOG, readFile(files, LOG).subarray(0, 40_960));
   assert.throws(

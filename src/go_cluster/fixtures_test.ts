@@ -1,4 +1,4 @@
-/** What every directory of a Go cluster holds is what the reference finds in it. */
+/** Every recorded directory of a Go cluster is read as the state that the Go server finds in it. */
 import assert from "node:assert/strict";
 import {
   clientsAsTold,
@@ -51,7 +51,7 @@ for (const name of goClusterNames()) {
       for (const [channelName, expected] of channels) {
         const channel = state.channels.get(channelName)!;
         const { last, id, nextSubscriptionId } = channel;
-        // Before 0.14 each node counted subscriptions for itself.
+        // Before 0.14 each node assigned its own subscription ids.
         const isCounted = !/old-0\.1[02]/.test(name);
         assert.deepEqual(
           { last, id, next: isCounted ? nextSubscriptionId : 0 },
@@ -67,7 +67,7 @@ for (const name of goClusterNames()) {
   });
 }
 
-/** Everything before the first message is the same position; whose place an empty group was is not kept in snapshots. */
+/** All positions before the first message are equivalent, and snapshots do not record an empty group's last member. */
 function comparable(subscriptions: readonly GoSubscription[], { first }: GoChannel, isCounted: boolean) {
   const position = (sequence: number) => Math.max(sequence, first - 1);
   return subscriptions.map((each) => ({

@@ -27,7 +27,7 @@ import {
 import { RaftLog } from "./raft_log.ts";
 import { type Channel, type State, subscriptionsOf } from "./state.ts";
 
-/** Where a Go node's files are once they are not needed any more. */
+/** The directory to which a Go node's files are moved when they are no longer needed. */
 const ASIDE = "go-server";
 
 /** Go nodes as predecessors, in directories `<cluster log path>/<cluster id>`. */
@@ -41,8 +41,8 @@ export function goPredecessors(files: Files, options: ReadingOptions): Predecess
 }
 
 /**
- * Opens a directory where it is a Go node's, and keeps Go servers away from it. Throws StartFailed when
- * it cannot be taken over; nothing has changed then.
+ * Opens a directory if it is a Go node's, and locks Go servers out of it. Throws StartFailed, without changing
+ * anything, if it cannot be taken over.
  */
 function openGoNode(files: Files, directory: string, options: ReadingOptions): Predecessor | undefined {
   if (!holdsGoNode(files, directory)) return undefined;
@@ -64,7 +64,7 @@ function openGoNode(files: Files, directory: string, options: ReadingOptions): P
   }
 }
 
-/** Messages that stand in one entry. */
+/** The messages of one log entry. */
 interface Logged extends Publish {
   readonly index: number;
 }
@@ -135,7 +135,7 @@ class GoNode implements Predecessor {
     return openedCommand(data, this.#options, this.#file.path);
   }
 
-  /** Publishes of channels that are still there, from an entry on. */
+  /** Reads the publishes to channels that still exist, starting at entry `from`. */
   #readPublishes(from: number, take: (publish: Publish, index: number, command: Uint8Array) => void): void {
     this.#log.read(from, ({ index, type, data }) => {
       if (type !== EntryType.command || data.length === 0) return;
@@ -171,14 +171,14 @@ class GoNode implements Predecessor {
   }
 }
 
-/** Moves a Go node's files into a folder of their own, durably, and answers which. What is there already is left alone. */
+/** Durably moves a Go node's files into a subdirectory, and returns its path. Files that are already there are kept. */
 function setGoNodeAside(files: Files, directory: string): string {
   const aside = `${directory}/${ASIDE}`;
   files.makeDirectory(`${aside}/snapshots`);
   files.syncDirectory(directory);
   const snapshots = `${directory}/snapshots`;
   const folders = files.exists(snapshots) ? files.list(snapshots).filter((entry) => entry.isDirectory) : [];
-  // The log last: while it is there, there is something to move.
+  // The log moves last: its presence shows that the move is incomplete.
   for (const name of [...folders.map((folder) => `snapshots/${folder.name}`), "raft.log"]) {
     if (!files.exists(`${directory}/${name}`)) continue;
     if (files.exists(`${aside}/${name}`)) files.removeTree(`${aside}/${name}`);
@@ -191,7 +191,7 @@ function setGoNodeAside(files: Files, directory: string): string {
   return aside;
 }
 
-/** The end of a list, as far as it has no more than so many bytes. */
+/** Returns the end of the list that fits in `maxBytes`. */
 function newest(found: readonly LoggedMessages[], maxBytes: number): readonly LoggedMessages[] {
   let from = found.length;
   for (let bytes = 0; from > 0; from--) {
@@ -201,7 +201,7 @@ function newest(found: readonly LoggedMessages[], maxBytes: number): readonly Lo
   return found.slice(from);
 }
 
-/** In the form of stored records, which this server reads its own state from, too. */
+/** Converts the state to stored records, the form in which this server also reads its own state. */
 function inheritedState({ clients, channels }: State): InheritedState {
   return { clients: [...clients.values()], channels: [...channels.values()].map(inheritedChannel) };
 }
@@ -212,7 +212,7 @@ function inheritedChannel(channel: Channel): InheritedChannel {
     state: state as SubscriptionState,
     pending: [...pending].sort((a, b) => a - b),
   }));
-  // What members left behind is nobody's, until whoever takes over gives it to another one.
+  // The pending messages of departed members have no owner until the new server reassigns them.
   for (const { name: queueGroup, left } of groups.values()) {
     if (left.size === 0) continue;
     const pending = [...left].sort((a, b) => a - b);
@@ -221,7 +221,7 @@ function inheritedChannel(channel: Channel): InheritedChannel {
   return { name, id, since, first, last, lastTimestamp, subscriptions, highestSubscriptionId: nextSubscriptionId - 1 };
 }
 
-/** A member of whom only what it had pending is left. */
+/** A placeholder member that holds only pending messages. */
 const NOBODY: SubscriptionState = {
   id: 0,
   clientId: " ",

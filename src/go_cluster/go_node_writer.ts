@@ -1,6 +1,6 @@
 /**
- * Writes a Raft directory that a Go server starts from: an empty log, and one snapshot with everything. All nodes of a cluster
- * may write theirs by themselves: the furthest one leads, and the others get its snapshot.
+ * Writes a Raft directory that a Go server can start from: an empty log and one complete snapshot. Each node of a
+ * cluster may write its own: the most up-to-date one becomes leader and sends its snapshot to the others.
  */
 import type { Files } from "../ports/files.ts";
 import type { InheritedChannel, InheritedState, LogPosition } from "../ports/predecessor.ts";
@@ -17,14 +17,14 @@ export interface GoNodeContent {
   readonly state: InheritedState;
 }
 
-/** From the size of a snapshot the reference reckons how long its transfer may take. */
-const LEAST_SNAPSHOT = 1800;
+/** The Go server derives the transfer timeout of a snapshot from its size. */
+const MIN_SNAPSHOT_SIZE = 1800;
 
-/** Writes into `directory`, which is made anew, and syncs everything. `now`: Unix milliseconds. */
+/** Recreates `directory`, writes the files and fsyncs them. `now` is in Unix milliseconds. */
 export function writeGoNode(files: Files, directory: string, content: GoNodeContent, now: number): void {
   const { clusterId, members, last, state } = content;
   const term = Math.max(content.term, last.term);
-  // The log of a cluster of the reference begins with its members.
+  // The first entry of a Go cluster's log is its membership.
   const index = Math.max(last.index, 1);
   const name = `${term}-${index}-${now}`;
   const folder = `${directory}/snapshots/${name}`;
@@ -66,7 +66,7 @@ function snapshotBytes({ clients, channels }: InheritedState): Uint8Array {
       first: channel.first,
       last: channel.last,
       subscriptions: channel.subscriptions.map(({ state, pending }) => ({
-        // What keeps an empty group's place is told by its missing client.
+        // The placeholder of an empty group is recognized by its missing client.
         state: [{ ...state, isClosed: state.isClosed && state.queueGroup === "" }],
         pending: [...pending],
       })),
@@ -74,7 +74,7 @@ function snapshotBytes({ clients, channels }: InheritedState): Uint8Array {
       channelId: idOf(channel),
     })),
   };
-  const padding = new Uint8Array(Math.max(0, LEAST_SNAPSHOT - Snapshot.size(content) - 3));
+  const padding = new Uint8Array(Math.max(0, MIN_SNAPSHOT_SIZE - Snapshot.size(content) - 3));
   const message = Snapshot.encode({ ...content, padding });
   const whole = new Uint8Array(4 + message.length);
   new DataView(whole.buffer).setUint32(0, message.length, true);
@@ -82,7 +82,7 @@ function snapshotBytes({ clients, channels }: InheritedState): Uint8Array {
   return whole;
 }
 
-/** The reference takes 0 for any channel of that name. */
+/** The Go server treats id 0 as matching any channel of that name. */
 function idOf({ id }: InheritedChannel): number {
   return Math.max(id, 1);
 }

@@ -2,14 +2,14 @@
 import { Malformed } from "../protocol/varint.ts";
 import { PackReader } from "./message_pack.ts";
 
-/** What an entry is for. Old forms of a membership were never written by this server. */
+/** The entry types. The Go server never wrote the deprecated membership types. */
 export const EntryType = { command: 0, noOp: 1, barrier: 4, configuration: 5 } as const;
 
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
   readonly type: number;
-  /** A view; empty where there is none. */
+  /** A view; empty if the entry has no data. */
   readonly data: Uint8Array;
 }
 
@@ -17,7 +17,7 @@ export interface LogEntry {
 export interface Server {
   readonly id: string;
   readonly address: string;
-  /** 0: voter, 1: none, 2: about to be one. */
+  /** 0: voter, 1: non-voter, 2: staging. */
   readonly suffrage: number;
 }
 
@@ -32,7 +32,7 @@ export function readLogEntry(bytes: Uint8Array): LogEntry {
   let data: Uint8Array = NOTHING;
   for (let left = reader.map(); left > 0; left--) {
     const key = reader.raw();
-    // Index, Term, Type, Data; the others are not needed. Compared byte by byte, as there may be a million.
+    // Only Index, Term, Type and Data are needed. Keys are compared as bytes, because there may be a million entries.
     const isIndex = key.length === 5 && key[0] === 0x49;
     const isFour = key.length === 4;
     if (isIndex) index = reader.number();

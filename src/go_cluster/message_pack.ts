@@ -1,14 +1,14 @@
 /**
- * The MessagePack values that a Go node's log is written in. Text and bytes are alike "raw"; both the old and the new forms
- * are read.
+ * Reads the MessagePack values of a Go node's log. Strings and bytes are both "raw"; the old and the new formats are
+ * accepted.
  */
 import type { Offset } from "../protocol/units.ts";
 import { Malformed } from "../protocol/varint.ts";
 
-/** More parts in one value are damage. */
-const MOST_PARTS = 1_000_000;
+/** A value with more elements is corrupt. */
+const MAX_PARTS = 1_000_000;
 
-/** Reads values one after the other. All throw Malformed. */
+/** Reads values in sequence. All methods throw Malformed. */
 export class PackReader {
   readonly #view: DataView;
 
@@ -16,7 +16,7 @@ export class PackReader {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
-  /** How many pairs follow. */
+  /** Reads a map header and returns the number of pairs. */
   map(): number {
     const head = this.#byte();
     if (head >= 0x80 && head <= 0x8f) return head & 0x0f;
@@ -25,7 +25,7 @@ export class PackReader {
     throw this.#unexpected(head, "a map");
   }
 
-  /** How many values follow; none for nil. */
+  /** Reads an array header and returns the number of values; 0 for nil. */
   array(): number {
     const head = this.#byte();
     if (head === 0xc0) return 0;
@@ -44,7 +44,7 @@ export class PackReader {
     throw this.#unexpected(head, "a number");
   }
 
-  /** Text or bytes, as a view; nothing for nil. */
+  /** Reads a string or bytes as a view; empty for nil. */
   raw(): Uint8Array {
     const head = this.#byte();
     const length = this.#rawLength(head);
@@ -103,7 +103,7 @@ export class PackReader {
   }
 
   #parts(count: number): number {
-    if (count > MOST_PARTS) throw new Malformed(`${count} parts`, this.at);
+    if (count > MAX_PARTS) throw new Malformed(`${count} parts`, this.at);
     return count;
   }
 

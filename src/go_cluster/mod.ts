@@ -1,5 +1,5 @@
 /**
- * The directories of nodes of a Go NATS Streaming cluster: what they hold, and how to write ones that it starts from.
+ * Reads the node directories of a Go NATS Streaming cluster, and writes directories that it can start from.
  * Knows the bytes of its log and snapshots, and what its commands do.
  * Must not know this server's own log, or how nodes agree which state counts.
  */

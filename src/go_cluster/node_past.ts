@@ -1,6 +1,6 @@
 /**
- * What a Go node's Raft directory holds, read without changing anything: how far its log goes, who the members are, and the
- * state that comes of snapshot and log.
+ * Reads a Go node's Raft directory without changing it: the end of its log, the members, and the state that results
+ * from snapshot and log.
  */
 import type { Files } from "../ports/files.ts";
 import { Malformed } from "../protocol/varint.ts";
@@ -12,9 +12,9 @@ import { newestSnapshot } from "./snapshot_folder.ts";
 import type { State } from "./state.ts";
 
 export interface ReadingOptions {
-  /** Opens what an encrypting node wrote; throws when the key is another. Absent: no key is known. */
+  /** Decrypts a command, and throws if the key is wrong. Absent: no key is configured. */
   readonly open?: ((sealed: Uint8Array) => Uint8Array) | undefined;
-  /** Is told how many entries were read, now and then. */
+  /** Called periodically with the number of entries read. */
   readonly progress?: ((entries: number) => void) | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface NodePast {
   readonly term: number;
   readonly votedTerm: number;
   readonly votedFor: string;
-  /** The end of the log, or of the snapshot where that goes further. */
+  /** The end of the log, or of the snapshot if that is later. */
   readonly last: { readonly index: number; readonly term: number };
   /** 0: there is no snapshot. */
   readonly snapshotIndex: number;
@@ -32,11 +32,11 @@ export interface NodePast {
   readonly channelIds: ReadonlyMap<string, number>;
   /** The state after the last entry. */
   readonly state: State;
-  /** What was damaged and could be done without. */
+  /** Descriptions of the corruption that was tolerated. */
   readonly damages: readonly string[];
 }
 
-/** Between two calls of {@link ReadingOptions.progress}. */
+/** The number of entries between two calls of {@link ReadingOptions.progress}. */
 const STRIDE = 100_000;
 
 /** Whether a directory is a Go node's. */
@@ -45,8 +45,8 @@ export function holdsGoNode(files: Files, directory: string): boolean {
 }
 
 /**
- * Reads `<cluster log path>/<cluster id>`. Throws GoFileDamaged, with file, place and remedy; FileFailed; SealedWithAnotherKey
- * when the log is encrypted and the key does not fit.
+ * Reads `<cluster log path>/<cluster id>`. Throws GoFileDamaged, FileFailed, or SealedWithAnotherKey if the log is
+ * encrypted and the key is missing or wrong.
  */
 export function readNodePast(files: Files, directory: string, options: ReadingOptions = {}): NodePast {
   const file = files.open(`${directory}/raft.log`, { mode: "read" });
@@ -84,12 +84,12 @@ export function readNodePast(files: Files, directory: string, options: ReadingOp
   }
 }
 
-/** The log is encrypted, and the key is missing or another one. */
+/** The log is encrypted, and the key is missing or wrong. */
 export class SealedWithAnotherKey extends Error {
   override readonly name = "SealedWithAnotherKey";
 }
 
-/** Plain commands begin with a protobuf tag, sealed ones with the number of their cipher. */
+/** Plain commands begin with a protobuf tag, encrypted ones with the number of their cipher. */
 export function openedCommand(data: Uint8Array, { open }: ReadingOptions, path: string): Uint8Array {
   if (data[0] !== 1 && data[0] !== 2) return data;
   if (open === undefined) {

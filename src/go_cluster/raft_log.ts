@@ -7,16 +7,16 @@ import { GoFileDamaged } from "./damage.ts";
 import { type LogEntry, readLogEntry } from "./log_entry.ts";
 
 export class RaftLog {
-  /** The file; to be closed by whoever opened it. */
+  /** The caller that opened the file closes it. */
   readonly file: OpenFile;
   /** 0 in a log that was never used. */
   readonly term: number;
-  /** The last term that this node voted in, and the address of whom it voted for. */
+  /** The last term in which this node voted, and the address of its candidate. */
   readonly votedTerm: number;
   readonly votedFor: string;
-  /** By name, which of the channels that had it the store's folder is of. Empty before version 0.17. */
+  /** By channel name, the id of the incarnation that the store's folder holds. Empty before version 0.17. */
   readonly channelIds: ReadonlyMap<string, number>;
-  /** Set where an older state had to be used. */
+  /** Set if the previous meta page had to be used. */
   readonly fallback: string | undefined;
   readonly #bolt: BoltFile;
   readonly #logs: Bucket | undefined;
@@ -37,8 +37,8 @@ export class RaftLog {
   }
 
   /**
-   * Hands over the entries from `index` on, in order; an entry is valid during the call only. Return `false` to stop. Throws
-   * GoFileDamaged, also for what `visit` finds malformed.
+   * Visits the entries from `index` on, in order. An entry is valid only during the call. Return `false` to stop.
+   * Throws GoFileDamaged, also if `visit` throws Malformed.
    */
   read(index: number, visit: (entry: LogEntry) => boolean | void): void {
     if (this.#logs === undefined) return;

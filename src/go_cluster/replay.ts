@@ -1,6 +1,6 @@
 /**
- * Applies a Go node's commands in memory, as its servers do: a command that was refused stands in the log, too, and is
- * refused again. What comes of it depends on the log alone, never on what one node's store holds.
+ * Applies a Go node's commands in memory, as the Go server does. Refused commands are in the log too, and are refused
+ * again. The result depends only on the log, never on a node's store.
  */
 import { StartPosition } from "../protocol/client_messages.ts";
 import type { Sequence } from "../protocol/units.ts";
@@ -24,10 +24,10 @@ export class Replay {
   readonly #online = new Map<string, GoSubscription>();
   readonly #keysOf = new Map<string, Set<string>>();
 
-  /** The entry at hand. */
+  /** The index of the current entry. */
   #index = 0;
 
-  /** Begins with what a snapshot as of `index` holds. */
+  /** Restores the state from a snapshot at `index`. */
   restore(snapshot: Snapshot, index: number): void {
     this.#index = index;
     for (const client of snapshot.clients) this.state.clients.set(client.id, client);
@@ -61,7 +61,7 @@ export class Replay {
       const { clientId, durableName, queueGroup, isDurable } = subscription;
       const isKnown = this.state.clients.has(clientId);
       if (queueGroup !== "") {
-        // A member whose client is unknown is the trace of an old defect.
+        // A member with an unknown client was left by an old bug of the Go server.
         if (!isKnown && (clientId !== "" || !isDurable)) continue;
         subscription.isClosed = clientId === "";
         this.#groupOf(channel, queueGroup).members.push(subscription);
@@ -101,7 +101,7 @@ export class Replay {
     channel.lastTimestamp = publish.lastTimestamp;
   }
 
-  /** The channel that a command is meant for, made where there is none; `undefined` where it is gone. */
+  /** Returns a command's channel, and creates it if necessary. Returns `undefined` if that incarnation was deleted. */
   #channel(name: string, id: number): Channel | undefined {
     const known = this.state.channels.get(name);
     if (known !== undefined) {
@@ -154,7 +154,7 @@ export class Replay {
     keys.add(key);
   }
 
-  /** `undefined` where the durable is in use. */
+  /** Returns `undefined` if the durable is in use. */
   #join({ subscriptions }: Channel, fresh: GoSubscription): GoSubscription | undefined {
     const known = fresh.durableName === ""
       ? undefined
@@ -227,12 +227,12 @@ export class Replay {
   }
 }
 
-/** It keeps its id and its place, and takes what its client asks for now. */
+/** A resumed durable keeps its id and position, and takes the client's new settings. */
 function resume(known: GoSubscription, { clientId, inbox, ackInbox, maxInFlight, ackWaitInSecs }: GoSubscription) {
   return Object.assign(known, { clientId, inbox, ackInbox, maxInFlight, ackWaitInSecs, isClosed: false });
 }
 
-/** Where a new subscription begins: behind this message. Leaders have turned every position into a sequence. */
+/** Returns the sequence after which a new subscription starts. The leader has resolved every position to a sequence. */
 function startOf({ startPosition, startSequence }: { startPosition: number; startSequence: Sequence }, last: Sequence) {
   if (startPosition !== StartPosition.sequence) throw new Malformed(`start position ${startPosition}`, 0);
   return Math.min(Math.max(startSequence, 1) - 1, last);
@@ -244,7 +244,7 @@ function one<T>(list: readonly T[]): T {
   return only;
 }
 
-/** No channel's name holds a space. */
+/** A channel name contains no space. */
 function keyOf(channel: string, ackInbox: string): string {
   return `${channel} ${ackInbox}`;
 }

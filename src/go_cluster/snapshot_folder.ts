@@ -1,4 +1,4 @@
-/** A Go node's snapshots: a folder each, with a description and the state in one protobuf message. */
+/** A Go node's snapshots. Each is a folder with metadata and the state as one protobuf message. */
 import { FileFailed, type Files } from "../ports/files.ts";
 import { Malformed } from "../protocol/varint.ts";
 import { Snapshot } from "./commands.ts";
@@ -6,7 +6,7 @@ import { crc64 } from "./crc64.ts";
 import { GoFileDamaged } from "./damage.ts";
 import type { Server } from "./log_entry.ts";
 
-/** What describes a snapshot: `meta.json`, as the reference writes it. */
+/** A snapshot's `meta.json`, as the Go server writes it. */
 export interface SnapshotMeta {
   readonly Version: number;
   readonly ID: string;
@@ -28,13 +28,12 @@ export interface FoundSnapshot {
   readonly content: Snapshot;
 }
 
-/** More is damage, or nothing that fits into memory. */
+/** A larger snapshot is corrupt or would not fit in memory. */
 const LARGEST = 1024 * 1024 * 1024;
 const NAME = /^\d+-\d+-\d+$/;
 
 /**
- * The newest snapshot that is sound; `undefined` when there is none. `damaged` is told of newer ones that are not. Throws
- * FileFailed.
+ * Returns the newest valid snapshot, or `undefined`. `damaged` is called for each newer corrupt one. Throws FileFailed.
  */
 export function newestSnapshot(
   files: Files,

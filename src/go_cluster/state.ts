@@ -1,32 +1,35 @@
-/** What a Go cluster agreed on: clients, channels, and who is subscribed with what pending. Messages are in the store. */
+/**
+ * The replicated state of a Go cluster: clients, channels, subscriptions and pending messages. The messages are in the
+ * store.
+ */
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 
-/** A subscription of any kind; a durable whose client is gone, and the last trace of an empty durable group, are closed. */
+/** A subscription of any kind. An offline durable and the placeholder of an empty durable group are closed. */
 export type GoSubscription = { -readonly [K in keyof SubscriptionState]: SubscriptionState[K] } & {
   readonly pending: Set<Sequence>;
 };
 
 export interface Group {
   readonly name: string;
-  /** In the order they came; one that is closed where only the group's place is left. */
+  /** In the order of joining. An empty durable group has one closed member, which keeps its position. */
   members: GoSubscription[];
-  /** What members that left had not acknowledged, and nobody else was seen to be sent. */
+  /** Unacknowledged messages of departed members that the log does not show as sent to another member. */
   readonly left: Set<Sequence>;
 }
 
 export interface Channel {
   readonly name: string;
-  /** Which of the channels that had this name it is; 0 from before version 0.17. */
+  /** The incarnation of this channel name; 0 before version 0.17. */
   readonly id: number;
-  /** The entry that made it, or a later one: that of the snapshot where it was found. */
+  /** The index of the entry that created the channel, or of the snapshot that it was restored from. */
   readonly since: number;
   first: Sequence;
   last: Sequence;
-  /** Of its newest message; 0 where only the store knows. */
+  /** The timestamp of the newest message; 0 if only the store has it. */
   lastTimestamp: Nanos;
   nextSubscriptionId: number;
-  /** Those that are in no group. */
+  /** The subscriptions that are not in a queue group. */
   readonly subscriptions: Set<GoSubscription>;
   readonly groups: Map<string, Group>;
 }
@@ -44,7 +47,7 @@ export function newChannel(name: string, id: number, since: number): Channel {
   };
 }
 
-/** The highest message that any member of a group was sent. */
+/** The highest sequence that was sent to any member of a group. */
 export function groupLastSent({ members }: Group): Sequence {
   return members.reduce((last, member) => Math.max(last, member.lastSent), 0);
 }

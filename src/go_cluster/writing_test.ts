@@ -1,4 +1,7 @@
-/** What is written for a Go server is read as what it was: the same reader gives the reference's own state of its files. */
+/**
+ * Directories that are written for a Go server round-trip through the reader, which is verified against the Go server's
+ * own files.
+ */
 import assert from "node:assert/strict";
 import {
   clientsAsTold,
@@ -32,7 +35,7 @@ for (const name of goClusterNames().filter((each) => each !== "encrypted")) {
   });
 }
 
-Deno.test("a bucket of thousands of names is read as it was written", () => {
+Deno.test("a bucket with thousands of names round-trips", () => {
   const text = new TextEncoder();
   const entries = Array.from({ length: 3000 }, (_, i) => [text.encode(`channel.${i}`), text.encode(`${i}`)] as const);
   const files = new MemoryFiles();
