@@ -61,7 +61,7 @@ export async function serveHttp(options: HttpOptions, handler: HttpHandler): Pro
           return new Response("500 internal server error\n", { status: 500 });
         },
         ...(options.tls === undefined ? {} : { cert: options.tls.certificate, key: options.tls.key }),
-      }, async (request) => answer(request.method, await handler(requestOf(request))));
+      }, async (request) => toResponse(request.method, await handler(requestOf(request))));
       servers.push(server);
       port = server.addr.port;
     }
@@ -103,7 +103,7 @@ async function textOf({ body }: Request, most: number): Promise<string | undefin
   return text + decoder.decode();
 }
 
-function answer(method: string, { status, headers, body }: HttpResponse): Response {
+function toResponse(method: string, { status, headers, body }: HttpResponse): Response {
   // An empty string would get a default content type.
   if (body === "" || status === 204 || status === 304) return new Response(null, { status, headers });
   if (method !== "HEAD") return new Response(body as string | Uint8Array<ArrayBuffer>, { status, headers });

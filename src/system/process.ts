@@ -9,7 +9,7 @@ export const processArguments: readonly string[] = Deno.args;
 
 export const processId: number = Deno.pid;
 
-/** What pages and log lines name as the runtime, e.g. `deno2.9.6`. */
+/** The runtime's name on pages and in log lines, e.g. `deno2.9.6`. */
 export const runtimeVersion = `deno${Deno.version.deno}`;
 
 /** A variable of the environment; `undefined` when it is not set. */

@@ -5,9 +5,9 @@
  */
 
 /** The limit on certificates per set of authorities. An evicted client needs a full handshake again. */
-const MOST_CERTIFICATES = 65_536;
+const MAX_CERTIFICATES = 65_536;
 /** A reload may bring other authorities. */
-const MOST_AUTHORITIES = 16;
+const MAX_AUTHORITIES = 16;
 
 export class VerifiedClients {
   readonly #byAuthorities = new Map<string, Set<string>>();
@@ -17,12 +17,12 @@ export class VerifiedClients {
     let fingerprints = this.#byAuthorities.get(authorities);
     if (fingerprints === undefined) {
       this.#byAuthorities.set(authorities, fingerprints = new Set());
-      forgetOldest(this.#byAuthorities, MOST_AUTHORITIES);
+      forgetOldest(this.#byAuthorities, MAX_AUTHORITIES);
     }
     // The newest is last.
     fingerprints.delete(fingerprint);
     fingerprints.add(fingerprint);
-    forgetOldest(fingerprints, MOST_CERTIFICATES);
+    forgetOldest(fingerprints, MAX_CERTIFICATES);
   }
 
   has(authorities: string, fingerprint: string): boolean {

@@ -4,11 +4,11 @@ import { authority, serverIdentity } from "../../tests/support/certificates.ts";
 import { systemNetwork } from "./network.ts";
 
 const network = systemNetwork();
-const PATIENT = 60_000;
+const LONG_TIMEOUT = 60_000;
 const usual = {
   allowsCompression: () => false,
   maxMessageOf: () => 1_000_000,
-  timeout: PATIENT,
+  timeout: LONG_TIMEOUT,
   refusalOf: () => undefined,
 };
 
@@ -80,7 +80,7 @@ Deno.test("WebSocket: the request tells whether it came over TLS", async () => {
   const asked: unknown[] = [];
   const refusalOf = (request: unknown) => void asked.push(request);
   await listening({ refusalOf }, async (port, outcome) => {
-    const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
+    const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
     const client = await network.secureClient(plain, { authorities: authority, serverName: "localhost" });
     await client.write(request({ Host: "a.test", Origin: "https://b.test", Cookie: "a=b; c=d" }));
     const answer = new TextDecoder().decode(await readAll(client, 12));
@@ -122,7 +122,7 @@ const refusals: readonly [what: string, sent: Uint8Array, answer: string, reason
 for (const [what, sent, answer, reason] of refusals) {
   Deno.test(`WebSocket: ${what} is refused by an HTTP status, and the log told why`, () =>
     listening({ refusalOf: ({ host }) => host === "a.test" ? "not from here" : undefined }, async (port, outcome) => {
-      const client = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
+      const client = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
       await client.write(sent);
       assert.equal(new TextDecoder().decode(await readAll(client, 12)), answer);
       assert.match((await outcome as NetworkFailed).message, reason);
@@ -132,7 +132,7 @@ for (const [what, sent, answer, reason] of refusals) {
 
 Deno.test("WebSocket: a handshake times out", () =>
   listening({ timeout: 50 }, async (port, outcome) => {
-    const client = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
+    const client = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
     assert.match((await outcome as NetworkFailed).message, /websocket handshake error/);
     assert.equal(await client.read(new Uint8Array(1)), 0);
     client.close();
@@ -141,7 +141,7 @@ Deno.test("WebSocket: a handshake times out", () =>
 const asClient = { host: "a.test", path: "/x/leafnode", compression: false, maxMessage: 1_000_000 };
 
 async function dialWebSocket(port: number, options: Partial<typeof asClient> = {}): Promise<Connection> {
-  const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: PATIENT });
+  const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
   return await network.webSocketClient!(plain, { ...asClient, ...options });
 }
 
