@@ -1,4 +1,4 @@
-/** Things that will happen in a simulated world, in the order of their times; equal times keep the order of planning. */
+/** The scheduled events of a simulation, ordered by time. Events with equal times run in scheduling order. */
 
 interface Planned {
   readonly at: number;
@@ -9,14 +9,14 @@ interface Planned {
 export class EventQueue {
   readonly #heap: Planned[] = [];
   #planned = 0;
-  /** Milliseconds since the world began. */
+  /** Milliseconds since the simulation began. */
   now = 0;
 
   get size(): number {
     return this.#heap.length;
   }
 
-  /** Plans `run` for `delay` milliseconds from now. */
+  /** Schedules `run` for `delay` milliseconds from now. */
   after(delay: number, run: () => void): void {
     const heap = this.#heap;
     const planned = { at: this.now + delay, order: this.#planned++, run };
@@ -30,7 +30,7 @@ export class EventQueue {
     heap[at] = planned;
   }
 
-  /** Lets the next thing happen; false when there is none. */
+  /** Runs the next event. Returns false if there is none. */
   step(): boolean {
     const heap = this.#heap;
     const first = heap[0];

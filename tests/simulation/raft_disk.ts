@@ -1,7 +1,7 @@
 /**
- * A simulated disk for one Raft node. Fault model: writes are done in order and each takes its time. A crash loses any
- * part of what was not done: of the hard states that were under way any one may have reached the disk; of the log's
- * writes a beginning, whose last write may be torn after any entry. Snapshots, once kept, stay.
+ * A simulated disk for one Raft node. Fault model: writes complete in order, each after a delay. A crash loses an
+ * arbitrary part of the writes in flight: any one of the pending hard states may survive, and so may a prefix of the
+ * log writes, the last of which may be torn after any entry. Saved snapshots are never lost.
  */
 import type { HardState, SnapshotMark } from "../../src/raft/core/mod.ts";
 import { LogImage, type LogWrite } from "./raft_log_image.ts";
@@ -25,18 +25,18 @@ const SNAPSHOTS_KEPT = 2;
 export class RaftDisk {
   incarnation: string;
   identity = "";
-  /** Grows when the disk goes back in time: what was promised since may be broken then. */
+  /** Incremented when the disk is rolled back, which may break the promises made since the backup. */
   epoch = 0;
   hardState: HardState = { term: 0, vote: "" };
-  /** What is durable. */
+  /** The durable log. */
   log = new LogImage();
-  /** What will be, once every write is done. */
+  /** The log as it will be once all writes complete. */
   written = new LogImage();
   /** Newest last. */
   snapshots: SnapshotFile[] = [];
-  /** The state machine's own disk: it may be ahead of the snapshot, never of the log. */
+  /** The state machine's persisted state. It may be ahead of the snapshot, but never of the log. */
   machine: SnapshotFile | undefined;
-  /** The disk lost entries that it had called durable, and nobody has checked the rest since. */
+  /** The disk lost entries that it had reported as durable, and the log has not been verified since. */
   distrusted = false;
   #pending: PendingWrite[] = [];
 
@@ -68,7 +68,7 @@ export class RaftDisk {
     if (this.snapshots.length > SNAPSHOTS_KEPT) this.snapshots.shift();
   }
 
-  /** Power fails: of what was not durable an arbitrary part is lost. */
+  /** Simulates a power loss, which drops an arbitrary part of the writes in flight. */
   crash(random: SeededRandom): void {
     const survivors = random.below(this.#pending.length + 1);
     const hardStates = this.#pending.filter((write) => write.hardState !== undefined);
@@ -84,7 +84,7 @@ export class RaftDisk {
     this.recover();
   }
 
-  /** What is durable, as a backup of it. */
+  /** Returns a backup of the durable state. */
   copy(): RaftDisk {
     const copy = new RaftDisk(this.incarnation);
     const { identity, hardState, machine, distrusted, epoch } = this;
@@ -94,7 +94,7 @@ export class RaftDisk {
     return copy;
   }
 
-  /** After a crash of the machine, without a sync at every write: the end of the log is gone as well. */
+  /** Drops the tail of the log, as a machine crash does when writes are not fsynced. */
   loseEnd(count: number): void {
     const kept = Math.max(this.log.baseIndex, this.snapshot?.mark.index ?? 0, this.log.lastIndex - count);
     this.log.entries.length = kept - this.log.baseIndex;
@@ -104,7 +104,7 @@ export class RaftDisk {
     this.recover();
   }
 
-  /** As a node does at its start: a log that does not hold the snapshot's last entry starts afresh behind it. */
+  /** Startup recovery: a log that lacks the snapshot's last entry restarts after the snapshot. */
   recover(): void {
     const mark = this.snapshot?.mark;
     if (mark !== undefined && this.log.baseIndex < mark.index && this.log.termAt(mark.index) !== mark.term) {

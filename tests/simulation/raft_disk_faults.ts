@@ -1,11 +1,11 @@
-/** Disks that lose something: one at a time, and only where the others can bear it. */
+/** Disk faults that lose data: on one node at a time, and only if the cluster can survive it. */
 import { memberOf } from "../../src/raft/core/mod.ts";
 import { rot as rotDisk } from "./raft_disk_files.ts";
 import { anyNode, startLater, victim } from "./raft_faults.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { RaftWorld } from "./raft_world.ts";
 
-/** A voter loses its disk. One at a time, and only where a majority of voters remains: more no cluster survives. */
+/** Wipes a voter's disk: one at a time, and only if a quorum of voters remains. No cluster survives more. */
 export function wipe(world: RaftWorld): void {
   const node = world.random.pick([...world.nodes.values()]);
   if (mayLose(world, node)) loseDisk(world, node);
@@ -16,7 +16,7 @@ function loseDisk(world: RaftWorld, node: RaftNode): void {
   world.wipe(node);
 }
 
-/** A machine without synced writes loses power. Only one at a time is not trusted: of more, entries may really be lost. */
+/** A machine that does not fsync loses power. Only one log at a time is distrusted, or entries could really be lost. */
 export function loseEnd(world: RaftWorld): void {
   const node = victim(world);
   if (node === undefined || someoneIsWeak(world) || !hasRoom(world)) return;
@@ -25,7 +25,7 @@ export function loseEnd(world: RaftWorld): void {
   startLater(world, node);
 }
 
-/** A bit of a disk turned while nobody looked: the next start goes on without it, or notices and has to begin anew. */
+/** Flips a bit on a disk. The next start either tolerates it, or detects it and the node starts from scratch. */
 export function rot(world: RaftWorld): void {
   const node = anyNode(world);
   if (node === undefined || !mayLose(world, node) || node.disk.incarnation === "") return;
@@ -38,8 +38,8 @@ export function rot(world: RaftWorld): void {
 }
 
 /**
- * Somebody puts a backup of a follower's disk back, made earlier in the life of this world. Until it is noticed nothing
- * else may happen: its votes and its acknowledgements of entries are forgotten, and only the leader makes up for that.
+ * Restores a follower's disk from an earlier backup. No other fault may happen until this is detected: the node has
+ * forgotten votes and acknowledged entries, and only the leader compensates for that.
  */
 export function restoreBackup(world: RaftWorld): void {
   const node = anyNode(world);
@@ -63,19 +63,19 @@ export function restoreBackup(world: RaftWorld): void {
 }
 
 /**
- * Somebody starts a second process under the name of one that runs, with an empty disk. The cluster may even take it in in
- * the place of the other, as if that had lost its disk; which lives on for a while.
+ * Starts a second process with the name of a running node and an empty disk. The cluster may even admit it as a
+ * replacement, as if the first had lost its disk; the first then keeps running for a while.
  */
 export function duplicate(world: RaftWorld): void {
   const node = victim(world);
-  // Two with the founders' list could form a cluster of their own, as founders who all lost their disks.
+  // Two duplicates with the initial member list could form their own cluster, like founders that all lost their disks.
   if (node === undefined || !hasRoom(world) || world.twins.length > 0) return;
   const replaces = world.random.chance(0.3) && mayLose(world, node);
   if (replaces) world.joining = world.joining.filter((each) => each.id !== node.id);
   world.startTwin(node, replaces);
 }
 
-/** Whether the disk of `node` may lose something now. */
+/** Returns whether the disk of `node` may lose data now. */
 function mayLose(world: RaftWorld, node: RaftNode): boolean {
   const leader = world.leader();
   if (leader === undefined || someoneIsWeak(world) || !hasRoom(world)) return false;
@@ -89,7 +89,7 @@ function someoneIsWeak(world: RaftWorld): boolean {
   return world.wiped !== undefined || [...world.nodes.values()].some((each) => each.disk.distrusted);
 }
 
-/** Every membership that some node goes by has at least three voters, all of them bound. */
+/** Returns whether every membership in effect on any node has at least three voters, all with known incarnations. */
 export function hasRoom(world: RaftWorld): boolean {
   for (const node of world.nodes.values()) {
     const known = world.membershipBefore(node, node.disk.written.lastIndex + 1)?.membership.members ?? [];
@@ -99,7 +99,7 @@ export function hasRoom(world: RaftWorld): boolean {
   return true;
 }
 
-/** `node` follows a leader whom all members hear, and nobody is about to stand for election. */
+/** Returns whether `node` follows a leader that all members hear, and no node is about to campaign. */
 function isRestorable(world: RaftWorld, node: RaftNode): boolean {
   const leader = world.leader();
   if (!world.troubled || world.restored !== undefined || leader === undefined || leader === node) return false;

@@ -1,6 +1,6 @@
 /**
- * What rot does to a node's disk: the simulated disk is written out as the files of the product, one bit of them turns,
- * and the product's own code says what is left. What it takes for sound has to be what was written.
+ * Simulates bit rot: the simulated disk is written in the production file format, one bit is flipped, and the
+ * production code reads it back. Whatever that code accepts must equal what was written.
  */
 import type { Entry } from "../../src/raft/core/mod.ts";
 import { HardStateFile, Wal, type WalEntry } from "../../src/raft/log/mod.ts";
@@ -17,12 +17,12 @@ import { Violation } from "./simulation.ts";
 const CLUSTER = "sim";
 const DIRECTORY = "/raft";
 
-/** What opens a node's files; a test of the simulator puts something else in its place. */
+/** Opens a node's files. Tests of the simulator substitute a buggy version. */
 export type OpenFiles = typeof openNodeFiles;
 
 /**
- * Turns one bit of a disk that nobody uses at the moment. Answers `false` when its node notices at its start that it
- * cannot go on with that; else the disk is as the node reads it.
+ * Flips one bit of a stopped node's disk. Returns `false` if the node then refuses to start; otherwise the disk is
+ * updated to what the node reads.
  */
 export function rot(disk: RaftDisk, random: SeededRandom, open: OpenFiles = openNodeFiles): boolean {
   const segmentBytes = random.pick([256, 600, 8_192]);
@@ -33,7 +33,7 @@ export function rot(disk: RaftDisk, random: SeededRandom, open: OpenFiles = open
   const files = new MemoryFiles();
   writeFiles(disk, files, segmentBytes, random);
   const { path, size } = random.pick(files.tree(DIRECTORY).filter((file) => file.size > 0));
-  // Most of the file with the vote is empty between its two copies.
+  // Most of the vote file is padding between its two copies.
   files.rot(path, path.endsWith("/vote") ? random.pick([0, 4_096]) + random.below(48) : random.below(size));
   const expected = { identity: identityBytes(disk.identity), log: disk.identity !== "" };
   try {
@@ -91,7 +91,7 @@ function compareVotes({ hardState }: RaftDisk, { state }: HardStateFile): void {
   );
 }
 
-/** Entries that were synced are there, or the log says that it is damaged. */
+/** Fsynced entries must be present, unless the log reports corruption. */
 function compareLogs({ log }: RaftDisk, wal: Wal): void {
   const { baseIndex, lastIndex, baseTerm } = log;
   if (wal.baseIndex !== baseIndex || wal.lastIndex !== lastIndex || (baseIndex > 0 && wal.baseTerm !== baseTerm)) {

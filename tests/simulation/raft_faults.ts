@@ -1,11 +1,11 @@
-/** The faults that trouble a world of Raft nodes, each a thing that may happen at any time. */
+/** The faults of the Raft simulation. Each may happen at any time. */
 import { duplicate, loseEnd, restoreBackup, rot, wipe } from "./raft_disk_faults.ts";
 import type { RaftNode } from "./raft_node.ts";
 import type { RaftWorld } from "./raft_world.ts";
 
 type Fault = (world: RaftWorld) => void;
 
-/** Plans faults, one after another, as long as the world is troubled; each world has its own favourites. */
+/** Schedules one fault after another until the fault phase ends. Each seed favours different faults. */
 export function planFaults(world: RaftWorld): void {
   const { random, queue } = world;
   const named = FAULTS.filter((fault) => world.favourites.includes(fault.name));
@@ -32,7 +32,7 @@ export function anyNode(world: RaftWorld): RaftNode | undefined {
   return up.length === 0 ? undefined : world.random.pick(up);
 }
 
-/** Often the leader: it is the most interesting one. */
+/** Picks a node, with a bias towards the leader. */
 export function victim(world: RaftWorld): RaftNode | undefined {
   return world.random.chance(0.4) ? world.leader() ?? anyNode(world) : anyNode(world);
 }
@@ -61,7 +61,7 @@ function crashAll(world: RaftWorld): void {
   }
 }
 
-/** Some followers see that nobody listens at the leader's subject any more. */
+/** Some followers see that the leader's subject has no responders. */
 function hintToSome(world: RaftWorld, gone: RaftNode): void {
   world.hintedUntil = world.queue.now + 50;
   for (const node of upNodes(world)) {
@@ -103,7 +103,7 @@ function split(world: RaftWorld): void {
   world.network.split(left, ids.filter((id) => !left.includes(id)), world.random.chance(0.3));
 }
 
-/** Two nodes cannot talk to one another, while both reach all others. */
+/** Cuts the link between two nodes, which both still reach all others. */
 function cutOneLink(world: RaftWorld): void {
   const ids = [...world.nodes.keys()];
   world.network.split([world.random.pick(ids)], [world.random.pick(ids)], world.random.chance(0.5));
@@ -115,7 +115,7 @@ function isolateLeader(world: RaftWorld): void {
   world.network.split([leader.id], [...world.nodes.keys()].filter((id) => id !== leader.id), world.random.chance(0.3));
 }
 
-/** The leader cannot be reached any more, and the others see it at once; its own clients still talk to it. */
+/** The leader becomes unreachable and its peers notice at once, while its own clients still reach it. */
 function deposeByHint(world: RaftWorld): void {
   const leader = world.leader();
   if (leader === undefined) return;
@@ -200,7 +200,7 @@ function remove(world: RaftWorld): void {
   if ([...world.nodes.values()].some((each) => each.disk.distrusted)) return;
   const { id } = random.pick(voters);
   world.joining = world.joining.filter((each) => each.id !== id);
-  // Somebody who forces a removal knows that the others are there to stay.
+  // An operator forces a removal only if the other voters are known to stay.
   const force = random.chance(0.2) && voters.every((voter) => voter.incarnation !== "");
   leader.enter((raft) => raft.changeMembership({ kind: "remove", id, force }));
   if (random.chance(0.5)) return;

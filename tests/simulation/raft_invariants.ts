@@ -1,6 +1,6 @@
 /**
- * What must be true of any number of Raft nodes at any time. Each invariant watches a world through the hooks that it
- * implements, and throws a Violation.
+ * The invariants of the Raft simulation. Each observes the simulation through the hooks that it implements, and throws
+ * a Violation.
  */
 import {
   type Entry,
@@ -15,20 +15,20 @@ import { LARGEST_ENTRY, LARGEST_PROPOSAL, LIMITS, type RaftNode } from "./raft_n
 import type { RaftWorld } from "./raft_world.ts";
 import { type InvariantName, Violation } from "./simulation.ts";
 
-/** Entries' overhead of one more proposal, and the leader's own entries, on top of what is counted when it is taken. */
+/** Slack for what admission does not count: the entry overhead of one more proposal, and the leader's own entries. */
 const UNCOUNTED = 16 * ENTRY_OVERHEAD_BYTES;
 
 export interface Invariant {
   readonly name: InvariantName;
-  /** `node` took `ready`; its entries stand in `node.disk.written` already. */
+  /** `node` took `ready`; its entries are already in `node.disk.written`. */
   observe?(world: RaftWorld, node: RaftNode, ready: Ready): void;
   /** `node` is about to apply `entry`. */
   applying?(world: RaftWorld, node: RaftNode, entry: Entry): void;
-  /** A message leaves `node`. */
+  /** `node` sends a message. */
   sent?(world: RaftWorld, node: RaftNode, message: Message): void;
-  /** Something happened to `node`. */
+  /** Called after every event on `node`. */
   happened?(world: RaftWorld, node: RaftNode): void;
-  /** `node` answered a read that began when `acknowledged` was the last index known to clients. */
+  /** `node` completed a read that began when `acknowledged` was the last index known to clients. */
   answered?(node: RaftNode, index: number, acknowledged: number): void;
 }
 
@@ -65,7 +65,7 @@ class LogsMatch implements Invariant {
   }
 }
 
-/** What is committed is in the log of every later leader. */
+/** A committed entry is in the log of every later leader. */
 class LeadersAreComplete implements Invariant {
   readonly name = "leader completeness";
 
@@ -115,7 +115,7 @@ class StatesAgree implements Invariant {
   }
 }
 
-/** Commit and term never sink on a running node, nor the term over its crashes. */
+/** The commit index and term never decrease on a running node, and the term not even across crashes. */
 class NothingSinks implements Invariant {
   readonly name = "nothing sinks";
   readonly #spokenTerms = new Map<string, number>();
@@ -129,7 +129,7 @@ class NothingSinks implements Invariant {
   sent(_world: RaftWorld, node: RaftNode, message: Message): void {
     const self = `${node.id}/${node.disk.incarnation}/${node.disk.epoch}`;
     const spoken = this.#spokenTerms.get(self) ?? 0;
-    // A message may have waited for the disk while the term went on; only a term that was forgotten is wrong.
+    // A message may have waited for the disk while the term advanced. Only a forgotten term is a violation.
     if (message.term < spoken && node.raft!.term < spoken) {
       throw new Violation(this.name, `${node.id} spoke in term ${spoken} and is back in term ${node.raft!.term}`);
     }
@@ -152,8 +152,8 @@ class MarksAreOrdered implements Invariant {
 }
 
 /**
- * Windows, what is not agreed on, what is being applied and what is in memory are kept within the limits. All but the
- * memory is counted here, from what the node was seen to send, write and apply.
+ * Replication windows, uncommitted entries, entries being applied and the cache stay within their limits. All but the
+ * cache are measured here, from what the node sends, writes and applies.
  */
 class BoundsAreKept implements Invariant {
   readonly name = "bounds";
@@ -187,7 +187,7 @@ class BoundsAreKept implements Invariant {
   }
 }
 
-/** What the entries behind `from` up to `to` count for. */
+/** Returns the accounted size of the entries after `from`, up to `to`. */
 function bytesIn(node: RaftNode, from: number, to: number): number {
   let bytes = 0;
   for (let i = Math.max(from, node.disk.written.baseIndex) + 1; i <= to; i++) {
@@ -197,7 +197,7 @@ function bytesIn(node: RaftNode, from: number, to: number): number {
   return bytes;
 }
 
-/** A node in one incarnation votes once a term. */
+/** Each incarnation of a node votes at most once per term. */
 class OneVoteATerm implements Invariant {
   readonly name = "one vote a term";
 
@@ -212,7 +212,7 @@ class OneVoteATerm implements Invariant {
   }
 }
 
-/** Nothing is acknowledged that is not durable at that moment. */
+/** Only durable state is acknowledged. */
 class AcknowledgedIsDurable implements Invariant {
   readonly name = "acknowledged is durable";
 
@@ -270,7 +270,7 @@ class MembershipsOverlap implements Invariant {
 /** Only voters, in the incarnation that is a member, elect leaders and commit entries. */
 class OnlyVotersCount implements Invariant {
   readonly name = "only voters count";
-  /** Snapshots that were told of, as index/term: what they hold is committed, whoever counts. */
+  /** Announced snapshots, as index/term. Their contents are committed whatever the current membership is. */
   readonly #announced = new Set<string>();
 
   sent(_world: RaftWorld, _node: RaftNode, message: Message): void {
@@ -285,7 +285,7 @@ class OnlyVotersCount implements Invariant {
 
   #elected(world: RaftWorld, node: RaftNode, term: number): void {
     const { membership } = node.raft!.status().membership;
-    // The first entries of the term may have changed the membership already; it was elected by the one before.
+    // The first entries of the term may already have changed the membership; the previous one elected the leader.
     const elector = world.membershipBefore(node, node.raft!.status().termStart)?.membership ?? membership;
     const votes = world.votesOf(term, node.id);
     if (!majorityOf(elector, (member) => votes.some((vote) => isVoteOf(vote, member)))) {
@@ -306,7 +306,7 @@ class OnlyVotersCount implements Invariant {
       }
       return other.disk.log.at(commit) === entry || other.disk.log.baseIndex >= commit;
     };
-    // A voter whose disk was taken away, or forgot its end, may have held the entry when it said so.
+    // A voter whose disk was wiped or lost its tail may have held the entry when it acknowledged it.
     const held = (member: Member) => holds(member) || world.isWiped(member) || world.lostEnds.has(member.id);
     if (!majorityOf(membership, held)) {
       throw new Violation(this.name, `${node.id} commits ${commit}, which is not on the disks of a majority`);
@@ -335,7 +335,7 @@ class LeasesDoNotOverlap implements Invariant {
   }
 }
 
-/** A read sees everything that clients were told before it began. */
+/** A read sees everything that was acknowledged to clients before it began. */
 class ReadsAreFresh implements Invariant {
   readonly name = "fresh reads";
 
@@ -346,7 +346,7 @@ class ReadsAreFresh implements Invariant {
   }
 }
 
-/** A log never loses a committed entry, except under a snapshot. */
+/** A log drops a committed entry only if a snapshot covers it. */
 class CommittedStays implements Invariant {
   readonly name = "committed entries stay";
 
@@ -376,7 +376,7 @@ class OneIdentity implements Invariant {
   }
 }
 
-/** All invariants, new for each world. */
+/** Returns new instances of all invariants. */
 export function raftInvariants(): Invariant[] {
   return [
     new OneLeaderATerm(),

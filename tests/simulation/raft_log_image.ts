@@ -1,7 +1,7 @@
-/** The entries of a log as they stand on a simulated disk, or will once every write is done. */
+/** The entries of a log on a simulated disk, either now or once all writes complete. */
 import type { Entry, LogSummary, MembershipAt, SnapshotMark, TermRun } from "../../src/raft/core/mod.ts";
 
-/** One write to the log: in this order. */
+/** One write to the log. Its parts are applied in this order. */
 export interface LogWrite {
   readonly restartLogAt: { readonly index: number; readonly term: number } | undefined;
   readonly entries: readonly Entry[];
@@ -13,7 +13,7 @@ export class LogImage {
   baseIndex = 0;
   baseTerm = 0;
   entries: Entry[] = [];
-  /** The highest commit index noted. */
+  /** The highest recorded commit index. */
   commit = 0;
 
   get lastIndex(): number {
@@ -37,7 +37,7 @@ export class LogImage {
     return image;
   }
 
-  /** Applies `write`, of its entries only the first `count`. */
+  /** Applies `write`, but only its first `count` entries. */
   apply(write: LogWrite, count: number = write.entries.length): void {
     if (write.restartLogAt !== undefined) this.restartAt(write.restartLogAt.index, write.restartLogAt.term);
     const first = write.entries[0];
@@ -65,7 +65,7 @@ export class LogImage {
     this.baseTerm = term;
   }
 
-  /** What a node that starts tells its core about this log. */
+  /** Returns the summary that a starting node passes to its core. */
   summary(snapshot: SnapshotMark | undefined): LogSummary {
     const runs: TermRun[] = [];
     const memberships: MembershipAt[] = [];

@@ -1,4 +1,4 @@
-/** Counting over memberships, written apart from the code under test. */
+/** Quorum arithmetic, implemented independently of the code under test. */
 import type { Member, Membership } from "../../src/raft/core/mod.ts";
 
 /** Whether more than half of the voters satisfy `holds`. */
@@ -7,7 +7,7 @@ export function majorityOf(membership: Membership, holds: (member: Member) => bo
   return voters.filter(holds).length * 2 > voters.length;
 }
 
-/** How many voters differ between two memberships; binding an incarnation to a name is no difference. */
+/** Counts the voters that differ between two memberships. Binding an incarnation to a name is not a change. */
 export function voterChanges(before: Membership, after: Membership): number {
   const votersBefore = before.members.filter((member) => member.voter);
   const votersAfter = after.members.filter((member) => member.voter);

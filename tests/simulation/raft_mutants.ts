@@ -1,16 +1,16 @@
 /**
- * Cores with one rule broken each, to prove that the simulation sees it. A mutant is made of the production source with
- * one place changed, so that no switch for tests has to stand in the product.
+ * Cores that each break one rule, to prove that the simulation detects it. A mutant is the production source with one
+ * edit, so the product needs no test switches.
  */
 import type { CoreOptions, Raft } from "../../src/raft/core/mod.ts";
 
 export interface Mutant {
   /** The rule that is broken. */
   readonly rule: string;
-  /** The first world to look at: there it showed soonest when this was written. */
+  /** The first seed to try; it exposed the bug when the mutant was written. */
   readonly seed: number;
   readonly changes: readonly Change[];
-  /** Faults that bring the bug to light sooner. */
+  /** Faults that expose the bug sooner. */
   readonly favourites?: readonly string[];
 }
 
@@ -225,7 +225,7 @@ export const MUTANTS: readonly Mutant[] = [
 
 const SOURCES = new URL("../../src/raft/core/", import.meta.url);
 
-/** Makes cores with the rule broken; `remove` takes the mutated source away again. */
+/** Creates cores that break the rule. `remove` deletes the mutated source. */
 export interface MutatedCores {
   readonly makeCore: (options: CoreOptions) => Raft;
   remove(): Promise<void>;

@@ -1,6 +1,6 @@
 /**
- * A simulated network: at most once, nothing promised. Every message is copied by nobody, so that what is compared later
- * is the very entry that was sent. Links fail one way or both, and some messages come minutes late.
+ * A simulated network without delivery guarantees. Messages are not copied, so entries can later be compared by
+ * identity. Links fail in one or both directions, and some messages arrive minutes late.
  */
 import type { Message } from "../../src/raft/core/mod.ts";
 import { decodeMessage, encodeMessage, NO_BOOT } from "../../src/raft/wire/wire_format.ts";
@@ -9,15 +9,15 @@ import type { EventQueue } from "./event_queue.ts";
 import type { SeededRandom } from "../support/seeded_random.ts";
 
 export interface NetworkFaults {
-  /** Share of messages. */
+  /** The fraction of messages that are dropped. */
   drop: number;
   duplicate: number;
-  /** Share of messages that come late, by up to `lateness` ms. */
+  /** The fraction of messages that arrive late, by up to `lateness` ms. */
   late: number;
   lateness: number;
-  /** Share of messages of which a bit turns, or the end is lost. */
+  /** The fraction of messages that get a bit flipped or are truncated. */
   corrupt: number;
-  /** The usual delay: up to so many ms. */
+  /** The maximum normal delay, in ms. */
   delay: number;
 }
 
@@ -29,7 +29,7 @@ export class RaftNetwork {
   readonly #random: SeededRandom;
   readonly #deliver: (message: Message) => void;
   readonly #inFlight = new Map<Message["kind"], number>();
-  /** Reads what arrived damaged; as the product does, unless a test of the simulator puts something else in its place. */
+  /** Decodes a corrupt message with the production code. Tests of the simulator substitute a buggy version. */
   decode: (bytes: Uint8Array, clusterId: string) => { readonly message: Message } = decodeMessage;
 
   constructor(queue: EventQueue, random: SeededRandom, deliver: (message: Message) => void) {
@@ -60,12 +60,12 @@ export class RaftNetwork {
     });
   }
 
-  /** How many messages of a kind have not arrived yet. */
+  /** Returns the number of messages of this kind in flight. */
   inFlight(kind: Message["kind"]): number {
     return this.#inFlight.get(kind) ?? 0;
   }
 
-  /** What the receiver makes of a message that was damaged on its way: nothing, as it should be. */
+  /** Corrupts a message and returns what the receiver decodes, which should be nothing. */
   #damaged(message: Message): Message | undefined {
     const random = this.#random;
     let bytes = encodeMessage(message, { clusterId: "sim", fromBoot: NO_BOOT, toBoot: NO_BOOT, maxPayload: 0 }).slice();

@@ -17,7 +17,7 @@ import {
 import { RaftDisk, type SnapshotFile } from "./raft_disk.ts";
 import type { RaftWorld } from "./raft_world.ts";
 
-/** Real milliseconds a tick on a clock without drift. */
+/** Milliseconds per tick on a clock without drift. */
 export const TICK_MS = 10;
 
 export const TIMEOUTS: RaftTimeouts = {
@@ -29,7 +29,7 @@ export const TIMEOUTS: RaftTimeouts = {
   appendDelay: 0,
 };
 
-/** Small, so that limits are met. */
+/** Small, so that the limits are reached. */
 export const LIMITS: RaftLimits = {
   ...DEFAULT_LIMITS,
   appendBytes: 400,
@@ -41,14 +41,14 @@ export const LIMITS: RaftLimits = {
   trailingEntries: 10,
 };
 
-/** The most that one entry counts for. */
+/** The maximum accounted size of an entry. */
 export const LARGEST_ENTRY = 640;
-/** Two of them at once, or ten small ones. */
+/** Two of the largest entries, or ten small ones. */
 export const LARGEST_PROPOSAL = 2 * LARGEST_ENTRY;
 
-/** How a node's driver may break its promises, to prove that the simulation sees it. */
+/** Ways for a driver to break its contract, to prove that the simulation detects them. */
 export interface DriverBugs {
-  /** Messages leave before what they speak for is durable. */
+  /** Messages are sent before the state that they depend on is durable. */
   readonly sendsBeforeStored?: boolean;
   /** Votes and terms are never written. */
   readonly forgetsVotes?: boolean;
@@ -69,17 +69,17 @@ export class RaftNode {
   readonly founders: readonly string[];
   /** `undefined` while the process is down. */
   raft: Raft | undefined;
-  /** Counts the starts of the process, so that what was planned for an earlier one is ignored. */
+  /** Counts process starts, so that events scheduled for an earlier process are ignored. */
   boot = 0;
   paused = false;
-  /** It said goodbye, and ends soon. */
+  /** The node has said goodbye and is about to stop. */
   leaving = false;
-  /** The highest commit index it has told in this life. */
+  /** The highest commit index that this process has reported. */
   committed = 0;
   /** Ticks pass at this rate compared with real time. */
   drift = 1;
   machine: Machine;
-  /** What it is owed when the process goes on after a pause. */
+  /** Inputs that are deferred until the process resumes from a pause. */
   #backlog: (() => void)[] = [];
   readonly #world: RaftWorld;
   readonly #held: { readonly message: Message; readonly after: number }[] = [];
@@ -104,7 +104,7 @@ export class RaftNode {
     return this.raft !== undefined;
   }
 
-  /** It would serve clients at this moment. */
+  /** Whether the node would serve clients now. */
   get serves(): boolean {
     const { raft } = this;
     return raft !== undefined && raft.leading && this.clockTick < raft.leaseUntil;
@@ -150,13 +150,13 @@ export class RaftNode {
     };
   }
 
-  /** Loses the end of its log with everything else, as where writes are not synced. */
+  /** Crashes and also loses the tail of the log, as when writes are not fsynced. */
   loseEnd(count: number): void {
     this.crash();
     this.disk.loseEnd(count);
   }
 
-  /** The process ends, and somebody puts an old copy of its disk in the place of the one it had. */
+  /** Ends the process and replaces its disk with a backup. */
   restore(backup: RaftDisk): void {
     this.crash();
     backup.epoch = this.disk.epoch + 1;
@@ -170,7 +170,7 @@ export class RaftNode {
     this.#world.crashed(this);
   }
 
-  /** Runs `input` now, or after the pause; not at all when the process is another by then. */
+  /** Runs `input` now or after the pause, unless the process has restarted by then. */
   enter(input: (raft: Raft) => void): void {
     const { boot } = this;
     const run = () => {
@@ -198,7 +198,7 @@ export class RaftNode {
     for (const run of backlog) run();
   }
 
-  /** Does what the core asks, until it asks for nothing more. */
+  /** Performs the core's pending work until there is none left. */
   pump(): void {
     const { raft } = this;
     if (raft === undefined) return;
@@ -265,7 +265,7 @@ export class RaftNode {
     return { mark: { index, term, membership, identity }, digest };
   }
 
-  /** Applying takes no time, or some. */
+  /** Reports an index as applied, either at once or after a delay. */
   #reportApplied(index: number): void {
     const { random } = this.#world;
     if (random.chance(this.#appliesSlowly ? 0.05 : 0.8)) this.raft!.applied(index);
@@ -287,7 +287,7 @@ export class RaftNode {
     });
   }
 
-  /** Keeps a snapshot of what is applied, after the time that writing it takes. */
+  /** Saves a snapshot of the applied state, after a simulated write delay. */
   snapshot(): void {
     const { mark, digest } = this.#machineFile();
     const { index } = mark;
@@ -299,7 +299,7 @@ export class RaftNode {
     });
   }
 
-  /** Fetches a snapshot from whoever has it, then switches; a crash may come between any two steps. */
+  /** Fetches a snapshot from a node that has it, and installs it. A crash may happen between any two steps. */
   #install(from: string, mark: SnapshotMark): void {
     const { random } = this.#world;
     this.later(random.below(100), (raft) => {

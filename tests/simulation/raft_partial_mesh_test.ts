@@ -3,13 +3,13 @@ import { RaftWorld } from "./raft_world.ts";
 
 const WORLDS = 30;
 
-/** Lets `ms` pass; `each` is called after every event. */
+/** Advances time by `ms`, and calls `each` after every event. */
 function live(world: RaftWorld, ms: number, each: () => void = () => {}): void {
   const end = world.queue.now + ms;
   while (world.queue.now < end && world.queue.step()) each();
 }
 
-/** Somebody proposes something every 20 ms, to whoever leads. */
+/** Proposes an entry to the current leader every 20 ms. */
 function propose(world: RaftWorld): void {
   world.leader()?.enter((raft) => raft.propose("operations", [new Uint8Array(5)]));
   world.queue.after(20, () => propose(world));
@@ -19,7 +19,7 @@ function committed(world: RaftWorld): number {
   return Math.max(...[...world.nodes.values()].map((node) => node.committed));
 }
 
-/** Cuts most links, some of them one way, but none of one node. */
+/** Cuts most links, some in one direction only, but leaves one node fully connected. */
 function cutAllButABridge(world: RaftWorld): void {
   const ids = [...world.nodes.keys()];
   const bridge = world.random.pick(ids);
@@ -31,7 +31,7 @@ function cutAllButABridge(world: RaftWorld): void {
   }
 }
 
-Deno.test("where links are broken for good but one node reaches all, one leader stays and work goes on", () => {
+Deno.test("in a partial mesh with one fully connected node, one leader stays and keeps committing", () => {
   for (let seed = 1; seed <= WORLDS; seed++) {
     const world = new RaftWorld({ seed });
     if (world.nodes.size < 3) continue;

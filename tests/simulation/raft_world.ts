@@ -1,7 +1,6 @@
 /**
- * A world of Raft nodes made from one seed: any number of production cores over a simulated network and simulated disks,
- * troubled by faults, watched by invariants. A phase of faults is followed by one of healing, in which the cluster has to
- * come back to work.
+ * The Raft simulation: production cores on a simulated network and simulated disks, with faults and invariants, all
+ * derived from one seed. The fault phase is followed by a healing phase, in which the cluster must recover.
  */
 import {
   type CoreOptions,
@@ -27,23 +26,23 @@ import { type Simulation, type SimulationResult, Violation } from "./simulation.
 export interface RaftWorldOptions {
   readonly seed: number;
   readonly trace?: boolean;
-  /** How long faults happen, in ms. */
+  /** The duration of the fault phase, in ms. */
   readonly troubleMs?: number;
   readonly bugs?: DriverBugs;
   /** Makes cores; a test of the simulator plants bugs here. */
   readonly makeCore?: (options: CoreOptions) => Raft;
-  /** Names of faults that happen more often than others; drawn from the seed when absent. */
+  /** The names of faults that happen more often than others; derived from the seed by default. */
   readonly favourites?: readonly string[];
   /** How a node opens its disk; a test of the simulator plants bugs here. */
   readonly openFiles?: OpenFiles;
-  /** Which invariants watch; all when absent. */
+  /** The invariants to check; all by default. */
   readonly invariants?: readonly Invariant[];
 }
 
-/** How many entries a sound node may lack, while clients go on. */
+/** How many entries a healthy node may lag while clients keep proposing. */
 const MAY_LACK = 30;
 
-/** A node that a wiped or new disk belongs to and that waits to be taken in. */
+/** A node with a wiped or new disk that waits to be added. */
 export interface Joining {
   readonly id: string;
   readonly incarnation: string;
@@ -54,30 +53,30 @@ export class RaftWorld {
   readonly random: SeededRandom;
   readonly network: RaftNetwork;
   readonly nodes = new Map<string, RaftNode>();
-  /** Second processes under the names of nodes. */
+  /** Duplicate processes that use the name of a node. */
   twins: RaftNode[] = [];
   readonly bugs: DriverBugs;
   readonly favourites: readonly string[];
-  /** By index: what some node said to be committed, and what everybody else has to agree with. */
+  /** By index: the entry that some node reported as committed. All other nodes must match it. */
   readonly committed: Entry[] = [];
   joining: Joining[] = [];
   readonly trace: string[] = [];
-  /** The voter whose disk was taken away last, until it is one again. */
+  /** The voter whose disk was wiped last, until it is a voter again. */
   wiped: Joining | undefined;
-  /** Nodes whose disks forgot what they had called durable. */
+  /** Nodes whose disks lost data that they had reported as durable. */
   readonly lostEnds = new Set<string>();
-  /** Its disk went back in time, and it has not got everything again: nothing else may happen meanwhile. */
+  /** The node that was restored from a backup and has not caught up yet. No other fault may happen meanwhile. */
   restored: RaftNode | undefined;
-  /** Until when somebody may stand for election because of a hint. */
+  /** Until this time a node may campaign because of a hint. */
   hintedUntil = 0;
   readonly openFiles: OpenFiles | undefined;
   troubled = true;
-  /** Disks are slow at the moment. */
+  /** Whether disks are currently slow. */
   slowDisks = false;
   events = 0;
   #digest = 0;
   #failure: Error | undefined;
-  /** The highest index that a client was told about. */
+  /** The highest index that was acknowledged to a client. */
   #acknowledged = 0;
   #proposals = 0;
   readonly #options: RaftWorldOptions;
@@ -100,7 +99,7 @@ export class RaftWorld {
     for (const node of this.nodes.values()) this.queue.after(this.random.below(100), () => node.start());
   }
 
-  /** In every second world followers may get entries later than others. */
+  /** For every second seed, some followers may get entries later than others. */
   get appendDelay(): number {
     return this.#options.seed % 2 * 2;
   }
@@ -116,7 +115,7 @@ export class RaftWorld {
     return node;
   }
 
-  /** Lives through everything and says how it went. */
+  /** Runs the simulation and returns its result. */
   run(): SimulationResult {
     const { seed, troubleMs = 2_500 } = this.#options;
     try {
@@ -139,7 +138,7 @@ export class RaftWorld {
     return { seed, events, digest: this.#digest, failure: this.#failure, trace };
   }
 
-  /** Writes a line into the trace, if there is one. */
+  /** Appends a line to the trace, if tracing is on. */
   note(line: () => string): void {
     if (this.#options.trace) this.trace.push(`${this.queue.now.toFixed(1).padStart(8)}  ${line()}`);
   }
@@ -174,7 +173,7 @@ export class RaftWorld {
     return written.baseIndex === 0 && members.length > 0 ? { index: 0, membership: { members } } : undefined;
   }
 
-  /** Notes whom `node` votes for in `term`; returns whom it voted for first. */
+  /** Records the vote of `node` in `term`, and returns its first vote in that term. */
   noteVote(node: RaftNode, term: number, candidate: string): string {
     const key = `${term}/${node.id}/${node.disk.incarnation}/${node.disk.epoch}`;
     const earlier = this.#votes.get(key) ?? candidate;
@@ -197,7 +196,7 @@ export class RaftWorld {
     return this.#lostDisks.has(`${member.id}/${member.incarnation}`);
   }
 
-  /** Takes a node's disk away; a new process with an empty one has to be taken in like a stranger. */
+  /** Wipes a node's disk. The new process has to be added as a new member. */
   wipe(node: RaftNode): void {
     node.crash();
     this.#takePlaceOf(node);
@@ -212,12 +211,12 @@ export class RaftWorld {
   }
 
   /**
-   * A process with an empty disk takes the name of `node`, beside the one that has it, perhaps with the founders' list. Or
-   * it is the other way round: the cluster takes the new one in, and the old one is there beside it for a while.
+   * Starts a second process with the name of `node`, an empty disk and possibly the initial member list. If it
+   * `replaces` the node, the cluster admits the new process and the old one keeps running for a while.
    */
   startTwin(node: RaftNode, replaces: boolean): void {
     const { random } = this;
-    // One founder alone would form a cluster of its own: that is for whoever starts it to prevent.
+    // A sole founder would form its own cluster; preventing that is the operator's job.
     const founders = node.founders.length > 1 && random.chance(0.5) ? node.founders : [];
     const twin = replaces ? node : new RaftNode(this, node.id, random.below(2 ** 32).toString(36), founders);
     this.twins.push(twin);
@@ -300,7 +299,7 @@ export class RaftWorld {
     });
   }
 
-  /** Called after everything that happens to a node. */
+  /** Called after every event on a node. */
   happened(node: RaftNode): void {
     this.events++;
     const mark = node.raft === undefined ? 0 : node.raft.term * 31 + node.committed;
@@ -318,7 +317,7 @@ export class RaftWorld {
     while (!done() && this.queue.step());
   }
 
-  /** Clients: somebody proposes something every now and then, now and then a lot. */
+  /** Simulates clients, which propose at random intervals and sometimes in bursts. */
   #propose(): void {
     const { random } = this;
     const node = random.chance(0.8) ? this.leader() : random.pick([...this.nodes.values()]);
@@ -336,7 +335,7 @@ export class RaftWorld {
     this.queue.after(random.between(1, 30), () => this.#propose());
   }
 
-  /** Strangers ask to be taken in, again and again. */
+  /** New nodes repeatedly ask to be added. */
   #askForMembers(): void {
     const leader = this.leader();
     for (const { id, incarnation } of this.joining) {
@@ -379,7 +378,9 @@ export class RaftWorld {
     }
   }
 
-  /** What is missing until a leader serves and every member has nearly all that is committed there. */
+  /**
+   * Returns what still prevents recovery: a leader must serve, and every member must have nearly all committed entries.
+   */
   #unsoundness(): string | undefined {
     const leader = this.leader();
     if (leader === undefined || !leader.serves) return "nobody serves";
@@ -402,7 +403,7 @@ function describe(message: Message): string {
   return `${kind} ${JSON.stringify({ ...rest, ...entries })}`;
 }
 
-/** The Raft-level world as one of the simulations that can be run. */
+/** The Raft simulation, as the runner sees it. */
 export const raftSimulation: Simulation = {
   name: "raft",
   run: (seed, { trace }) => new RaftWorld({ seed, trace }).run(),

@@ -7,9 +7,9 @@ import { assertSound, failureText, type InvariantName, Violation } from "./simul
 import { crc32c } from "../../src/raft/wire/mod.ts";
 import { decodeMessage } from "../../src/raft/wire/wire_format.ts";
 
-/** What is quickly lived through; thousands are for `deno task sim`. */
+/** A quick sample; `deno task sim` runs thousands. */
 const SEEDS = 100;
-/** A planted bug has to show within so many worlds. */
+/** A planted bug must be caught within this many seeds. */
 const MUTANT_SEEDS = 150;
 
 Deno.test(`${SEEDS} worlds of Raft nodes keep every invariant under faults, and recover`, async () => {
@@ -19,7 +19,7 @@ Deno.test(`${SEEDS} worlds of Raft nodes keep every invariant under faults, and 
   }
 });
 
-Deno.test("a world lives through the same events again", async () => {
+Deno.test("a seed of the Raft simulation repeats its events", async () => {
   for (const seed of [7, 77, 777]) {
     const first = await raftSimulation.run(seed, { trace: true });
     const second = await raftSimulation.run(seed, { trace: true });
@@ -31,7 +31,7 @@ Deno.test("a world lives through the same events again", async () => {
   }
 });
 
-/** What is found first, in the world of `from` or a later one. */
+/** Returns the first failure, starting at seed `from`. */
 function firstFailure(makeWorld: (seed: number) => RaftWorld, from = 1): Error {
   for (let seed = from; seed < from + MUTANT_SEEDS; seed++) {
     const { failure } = makeWorld(seed).run();
@@ -63,7 +63,7 @@ Deno.test("a driver that sends before it has stored is caught", () => {
   );
 });
 
-Deno.test("a driver that forgets votes is caught, also by what comes of it", () => {
+Deno.test("a driver that forgets votes is caught, also by the consequences", () => {
   const bugs = { forgetsVotes: true };
   isFoundBy("acknowledged is durable", firstFailure((seed) => new RaftWorld({ seed, bugs })));
   firstFailure((seed) => {
@@ -72,8 +72,8 @@ Deno.test("a driver that forgets votes is caught, also by what comes of it", () 
   });
 });
 
-/** The bytes of a message with a checksum that fits whatever happened to its head. */
-function mended(bytes: Uint8Array): Uint8Array {
+/** Returns the message with a checksum that matches its possibly corrupt header. */
+function withValidChecksum(bytes: Uint8Array): Uint8Array {
   const view = new DataView(bytes.buffer);
   if (bytes.length < 8) return bytes;
   const end = view.getUint32(4, true) + 8;
@@ -81,10 +81,10 @@ function mended(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-Deno.test("a driver that takes damaged messages for sound is caught", () => {
+Deno.test("a driver that accepts corrupt messages is caught", () => {
   firstFailure((seed) => {
     const world = new RaftWorld({ seed, favourites: ["badNetwork"] });
-    world.network.decode = (bytes, clusterId) => decodeMessage(mended(bytes), clusterId);
+    world.network.decode = (bytes, clusterId) => decodeMessage(withValidChecksum(bytes), clusterId);
     return world;
   });
 });
@@ -100,7 +100,7 @@ const DISK_BUGS = [
 ];
 
 for (const { file, ...change } of DISK_BUGS) {
-  Deno.test(`a node that takes a rotten disk for sound is caught: ${file}`, async () => {
+  Deno.test(`a node that accepts a corrupt disk is caught: ${file}`, async () => {
     const { openNodeFiles, remove } = await mutateServers({ changes: [{ file: `raft/log/${file}`, ...change }] });
     try {
       const openFiles = openNodeFiles;

@@ -1,4 +1,4 @@
-/** The other end of `run.ts`: lives through one world after another. Only ever loaded as a worker. */
+/** The worker side of `run.ts`: runs one seed after another. Only loaded as a worker. */
 import { failureText } from "./simulation.ts";
 import { SIMULATIONS } from "./simulations.ts";
 
@@ -11,7 +11,7 @@ export interface WorldLived {
   readonly seed: number;
   readonly events: number;
   readonly digest: number;
-  /** What went wrong; `undefined` for a sound world. */
+  /** The failure text; `undefined` if the seed passed. */
   readonly failure: string | undefined;
 }
 

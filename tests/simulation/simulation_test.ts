@@ -7,7 +7,7 @@ Deno.test("the README explains every invariant, and no other", async () => {
   assert.deepEqual([...table.matchAll(/^\| `(.+?)` +\|/gm)].map((match) => match[1]), [...INVARIANTS]);
 });
 
-Deno.test("a world that fails is told in a few lines, with the command that replays it", () => {
+Deno.test("a failed seed is reported in a few lines, with the command that replays it", () => {
   const world: Simulation = {
     name: "raft",
     run: () => ({ seed: 7, events: 1, digest: 0, failure: undefined, trace: [] }),

@@ -1,4 +1,4 @@
-/** A channel whose messages live for a while: none of them goes before its time, whatever the clocks of machines show. */
+/** A channel with an age limit: no message may expire early, whatever the hosts' wall clocks show. */
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
@@ -6,8 +6,8 @@ import type { HostWorld } from "./host_world.ts";
 
 export const AGED = "aged";
 
-/** Steady clocks may be off by so much. */
-const HASTE = 0.95;
+/** Allows for the drift of monotonic clocks. */
+const DRIFT_MARGIN = 0.95;
 
 export class AgedMessages {
   readonly #world: HostWorld;
@@ -20,7 +20,7 @@ export class AgedMessages {
     this.#maxAge = maxAge;
   }
 
-  /** What each store holds now. */
+  /** Checks the current contents of each store. */
   look(): void {
     const now = this.#world.clock.now();
     for (const { name, node } of this.#world.hosts) {
@@ -29,13 +29,13 @@ export class AgedMessages {
       while (this.#seen.length < messages.last) this.#seen.push(now);
       const gone: Sequence = messages.first - 1;
       const at = this.#seen[gone - 1] ?? -Infinity;
-      if (gone < 1 || now - at >= this.#maxAge * HASTE) continue;
+      if (gone < 1 || now - at >= this.#maxAge * DRIFT_MARGIN) continue;
       throw new Violation("kept for its age", `${name}: ${AGED} ${gone} is gone after ${Math.round(now - at)} ms`);
     }
   }
 }
 
-/** What the text of a stored message is. */
+/** Returns the payload of a stored message as text. */
 export function payloadOf(buffer: Uint8Array, start: number, end: number): string {
   return new TextDecoder().decode(MsgProto.decode(buffer, start, end).data);
 }

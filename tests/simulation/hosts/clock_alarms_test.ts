@@ -1,4 +1,4 @@
-/** Clocks that are apart for long: operators are told wherever they look. */
+/** Lasting clock skew is reported in every place that operators monitor. */
 import assert from "node:assert/strict";
 import { inMacrotask } from "../../support/microtasks.ts";
 import { Site } from "./site.ts";
@@ -6,7 +6,7 @@ import { Site } from "./site.ts";
 const TEN_MINUTES = 600_000_000_000n;
 
 for (const whose of ["leader", "follower"] as const) {
-  Deno.test(`every host tells of a ${whose}'s clock that is ten minutes ahead, until it is set right`, async () => {
+  Deno.test(`every host tells of a ${whose}'s clock that is ten minutes ahead, until it is corrected`, async () => {
     const site = new Site({ seed: 1 });
     await inMacrotask(() => {
       site.begin();

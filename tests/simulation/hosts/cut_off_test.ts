@@ -1,4 +1,4 @@
-/** Hosts that are cut off for seconds: how soon they are back, where TCP sends again what was lost ever more rarely. */
+/** How quickly hosts rejoin after a partition of several seconds, given TCP's exponential retransmission backoff. */
 import assert from "node:assert/strict";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { inMacrotask } from "../../support/microtasks.ts";
@@ -7,7 +7,7 @@ import { Site } from "./site.ts";
 
 const CUT: Millis = 7_000;
 
-/** What is lost between a host and the others, and whether the system gives up its connections meanwhile. */
+/** Which traffic between a host and the others is lost, and whether the kernel drops the connections meanwhile. */
 const CUTS = [
   { what: "nothing passes", isLost: { to: true, from: true }, breaks: false },
   { what: "nothing passes, and connections break", isLost: { to: true, from: true }, breaks: true },
@@ -39,7 +39,7 @@ for (const { what, isLost, breaks } of CUTS) {
   });
 }
 
-Deno.test("two followers that are cut off in turn leave a leader all the time", async () => {
+Deno.test("two followers that are cut off in turn never leave the cluster without a leader", async () => {
   for (const seed of [1, 2, 3]) {
     const site = new Site({ seed });
     await inMacrotask(() => {

@@ -1,6 +1,6 @@
 /**
- * Three whole machines under clients, as operators run them: the NATS server inside with its routes, usual timeouts, and
- * troubles that last for seconds. Networks lose nothing here: what is on a link that is cut waits, as TCP makes it.
+ * Three whole machines with clients, deployed as in production: the embedded NATS server with its routes, default
+ * timeouts, and faults that last for seconds. As with TCP, data on a partitioned link is delayed rather than lost.
  */
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
@@ -19,9 +19,9 @@ import { SimulatedHost } from "./simulated_host.ts";
 import { Subscriber } from "./subscriber.ts";
 import { type TroubleName, Troubles } from "./troubles.ts";
 
-/** Everybody has found everybody by then. */
+/** The deadline for the cluster to form. */
 const START_MS = 30_000;
-/** Everything has to be well again so long after the last trouble. */
+/** The deadline for recovery after the last fault. */
 const HEALING_MS = 60_000;
 const TROUBLED_MS = [15_000, 30_000, 45_000] as const;
 const MAX_AGE: Millis = 240_000;
@@ -29,20 +29,20 @@ const MAX_AGE: Millis = 240_000;
 export interface HostWorldOptions {
   readonly seed: number;
   readonly trace?: boolean;
-  /** What happens; drawn from the seed when absent. */
+  /** The faults to inject; derived from the seed by default. */
   readonly troubles?: readonly TroubleName[];
 }
 
 export class HostWorld {
   readonly clock = new VirtualClock();
   readonly sockets = new SocketNet(this.clock);
-  /** Nobody is on it: the hosts have NATS inside. */
+  /** Unused, because the hosts embed their NATS servers. */
   readonly net = new MemoryNet(this.clock);
   readonly random: SeededRandom;
   readonly hosts: readonly SimulatedHost[];
   readonly trace: string[] = [];
   readonly logs = new Map<string, RecordingLog>();
-  /** Links that bring nothing, as `from>to`. */
+  /** Partitioned links, as `from>to`. */
   readonly cut = new Set<string>();
   readonly aged = new AgedMessages(this, MAX_AGE);
   readonly publishers: Publisher[] = [];
@@ -69,7 +69,7 @@ export class HostWorld {
     const settings = { limits: { ...DEFAULT_LIMITS, channels: [usual!, aged] } };
     for (const host of hosts) void host.start(hosts.filter((other) => other !== host), settings);
     this.#until(() => this.leader !== undefined, START_MS, "a leader");
-    // What a leader's own clients say it hears before all others do.
+    // The leader receives its own clients' messages before any other node does.
     const place = random.chance(0.5) ? this.leader! : random.pick(hosts);
     this.publishers.push(new Publisher(this, place, "foo"), new Publisher(this, random.pick(hosts), AGED));
     this.subscribers.push(new Subscriber(this, random.pick(hosts), "foo"));
@@ -115,7 +115,7 @@ export class HostWorld {
     return new SimulatedClient(id, host, this.clock, (text) => this.note(text));
   }
 
-  /** Somebody who lives in this world has found something wrong. */
+  /** Reports a failure that a client or an invariant has found. */
   failed(error: unknown): void {
     this.#failure ??= error;
   }
@@ -157,7 +157,7 @@ export class HostWorld {
   }
 }
 
-/** Lives through the world that `options` make. */
+/** Runs one simulation. */
 export async function liveHostWorld(options: HostWorldOptions): Promise<SimulationResult> {
   const world = new HostWorld(options);
   let failure: Error | undefined;

@@ -2,7 +2,7 @@ import { assertSound } from "../simulation.ts";
 import { hostSimulation, liveHostWorld } from "./host_world.ts";
 import type { TroubleName } from "./troubles.ts";
 
-/** Worlds in which each kind of trouble did harm once, and some in which everything happens. */
+/** Regression seeds for each kind of fault, and some seeds with all faults. */
 const WORLDS: readonly {
   readonly what: string;
   readonly troubles?: readonly TroubleName[];
@@ -17,7 +17,7 @@ const WORLDS: readonly {
 ];
 
 for (const { what, troubles, seeds } of WORLDS) {
-  Deno.test(`three hosts live through ${what}`, async () => {
+  Deno.test(`three hosts survive ${what}`, async () => {
     for (const seed of seeds) {
       assertSound(hostSimulation, await liveHostWorld({ seed, ...(troubles === undefined ? {} : { troubles }) }));
     }

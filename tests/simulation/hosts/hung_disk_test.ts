@@ -1,4 +1,4 @@
-/** A disk that does not answer for seconds: who publishes at any host hardly notices. */
+/** A disk that stalls for seconds barely delays publishers on any host. */
 import assert from "node:assert/strict";
 import { inMacrotask } from "../../support/microtasks.ts";
 import { NatsUser } from "./nats_user.ts";
@@ -21,7 +21,7 @@ for (const whose of ["leader", "follower"] as const) {
         site.pass(2_000);
         for (const { longest, waiting, acknowledged } of publishers) {
           assert.deepEqual([waiting, longest < 1_000], [0, true], `${waiting} wait, the longest waited ${longest} ms`);
-          // The slowest of them publishes every 40 ms.
+          // The slowest publisher publishes every 40 ms.
           assert.ok(acknowledged >= duration / 40, `${acknowledged} acknowledged`);
         }
       });

@@ -1,4 +1,4 @@
-/** A leader that is cut off: who publishes at any host that the others reach hardly notices. */
+/** A partitioned leader barely delays publishers on the hosts that remain connected. */
 import assert from "node:assert/strict";
 import { inMacrotask } from "../../support/microtasks.ts";
 import { Publisher } from "./publisher.ts";

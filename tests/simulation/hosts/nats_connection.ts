@@ -1,4 +1,4 @@
-/** A client's connection to the NATS server of its host, over simulated TCP: what client libraries do, in small. */
+/** A minimal NATS client, connected to its host's server over simulated TCP. */
 import type { Answer, BusSubscription, Handler, SubjectBytes } from "../../../src/ports/message_bus.ts";
 import type { Connection, Network } from "../../../src/ports/network.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
@@ -15,7 +15,7 @@ export class NatsConnection implements ClientBus {
   readonly #clock: VirtualClock;
   readonly #handlers = new Map<number, Handler>();
   readonly #parser = new MessageParser();
-  /** What is written while there is no connection yet, or a write is under way. */
+  /** Data that is buffered until the connection is up, or while a write is in flight. */
   #unsent: Uint8Array[] = [encoder.encode(CONNECT)];
   #connection: Connection | undefined;
   #isWriting = false;
@@ -25,7 +25,7 @@ export class NatsConnection implements ClientBus {
   /** To be called at each PONG, in order. */
   readonly #pongs: (() => void)[] = [];
 
-  /** `name`: no other connection of this world has it. */
+  /** `name` must be unique in the simulation. */
   constructor(
     name: string,
     network: Network,
@@ -75,7 +75,7 @@ export class NatsConnection implements ClientBus {
     });
   }
 
-  /** Resolves when the server has answered. */
+  /** Resolves when the PONG arrives. */
   ping(): Promise<void> {
     return new Promise((resolve) => {
       this.#pongs.push(resolve);
@@ -104,7 +104,7 @@ export class NatsConnection implements ClientBus {
     }
   }
 
-  /** Answers how much of the bytes was whole frames. */
+  /** Handles the complete frames in `bytes`, and returns the number of bytes consumed. */
   #take(bytes: Uint8Array): number {
     const parser = this.#parser;
     let at = 0;
@@ -135,7 +135,7 @@ export class NatsConnection implements ClientBus {
       const pieces = this.#unsent.splice(0);
       const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
       pieces.reduce((at, piece) => (bytes.set(piece, at), at + piece.length), 0);
-      // What is closed at this moment lost it.
+      // The data is lost if the connection has just closed.
       await this.#connection.write(bytes).catch(() => {});
     }
     this.#isWriting = false;

@@ -6,7 +6,7 @@ import { SocketNet } from "../../support/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../support/virtual_clock.ts";
 import { NatsConnection } from "./nats_connection.ts";
 
-Deno.test("who asks at the same moment as others gets the answer to its own request", async () => {
+Deno.test("concurrent requests each get their own reply", async () => {
   const clock = new VirtualClock();
   const sockets = new SocketNet(clock);
   const network = sockets.process("a", new ProcessClock(clock));

@@ -1,11 +1,11 @@
-/** Somebody who uses the NATS server of a host for other things than streaming: it answers, whatever the host's disk does. */
+/** A core NATS client of one host. The NATS server must keep responding whatever the host's disk does. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
 import type { HostWorld } from "./host_world.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 
 const PAUSE: Millis = 300;
-const PATIENCE: Millis = 200;
+const TIMEOUT: Millis = 200;
 
 export class NatsUser {
   readonly #world: HostWorld;
@@ -22,7 +22,7 @@ export class NatsUser {
     const connection = this.#host.connect();
     while (this.#world.troubled) {
       const began = clock.now();
-      const cancel = clock.wakeAt(began + PATIENCE, () => {
+      const cancel = clock.wakeAt(began + TIMEOUT, () => {
         const { name, pausedUntil } = this.#host;
         if (pausedUntil < began) this.#world.failed(new Violation("NATS goes on", `${name} does not answer`));
       });

@@ -1,17 +1,17 @@
-/** Publishes one message after another, each once, and waits for all acknowledgements as long as client libraries do. */
+/** Publishes messages one after another without retries, and waits for each ack as long as client libraries do. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import type { ClientBus, SimulatedClient } from "../servers/simulated_client.ts";
 import type { HostWorld } from "./host_world.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 
 /** As in the client libraries. */
-const PATIENCE: Millis = 30_000;
+const TIMEOUT: Millis = 30_000;
 
 export class Publisher {
-  /** Publishes that wait for an answer. */
+  /** The number of publishes in flight. */
   waiting = 0;
   acknowledged = 0;
-  /** The longest that anything was waited for. */
+  /** The highest ack latency so far. */
   longest: Millis = 0;
   readonly #world: HostWorld;
   readonly #client: SimulatedClient<ClientBus>;
@@ -41,7 +41,7 @@ export class Publisher {
     const { clock } = this.#world;
     const began = clock.now();
     this.waiting++;
-    const result = await this.#client.publish(this.channel, payload, this.#client.newGuid(), PATIENCE);
+    const result = await this.#client.publish(this.channel, payload, this.#client.newGuid(), TIMEOUT);
     this.waiting--;
     this.longest = Math.max(this.longest, clock.now() - began);
     if (result === "acked") this.acknowledged++;

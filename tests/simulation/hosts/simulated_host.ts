@@ -1,6 +1,6 @@
 /**
- * One machine as operators set it up: one process with the NATS server inside and a node of the cluster, and the connections
- * of clients to that NATS server.
+ * One machine as deployed in production: a process with the embedded NATS server and a cluster node, and its client
+ * connections.
  */
 import { type NatsServer, startNatsServer } from "../../../src/nats/embedded/mod.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
@@ -34,12 +34,12 @@ export class SimulatedHost {
     this.sockets = world.sockets.process(name, this.clock);
   }
 
-  /** The server's address for the routes of others. */
+  /** The URL that other servers use for routes to this one. */
   get routeUrl(): string {
     return `nats-route://${this.sockets.host}:${ROUTE_PORT}`;
   }
 
-  /** Starts the NATS server, then the node. `others`: the hosts that it is told of. */
+  /** Starts the NATS server with routes to `others`, and then the node. */
   async start(others: readonly SimulatedHost[], settings: Partial<ServerSettings>): Promise<void> {
     const { clock, sockets: network, files, name } = this;
     const world = this.#world;
@@ -59,7 +59,7 @@ export class SimulatedHost {
     part.onStandstill = (since) => node.journal?.standsStill(since);
   }
 
-  /** The disk does not answer for a while: a process that waits for it stands still. */
+  /** Stalls the disk for `duration`. A process that waits for it synchronously is blocked. */
   hangDisk(duration: Millis): void {
     const { files } = this;
     const world = this.#world;
@@ -76,7 +76,7 @@ export class SimulatedHost {
     });
   }
 
-  /** The whole process stands still for a while, as it does while its machine is moved. */
+  /** Pauses the whole process for `duration`, as a VM migration does. */
   pause(duration: Millis): void {
     this.pausedUntil = this.#world.clock.now() + duration;
     this.#freeze(duration);

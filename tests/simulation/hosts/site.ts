@@ -1,10 +1,10 @@
-/** A world of hosts for tests that say themselves what happens in it, and when. */
+/** A simulation of hosts for tests that script their own faults. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import { HostWorld } from "./host_world.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 
 export class Site extends HostWorld {
-  /** Milliseconds with a leader that serves, of those that have passed. */
+  /** The elapsed milliseconds during which a leader was serving. */
   served = 0;
 
   begin(): void {

@@ -1,4 +1,4 @@
-/** A durable whose client acknowledges all that it gets: it gets everything, once for the first time, in order. */
+/** A durable subscriber that acks everything. It must receive every message, with one first delivery each, in order. */
 import type { Sequence } from "../../../src/protocol/units.ts";
 import type { ClientBus, SimulatedClient } from "../servers/simulated_client.ts";
 import { Violation } from "../simulation.ts";
@@ -11,10 +11,10 @@ export class Subscriber {
   readonly #client: SimulatedClient<ClientBus>;
   /** By sequence. */
   readonly #payloads = new Map<Sequence, string>();
-  /** Where each payload came first. */
+  /** The sequence at which each payload was first received. */
   readonly #places = new Map<string, Sequence>();
   #newest: Sequence = 0;
-  /** Those that came without being marked as redelivered. */
+  /** The sequences that arrived without the redelivered flag. */
   readonly #unmarked = new Set<Sequence>();
 
   constructor(world: HostWorld, readonly host: SimulatedHost, readonly channel: string) {
@@ -52,7 +52,7 @@ export class Subscriber {
     this.#newest = sequence;
   }
 
-  /** What one leader sent may be late and come after what the next one sent again, but only that is not marked. */
+  /** A first delivery may arrive after the next leader's redelivery, but only one delivery may lack the flag. */
   #cameUnmarked(sequence: Sequence): void {
     if (this.#unmarked.has(sequence)) {
       this.#world.failed(new Violation("marked as redelivered", `${sequence} came twice as if it had never been sent`));
@@ -60,7 +60,7 @@ export class Subscriber {
     this.#unmarked.add(sequence);
   }
 
-  /** Whether it has all that `leader` holds. */
+  /** Returns whether it has received every message that `leader` stores. */
   hasAll(leader: SimulatedHost): boolean {
     const last = leader.node?.server?.recorder.channels.get(this.channel)?.messages.last ?? 0;
     return this.#payloads.size === last;

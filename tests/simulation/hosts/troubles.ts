@@ -1,4 +1,4 @@
-/** What troubles the hosts: each lasts for seconds, and several may last at the same time. */
+/** The faults of the hosts simulation. Each lasts for seconds, and they may overlap. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import type { HostWorld } from "./host_world.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
@@ -6,19 +6,19 @@ import type { SimulatedHost } from "./simulated_host.ts";
 type Trouble = (world: HostWorld) => void;
 
 const SECOND = 1_000_000_000n;
-/** Seconds by which wall clocks are wrong. */
+/** Wall clock offsets, in seconds. */
 const WRONG = [-600, -90, 90, 600, 86_400] as const;
 
 function others(world: HostWorld, host: SimulatedHost): SimulatedHost[] {
   return world.hosts.filter((other) => other !== host);
 }
 
-/** Often the leader. */
+/** Picks a host, with a bias towards the leader. */
 function victim({ random, hosts, leader }: HostWorld): SimulatedHost {
   return leader !== undefined && random.chance(0.5) ? leader : random.pick(hosts);
 }
 
-/** Cuts the ways from some hosts to others for a while. */
+/** Temporarily cuts the links from some hosts to others. */
 function cut(world: HostWorld, from: readonly SimulatedHost[], to: readonly SimulatedHost[], duration: Millis): void {
   const links = from.flatMap((one) => to.map((other) => `${one.name}>${other.name}`));
   for (const link of links) world.cut.add(link);
@@ -30,7 +30,7 @@ function cutOff(world: HostWorld, host: SimulatedHost, duration: Millis): void {
   cut(world, others(world, host), [host], duration);
 }
 
-/** One clock is wrong for some seconds; as it is set right, that of the leader, or another one, may go wrong. */
+/** Offsets one clock for some seconds. When it is corrected, the leader's clock or another one may jump. */
 const clocks: Trouble = (world) => {
   const { random } = world;
   const by = BigInt(random.pick(WRONG)) * SECOND;
@@ -44,7 +44,7 @@ const clocks: Trouble = (world) => {
   });
 };
 
-/** Nothing comes from the leader to one host; after that the leader may be cut off as well. */
+/** Cuts the link from the leader to one host. The leader may then be partitioned as well. */
 const oneWay: Trouble = (world) => {
   const { random, leader } = world;
   if (leader === undefined) return;
@@ -58,7 +58,7 @@ const isolate: Trouble = (world) => {
   cutOff(world, victim(world), world.random.between(500, 8_000));
 };
 
-/** A host's links come and go. */
+/** A host's links flap. */
 const flap: Trouble = (world) => {
   const { random } = world;
   const host = victim(world);
@@ -66,7 +66,7 @@ const flap: Trouble = (world) => {
   for (let i = random.between(2, 8); i > 0; i--) world.later(2 * i * pause, () => cutOff(world, host, pause));
 };
 
-/** A disk does not answer. */
+/** A disk stalls. */
 const disks: Trouble = (world) => {
   victim(world).hangDisk(world.random.pick([400, 1_500, 5_000, 9_000, 11_500, 16_000]));
 };
@@ -90,7 +90,7 @@ export class Troubles {
     this.#names = names;
   }
 
-  /** Troubles come one after another as long as the world is troubled. */
+  /** Schedules one fault after another until the fault phase ends. */
   plan(): void {
     const world = this.#world;
     const next = () => {
@@ -103,7 +103,7 @@ export class Troubles {
     world.later(world.random.between(500, 2_000), next);
   }
 
-  /** Ends all that has an end of its own, too. */
+  /** Heals all partitions, including those that would end by themselves. */
   heal(): void {
     this.#world.cut.clear();
   }

@@ -1,4 +1,4 @@
-/** Nothing that a node sends or keeps grows beyond its bound. */
+/** The invariant that a node's traffic and memory stay within their limits. */
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
 import { Violation } from "../simulation.ts";
 import type { ClusterBook } from "./cluster_book.ts";
@@ -6,13 +6,13 @@ import type { Cluster, ClusterInvariant } from "./cluster_invariant.ts";
 import type { Host } from "./host.ts";
 import type { WatchedEntry } from "./log_watch.ts";
 
-/** What is around the entries of a message. */
+/** The overhead of a message beyond its entries. */
 const HEAD = 1024;
 
-/** Windows, what is not agreed on, what is being applied, what is in memory, and messages in pieces. */
+/** Checks replication windows, uncommitted entries, entries being applied, the cache and partial messages. */
 export class BoundsAreKept implements ClusterInvariant {
   readonly name = "bounds";
-  /** By host: what it writes at once; and the most that any did. */
+  /** By host: its current write and that write's size. */
   readonly #writes = new Map<Host, { write: number; bytes: number }>();
   #largestWrite = 0;
 
@@ -25,7 +25,7 @@ export class BoundsAreKept implements ClusterInvariant {
 
   looked({ limits, book, hosts }: Cluster, host: Host, status: RaftJournalStatus): void {
     const { peers, held, applied, durableIndex, lastIndex } = status;
-    // What is not written yet nobody knows the size of.
+    // The size of entries that are not written yet is unknown.
     if (lastIndex > host.log.lastIndex) return;
     const { largest } = book;
     const { appendBytes, windowMessages, windowBytes, uncommittedBytes, applyBytes, cacheBytes } = limits;
@@ -34,13 +34,14 @@ export class BoundsAreKept implements ClusterInvariant {
       if (peer.messagesInFlight <= windowMessages && peer.bytesInFlight <= windowBytes + append) continue;
       throw new Violation(this.name, `${host.name} sent too much to ${peer.id}: ${JSON.stringify(peer)}`);
     }
-    // One proposal, written at once, is taken whatever its size; the leader's own entries and reports are not counted before.
+    // A single proposal is accepted whatever its size, and admission does not count the leader's own entries and
+    // reports.
     const uncommitted = Math.max(uncommittedBytes, this.#largestWrite) + largest;
     const applying = applyBytes + Math.max(applyBytes, largest);
-    // In memory stays what is not on this disk or not applied yet; entries of others come on top.
+    // Entries stay cached until they are durable locally and applied, and one incoming append may add to that.
     const needed = this.#bytesBehind(book, Math.min(applied, durableIndex), lastIndex);
     const cached = cacheBytes + needed + append;
-    // One message of each sender.
+    // One partial message per sender.
     const unfinished = hosts.size * (append + HEAD);
     const most = { uncommitted, applying, cached, unfinished };
     for (const what of ["uncommitted", "applying", "cached", "unfinished"] as const) {

@@ -1,6 +1,6 @@
 /**
- * What a world of servers knows of its cluster from outside: every entry that any disk got, what is committed, who voted
- * for whom, which publishes stand in which entries.
+ * The cluster's history as observed from outside: every entry written to any disk, the committed entries, the votes,
+ * and which entries contain which publishes.
  */
 import { ENTRY_OVERHEAD_BYTES, type Membership } from "../../../src/raft/core/mod.ts";
 import { entryFrom } from "../../../src/raft/wire/mod.ts";
@@ -10,7 +10,7 @@ import type { Host } from "./host.ts";
 import type { WatchedEntry } from "./log_watch.ts";
 import { PositionWatch } from "./position_watch.ts";
 
-/** The kinds of entries as the log's format numbers them. */
+/** The entry kinds, as numbered in the log format. */
 export const OPERATIONS = 0;
 export const FACTS = 1;
 export const MEMBERSHIP = 3;
@@ -23,9 +23,9 @@ export interface Place {
 
 export interface KnownEntry extends WatchedEntry {
   readonly previousTerm: number | undefined;
-  /** Of an entry that is one. */
+  /** Set for a membership entry. */
   readonly membership: Membership | undefined;
-  /** Of reports of deliveries. */
+  /** Set for an entry of delivery reports. */
   readonly facts: Uint8Array | undefined;
 }
 
@@ -44,20 +44,20 @@ const latin1 = new TextDecoder("latin1");
 
 export class ClusterBook {
   readonly #entries = new Map<number, KnownEntry>();
-  /** Those that change the membership, in the order in which they were seen. */
+  /** The membership entries, in the order in which they were seen. */
   readonly #memberships: KnownEntry[] = [];
-  /** By guid: where its message stands in logs. */
+  /** By guid: the log positions of its message. */
   readonly #publishes = new Map<string, Place[]>();
-  /** By index: what some node said to be committed. */
+  /** By index: the entry that some node reported as committed. */
   readonly committed: (CommittedEntry | undefined)[] = [];
   readonly positions = new PositionWatch();
-  /** Where committed entries began that were lost, by loss. */
+  /** For each loss of committed entries, the first lost index. */
   readonly cuts: number[] = [];
-  /** By index: what the largest entry there counts for; and the largest of all. */
+  /** By index: the accounted size of the largest entry there. */
   readonly sizes: number[] = [];
   largest = 0;
   readonly #votes = new Map<string, string>();
-  /** Nodes in incarnations and epochs whose disks were taken away, or went back in time. */
+  /** The nodes, with incarnation and epoch, whose disks were wiped or rolled back. */
   readonly lost = new Set<string>();
   founders: readonly string[] = [];
 
@@ -65,7 +65,7 @@ export class ClusterBook {
     return this.#entries.get(keyOf(index, term));
   }
 
-  /** Notes an entry when it is seen for the first time. */
+  /** Records an entry when it is first seen. */
   note(entry: WatchedEntry, previousTerm: number | undefined, payload: Uint8Array): void {
     const { index, term, kind } = entry;
     const size = payload.length + ENTRY_OVERHEAD_BYTES;
@@ -95,7 +95,7 @@ export class ClusterBook {
     if (facts !== undefined) this.positions.committed(facts);
   }
 
-  /** Committed entries from `index` on are lost with all machines' power. */
+  /** Forgets the committed entries from `index` on, which a power loss on all machines has destroyed. */
   forget(index: number): void {
     this.committed.length = Math.min(this.committed.length, index);
     this.cuts.push(index);
@@ -106,7 +106,9 @@ export class ClusterBook {
     return this.committed[index]?.term === term;
   }
 
-  /** The membership in the log of `host` before `index`, as far as its log, or what was noted of others', tells. */
+  /**
+   * Returns the membership before `index` in the log of `host`, from that log or from the entries recorded of others.
+   */
   membershipBefore(host: Host, index: number): { readonly index: number; readonly membership: Membership } {
     let found: KnownEntry | undefined;
     for (const each of this.#memberships) {
@@ -121,7 +123,7 @@ export class ClusterBook {
     return { index: 0, membership: { members } };
   }
 
-  /** Notes whom a node votes for in `term`; answers whom it voted for first. */
+  /** Records a node's vote in `term`, and returns its first vote in that term. */
   vote(term: number, voter: string, incarnation: string, epoch: number, candidate: string): string {
     const key = `${term}/${voter}/${incarnation}/${epoch}`;
     const earlier = this.#votes.get(key) ?? candidate;

@@ -1,4 +1,4 @@
-/** A node of a cluster whose store is full for some channels only. */
+/** A cluster node whose store is full for only some channels. */
 import assert from "node:assert/strict";
 import { Harness } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
@@ -16,7 +16,7 @@ function contents(node: SimulatedNode): string[] {
 }
 
 for (const who of ["a follower", "the leader"]) {
-  Deno.test(`what ${who} has no room for is applied when there is room, and nothing else again`, async () => {
+  Deno.test(`what does not fit on the disk of ${who} is applied once space is free, and nothing twice`, async () => {
     const world = await Harness.start();
     try {
       await world.connect("me");
@@ -44,7 +44,7 @@ for (const who of ["a follower", "the leader"]) {
   });
 }
 
-Deno.test("a subscription to a channel for which a follower has no room waits for it there, and is as on the others", async () => {
+Deno.test("a follower with a full disk defers a subscription to a new channel, and then matches the others", async () => {
   const world = await Harness.start();
   try {
     await world.connect("me");

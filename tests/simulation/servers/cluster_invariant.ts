@@ -1,4 +1,4 @@
-/** What an invariant of the cluster is asked, and what it may know. */
+/** The interface of a cluster invariant. */
 import type { Message, RaftLimits } from "../../../src/raft/core/mod.ts";
 import type { Presence } from "../../../src/raft/members/mod.ts";
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
@@ -7,7 +7,7 @@ import type { ClusterBook } from "./cluster_book.ts";
 import type { Host, Seen } from "./host.ts";
 import type { WatchedEntry } from "./log_watch.ts";
 
-/** What the invariants may know. */
+/** The state that invariants may read. */
 export interface Cluster {
   readonly book: ClusterBook;
   readonly hosts: ReadonlyMap<string, Host>;
@@ -19,7 +19,7 @@ export interface Cluster {
 
 export interface ClusterInvariant {
   readonly name: InvariantName;
-  /** `host` is about to write `entry` behind one of `previousTerm`. */
+  /** `host` is about to write `entry` after an entry of `previousTerm`. */
   appended?(
     cluster: Cluster,
     host: Host,
@@ -27,14 +27,16 @@ export interface ClusterInvariant {
     previousTerm: number | undefined,
     isNew: boolean,
   ): void;
-  /** `host` did something; it was `before` when it was looked at last. */
+  /** `host` was active; `before` is its state at the previous check. */
   looked?(cluster: Cluster, host: Host, status: RaftJournalStatus, before: Seen): void;
   /** Entries of `host` from `index` on are replaced. */
   cut?(cluster: Cluster, host: Host, index: number): void;
-  /** Entries of `host` up to `index` are dropped; where its log `restarts`, those that are left behind were never its. */
+  /**
+   * Entries of `host` up to `index` are dropped. If its log `restarts`, the old entries are discarded, not compacted.
+   */
   dropped?(cluster: Cluster, host: Host, index: number, restarts: boolean): void;
-  /** A message leaves `host`. */
+  /** `host` sends a message. */
   sent?(cluster: Cluster, host: Host, message: Message): void;
-  /** `host` says who it is. */
+  /** `host` announces its presence. */
   told?(cluster: Cluster, host: Host, presence: Presence): void;
 }

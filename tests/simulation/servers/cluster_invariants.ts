@@ -1,6 +1,6 @@
 /**
- * What must be true of the cluster's servers at any time, seen from outside: from their disks, their messages, and what
- * they show to monitoring. Each invariant has a name and throws a Violation.
+ * The cluster's invariants, observed from outside: disk writes, messages and monitoring data. Each has a name and
+ * throws a Violation.
  */
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
 import type { Message } from "../../../src/raft/core/mod.ts";
@@ -59,7 +59,7 @@ class StatesAgree implements ClusterInvariant {
     this.#compare(book, host, before.commit, commit);
   }
 
-  /** What is committed and dropped in one instant has to be looked at before it is gone. */
+  /** Entries that are committed and dropped in the same instant must be checked before they are gone. */
   dropped({ book }: Cluster, host: Host, index: number, restarts: boolean): void {
     if (!restarts) this.#compare(book, host, host.seen.commit, index);
   }
@@ -69,7 +69,7 @@ class StatesAgree implements ClusterInvariant {
       const entry = host.log.at(i);
       if (entry === undefined) continue;
       const known = book.committed[i];
-      // What stands on a full disk is not what its server goes by.
+      // A full disk may differ from the log that its server has in memory.
       if (known !== undefined && host.lagging) continue;
       if (known !== undefined && (known.term !== entry.term || known.checksum !== entry.checksum)) {
         throw new Violation(this.name, `${host.name} commits ${i}/${entry.term}, others ${i}/${known.term}`);
@@ -79,14 +79,14 @@ class StatesAgree implements ClusterInvariant {
   }
 }
 
-/** While a snapshot is put in place, on whatever slow disk, the state is ahead of its index: what differs for longer is wrong. */
+/** While a snapshot is installed, the state is ahead of its index. Even on a slow disk, a longer mismatch is a bug. */
 const INSTALLING = 3_000;
 
 class DigestsAgree implements ClusterInvariant {
   readonly name = "state machine safety";
-  /** By index: what the state hashed to where it was seen first, and where that was. */
+  /** By index: the first state digest that was seen, and on which node. */
   readonly #digests = new Map<number, { readonly digest: number; readonly host: string }>();
-  /** Since when the state of a process differs. */
+  /** By process: when its state began to differ. */
   readonly #differs = new Map<string, number>();
   #cuts = 0;
 
@@ -94,7 +94,8 @@ class DigestsAgree implements ClusterInvariant {
     const self = `${host.name}/${host.boot}`;
     if (applied === before.applied && !this.#differs.has(self)) return;
     const { digest } = host.node!.server!.machine.state;
-    // Unknown, or nothing is restored yet; a store that is full for one channel is ahead with others.
+    // Skip if the digest is unknown or nothing is restored yet, or if the store is full for one channel and ahead on
+    // others.
     if (digest <= 1 || host.lagging) return;
     for (; this.#cuts < book.cuts.length; this.#cuts++) this.#forget(book.cuts[this.#cuts]!);
     const known = this.#digests.get(applied);
@@ -128,7 +129,7 @@ class NothingSinks implements ClusterInvariant {
     }
   }
 
-  /** A term that was spoken of is never forgotten, over all crashes. */
+  /** A node never forgets a term that it has sent, even across crashes. */
   sent(_cluster: Cluster, host: Host, message: Message): void {
     const self = `${host.name}/${message.incarnation}/${host.epoch}`;
     const spoken = this.#terms.get(self) ?? 0;
@@ -162,7 +163,7 @@ class OneVoteATerm implements ClusterInvariant {
   }
 }
 
-/** Whom the sender of this message votes for; `undefined` when it does not. */
+/** Returns the candidate that this message votes for, or `undefined` if it is not a vote. */
 function candidateOf(message: Message): string | undefined {
   if (message.kind === "vote") return message.from;
   return message.kind === "vote reply" && message.reason === "granted" ? message.to : undefined;
@@ -174,7 +175,7 @@ class AcknowledgedIsDurable implements ClusterInvariant {
   sent(cluster: Cluster, host: Host, message: Message): void {
     if (message.kind === "append reply") this.#append(cluster, host, message);
     const candidate = candidateOf(message);
-    // What a lying disk has nobody knows.
+    // The contents of a disk that lies about fsync are unknown.
     if (candidate === undefined || host.files.lies) return;
     const { term, vote } = savedVote(host.files.durableBytes("/raft/sim/vote"));
     if (term > message.term || (term === message.term && vote === candidate)) return;
@@ -189,14 +190,14 @@ class AcknowledgedIsDurable implements ClusterInvariant {
       throw new Violation(this.name, `${host.name} acknowledges ${match}, its disk holds ${log.durableIndex}`);
     }
     const committed = book.committed[match];
-    // To a leader whose time is over a follower may well acknowledge what others have overruled.
+    // A follower may acknowledge to a deposed leader an entry that a later leader has overwritten.
     if (committed !== undefined && committed.term <= term && committed.term !== log.termAt(match)) {
       throw new Violation(this.name, `${host.name} acknowledges ${match}, but holds another entry there`);
     }
   }
 }
 
-/** Reads the record of term and vote; its two copies stand at 0 and 4096. */
+/** Reads the hard state record, whose two copies are at offsets 0 and 4096. */
 function savedVote(bytes: Uint8Array): { readonly term: number; readonly vote: string } {
   let newest = { counter: -1, term: 0, vote: "" };
   for (const at of [0, 4096]) {
@@ -215,7 +216,7 @@ function savedVote(bytes: Uint8Array): { readonly term: number; readonly vote: s
 class CommittedStays implements ClusterInvariant {
   readonly name = "committed entries stay";
 
-  /** What is on the disk at a start counts. Later the log may be ahead of its disk. */
+  /** Checks only at startup; later the log in memory may be ahead of the disk. */
   looked(_cluster: Cluster, host: Host, { lastIndex }: RaftJournalStatus, before: Seen): void {
     if (before.term > 0 || lastIndex >= host.log.lastIndex) return;
     throw new Violation(this.name, `${host.name} goes by ${lastIndex}, its log ends at ${host.log.lastIndex}`);
@@ -238,7 +239,7 @@ class CommittedStays implements ClusterInvariant {
   }
 }
 
-/** All of them, new for each world. */
+/** Returns new instances of all invariants. */
 export function clusterInvariants(): ClusterInvariant[] {
   return [
     new OneLeaderATerm(),

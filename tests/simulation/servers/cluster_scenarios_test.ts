@@ -1,4 +1,4 @@
-/** What clients of a cluster notice of fail-overs. */
+/** Failovers as the clients of a cluster see them. */
 import assert from "node:assert/strict";
 import { Text } from "../../../src/protocol/errors.ts";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
@@ -68,7 +68,7 @@ test("what is unacked is redelivered flagged after a fail-over, counted from 1",
   assert.ok(third!.at - again!.at >= 2_900, "the next one comes an ack wait later");
 });
 
-test("deliveries that nobody heard of come again flagged, and nothing is left out", async (world) => {
+test("unreported deliveries are repeated as redelivered, and none is skipped", async (world) => {
   await world.connect("me");
   const held = await world.subscribe("me", "foo", { durableName: "d" });
   await publishAll(world, "foo", "1", "2", "3");
@@ -80,7 +80,7 @@ test("deliveries that nobody heard of come again flagged, and nothing is left ou
   for (const repeated of held.received.slice(3).filter(({ sequence }) => sequence < 4)) assert.ok(repeated.redelivered);
 });
 
-test("a durable that was closed is resumed where it stood, by the next leader", async (world) => {
+test("a durable that was closed is resumed at its position by the next leader", async (world) => {
   await world.connect("me");
   const held = await world.subscribe("me", "foo", { durableName: "d" });
   await publishAll(world, "foo", "1", "2");
@@ -93,7 +93,7 @@ test("a durable that was closed is resumed where it stood, by the next leader", 
   assert.deepEqual(sequences(again), [3]);
 });
 
-test("what was unsubscribed gets nothing from the next leader", async (world) => {
+test("a removed subscription gets nothing from the next leader", async (world) => {
   await world.connect("me");
   const held = await world.subscribe("me", "foo");
   assert.equal(await world.end("unsub", "me", held), "");
@@ -173,7 +173,7 @@ test("all start modes on an empty channel, filled later", async (world) => {
   }
 });
 
-test("a durable that is online cannot be had twice", async (world) => {
+test("a durable that is online refuses a second subscription", async (world) => {
   await world.connect("me");
   await world.subscribe("me", "foo", { durableName: "d" });
   await assert.rejects(world.subscribe("me", "foo", { durableName: "d" }), { message: Text.duplicateDurable });
@@ -280,7 +280,7 @@ test("a publish that was in flight when the leader died is stored once and ackno
   assert.equal(new Set(held.received.map(({ payload }) => payload)).size, 31);
 });
 
-test("a follower that was away while the log was cut comes back with everything", async (world) => {
+test("a follower that was away while the log was compacted catches up completely", async (world) => {
   await world.connect("me");
   await world.subscribe("me", "foo", { durableName: "d" });
   const away = world.followers[0]!;
@@ -382,7 +382,7 @@ test("after a leader whose clock was years ahead, messages carry the right time 
 
 const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxInactivity: 3_000_000_000n }] };
 
-test("a channel deleted and made anew while a follower was away is the new one there", async (world) => {
+test("a channel deleted and recreated while a follower was away is the new one there", async (world) => {
   await world.connect("me");
   await publishAll(world, "foo", "old 1", "old 2", "old 3");
   const away = world.followers[0]!;

@@ -1,4 +1,4 @@
-/** Single damaged messages in a cluster: subscribers do not notice, and the node has them again. */
+/** Corrupt messages in a cluster: subscribers do not notice, and the node repairs them. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../support/memory_files.ts";
 import { readFile, writeFile } from "../../support/store_fixtures.ts";
@@ -8,7 +8,7 @@ import type { SimulatedNode } from "./simulated_node.ts";
 const COUNT = 60;
 const DATA = "/store/foo/msgs.1.dat";
 
-/** Three nodes that hold messages 1 to 60, stopped in order. */
+/** Returns three cleanly stopped nodes that hold messages 1 to 60. */
 async function stopped(store = {}): Promise<{ world: Harness; disks: Map<string, MemoryFiles>; texts: string[] }> {
   const world = await Harness.start({}, 1, { store });
   await world.connect("me");
@@ -24,7 +24,7 @@ async function stopped(store = {}): Promise<{ world: Harness; disks: Map<string,
   return { world, disks, texts };
 }
 
-/** Turns a bit in each of these messages. */
+/** Flips a bit in each of these messages. */
 function spoil(files: MemoryFiles, sequences: readonly number[]): void {
   const bytes = readFile(files, DATA).slice();
   const text = new TextDecoder("latin1").decode(bytes);
@@ -32,7 +32,7 @@ function spoil(files: MemoryFiles, sequences: readonly number[]): void {
   writeFile(files, DATA, bytes);
 }
 
-/** What a node's store gives back, message by message. */
+/** Reads a node's store message by message. */
 function readable(node: SimulatedNode): string[] {
   try {
     return stored(node);
@@ -48,7 +48,7 @@ async function received(world: Harness, count: number): Promise<number[]> {
 
 const ALL = Array.from({ length: COUNT }, (_, i) => i + 1);
 
-Deno.test("whoever leads gets damaged messages from others: subscribers get all in order, and its store has them again", async () => {
+Deno.test("a leader repairs corrupt messages from its peers, and subscribers get all in order", async () => {
   const { world, disks, texts } = await stopped();
   try {
     const damaged = { a: [5, 6, 30], b: [7, 30], c: [8] };
@@ -73,7 +73,7 @@ Deno.test("whoever leads gets damaged messages from others: subscribers get all 
   }
 });
 
-Deno.test("what is damaged on all nodes is lost: subscribers get all others, and each node says so", async () => {
+Deno.test("a message that is corrupt on all nodes is lost: subscribers get the rest, and each node reports it", async () => {
   const { world, disks } = await stopped();
   try {
     for (const [name, files] of disks) {
@@ -92,7 +92,7 @@ Deno.test("what is damaged on all nodes is lost: subscribers get all others, and
   }
 });
 
-Deno.test("a new node gets everything, whichever message which of the others cannot read", async () => {
+Deno.test("a new node gets everything, whichever messages its peers cannot read", async () => {
   const { world, disks, texts } = await stopped();
   try {
     spoil(disks.get("a")!, [1, 12, 60]);

@@ -1,4 +1,4 @@
-/** Damaged and lost message files of a node whose cluster holds the same: set aside, said, and got again. */
+/** A node's corrupt or lost message files are quarantined, reported, and fetched again from its peers. */
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { MemoryFiles } from "../../support/memory_files.ts";
@@ -24,7 +24,7 @@ async function publish(world: Harness, count: number, channel = "foo"): Promise<
   for (let i = 0; i < count; i++) assert.equal(await world.publish("me", channel, `message ${i}`), "");
 }
 
-/** Stops a node in order, so that its files end where its messages do, changes its disk, and starts it again. */
+/** Stops a node cleanly, so that its files end with their last message, then changes its disk and restarts it. */
 async function restartWith(
   world: Harness,
   node: SimulatedNode,
@@ -43,7 +43,7 @@ function tells(node: SimulatedNode, text: RegExp): void {
   assert.match(node.log.lines.join("\n"), text);
 }
 
-/** What monitoring goes on to show. */
+/** Returns the alarms that monitoring still shows. */
 function alarmsOf(node: SimulatedNode): string {
   return node.journal!.status().alarms.join("\n");
 }
@@ -52,12 +52,12 @@ function sequencesOf(node: SimulatedNode): number[] {
   return stored(node).map((line) => parseInt(line));
 }
 
-/** Nothing of a slice can be used any more. */
+/** Makes a whole slice unusable. */
 function ruin(files: MemoryFiles, slice: number): void {
   files.open(`${FOO}/msgs.${slice}.dat`, { mode: "empty" }).close();
 }
 
-/** Damages the last message of a slice: that one is looked at by every start. */
+/** Corrupts the last message of a slice, which every start checks. */
 function spoil(files: MemoryFiles, slice: number): void {
   const path = `${FOO}/msgs.${slice}.dat`;
   const file = files.open(path, { mode: "existing" });
@@ -139,13 +139,13 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp
 ];
 
 for (const [what, damage, says, kept] of DAMAGES) {
-  test(`${what}: the node says so and has everything again before it may lead`, async (world) => {
+  test(`${what}: the node reports it and is repaired before it may lead`, async (world) => {
     await publish(world, 150);
     await publish(world, 5, "bar");
     await world.pass(500);
     const [one, other] = world.followers;
     const back = await restartWith(world, one!, damage);
-    // Nothing is in the way of an election, and it is not elected before it is whole.
+    // An election can proceed, but this node is not elected until it is repaired.
     other!.kill();
     (await world.leader()).kill();
     world.restart(other!);
@@ -157,7 +157,7 @@ for (const [what, damage, says, kept] of DAMAGES) {
     assert.equal((await world.agreed(stored)).length, 151);
     assert.equal((await world.agreed((node) => stored(node, "bar"))).length, 5);
     await world.agreed((node) => node.server!.machine.state.digest);
-    // And it stays so.
+    // The repair survives a restart.
     world.restart(back);
     assert.equal((await world.agreed(stored)).length, 151);
   });
@@ -194,7 +194,7 @@ test("what the log still holds needs no other node", async (world) => {
   assert.doesNotMatch(back.log.lines.join("\n"), /is fetched from other nodes/);
 });
 
-test("what limits evicted is not taken for lost", async (world) => {
+test("messages evicted by limits are not treated as lost", async (world) => {
   await publish(world, 150);
   await world.pass(500);
   for (const node of world.followers) {
@@ -204,7 +204,7 @@ test("what limits evicted is not taken for lost", async (world) => {
   }
 }, 30);
 
-test("the beginning is lost where limits had evicted some: the rest is got again, and no more", async (world) => {
+test("the beginning is lost where limits had evicted some: only the rest is fetched again", async (world) => {
   await publish(world, 150);
   await world.pass(500);
   const back = await restartWith(world, world.followers[0]!, (files) => {
@@ -243,7 +243,7 @@ Deno.test("a cluster of one node refuses a damaged channel with the store's own 
     );
     assert.ok(!back.files.exists(`${FOO}/damaged`) && back.files.exists(`${FOO}/msgs.2.dat`));
     tells(back, /done: nothing more, this node does not start/);
-    // What is lost without a trace of damage is no reason not to start, as without a cluster.
+    // A loss that leaves no sign of corruption does not prevent a start, as on a standalone server.
     const files = node.files.afterKill();
     const whole = files.list(FOO).map(({ name }) => name);
     assert.ok(whole.includes("msgs.3.dat"));
@@ -294,7 +294,7 @@ test("all lost the end of a channel, and their logs hold only a part of it: what
   await world.leader();
   await publish(world, 3);
   await world.agreed((node) => stored(node).at(-1));
-  // How much of the end each finds in its log depends on its last snapshot.
+  // How much of the tail each node finds in its log depends on its last snapshot.
   for (const node of world.nodes.values()) {
     const sequences = sequencesOf(node);
     const lost = Array.from({ length: 153 }, (_, i) => i + 1).filter((sequence) => !sequences.includes(sequence));
@@ -307,7 +307,7 @@ test("all lost the end of a channel, and their logs hold only a part of it: what
   const subscription = await world.subscribe("me", "foo");
   const received = await world.received(subscription, held.length);
   assert.deepEqual(received.map(({ sequence }) => sequence), held);
-  // That is no damage at the next start.
+  // The next start does not report this as corruption.
   const before = [...world.nodes.values()].map(sequencesOf);
   await world.restartAll();
   await world.agreed((node) => stored(node).at(-1));

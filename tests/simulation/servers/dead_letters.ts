@@ -1,4 +1,4 @@
-/** The channel whose messages nobody acknowledges, and what is known of the letters that they become. */
+/** The channel whose messages are never acknowledged, and the dead letters that they become. */
 import { StoreFailed } from "../../../src/ports/store.ts";
 import type { ResolvedLimits } from "../../../src/protocol/limits.ts";
 import { readLetter } from "../../../src/protocol/letter_headers.ts";
@@ -12,13 +12,13 @@ const DEAD = "dead";
 const NAME = "dead letters";
 
 export class DeadLetterWatch {
-  /** By letter: which message it was; and the other way round. */
+  /** The source sequence of each dead letter, and the reverse mapping. */
   readonly #origins = new Map<Sequence, Sequence>();
   readonly #letters = new Map<Sequence, Sequence>();
-  /** Up to where a host's letters were looked at, by process. */
+  /** By process: the last dead letter that was checked. */
   readonly #seen = new Map<string, Sequence>();
 
-  /** What {@link POISON} has besides the usual limits. */
+  /** Returns the limits of {@link POISON}, which extend the usual ones. */
   limitsOf(usual: ResolvedLimits["channels"][number]): ResolvedLimits["channels"] {
     const unlimited = { ...usual, maxMessages: 0 };
     return [
@@ -27,7 +27,7 @@ export class DeadLetterWatch {
     ];
   }
 
-  /** No message becomes two letters, and all hosts have the same ones. */
+  /** No message becomes two dead letters, and all hosts have the same ones. */
   looked(host: Host): void {
     const messages = host.node?.server?.recorder.channels.get(DEAD)?.messages;
     const life = `${host.name} ${host.boot}`;
@@ -60,7 +60,7 @@ export class DeadLetterWatch {
     this.#letters.set(origin, sequence);
   }
 
-  /** Each message has become a letter. */
+  /** Returns whether every message has become a dead letter. */
   isComplete({ node }: Host): boolean {
     return this.#letters.size === (node!.server!.machine.state.channels.get(POISON)?.last ?? 0);
   }

@@ -1,7 +1,7 @@
-/** Puts what one disk holds on another. */
+/** Copies files between simulated disks. */
 import type { MemoryFiles } from "../../support/memory_files.ts";
 
-/** Everything below `path`; durable there. */
+/** Durably copies everything below `path`. */
 export function copyTree(from: MemoryFiles, to: MemoryFiles, path: string): void {
   to.makeDirectory(path);
   for (const entry of from.list(path)) {

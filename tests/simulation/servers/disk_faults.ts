@@ -1,4 +1,4 @@
-/** Faults of disks. */
+/** Disk faults. */
 import { MemoryFiles } from "../../support/memory_files.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";
@@ -9,7 +9,7 @@ import { type ServerFault, victim } from "./victim.ts";
 const INJECTED = /injected failure|no space left|damaged|cannot be read|corrupt|checksum|edited/i;
 const DOWN = [1, 50, 400] as const;
 
-/** A server has to stop at once when a sync fails. */
+/** A server must stop at once when an fsync fails. */
 const failSync: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined) return false;
@@ -38,7 +38,7 @@ const fillDisk: ServerFault = (world) => {
   const { files } = host;
   files.capacity = files.tree("").reduce((sum, { size }) => sum + size, 0) + world.random.below(3_000);
   const time = world.random.between(50, 700);
-  // It is tried again a little later.
+  // The server retries the write a little later.
   host.lagsUntil = world.clock.now() + time + 600;
   world.later(time, () => files.capacity = Infinity);
 };
@@ -53,7 +53,7 @@ const slowDisk: ServerFault = (world) => {
   world.later(world.random.between(50, 700), () => files.onSync = (done) => done());
 };
 
-/** A bit of something written long ago turns; nobody sees it before it is read. */
+/** Flips a bit in old data, which goes unnoticed until it is read. */
 const rot: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined || !world.operator.mayLose(host)) return false;
@@ -72,7 +72,7 @@ const wipe: ServerFault = (world) => {
   world.operator.startLater(host, world.random.pick(DOWN));
 };
 
-/** Somebody makes a backup of a follower's disk, and puts it back later. */
+/** Backs up a follower's disk, and restores it later. */
 const restoreBackup: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined || !isRestorable(world, host)) return false;
@@ -88,8 +88,8 @@ const restoreBackup: ServerFault = (world) => {
 };
 
 /**
- * A disk says of everything that it is safe, and power fails: of what was synced meanwhile any part is gone. As with a
- * backup, nothing else may happen until that is noticed: no cluster survives it together with anything else.
+ * A disk lies about fsync and then loses power, so any part of the data synced meanwhile is lost. As with a restored
+ * backup, no other fault may happen until this is detected, because no cluster survives the combination.
  */
 const lieAboutSyncs: ServerFault = (world) => {
   const host = victim(world);
@@ -115,8 +115,8 @@ const lieAboutSyncs: ServerFault = (world) => {
 };
 
 /**
- * A leader's own acknowledgements nobody else knows of. And what only the leader and this host hold is lost with the two:
- * before this host notices that its disk went back, it may make somebody leader who lags behind.
+ * No other node knows a leader's own acknowledgements. Entries that only the leader and this host hold could also be
+ * lost: before this host detects its rollback, it may vote for a lagging node.
  */
 function isRestorable(world: ServerWorld, host: Host): boolean {
   const leader = world.leader();
@@ -127,7 +127,7 @@ function isRestorable(world: ServerWorld, host: Host): boolean {
   });
 }
 
-/** A server is started with the cluster log of another one, which it has to refuse; then with its own. */
+/** Starts a server with another node's Raft log, which it must refuse, and then with its own. */
 const wrongDirectory: ServerFault = (world) => {
   const host = victim(world);
   const other = world.random.pick([...world.hosts.values()]);

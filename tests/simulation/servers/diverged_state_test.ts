@@ -1,4 +1,4 @@
-/** A node whose state went its own way: it is found out, stops, and gets everything anew. */
+/** A node whose state has diverged is detected, stops, and is rebuilt from its peers. */
 import assert from "node:assert/strict";
 import { Harness } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
@@ -21,7 +21,7 @@ async function publish(world: Harness, count: number): Promise<void> {
   for (let i = 0; i < count; i++) assert.equal(await world.publish("me", "foo", `message ${i}`), "");
 }
 
-/** A bit of the state falls over. */
+/** Flips a bit of the state. */
 function spoil(node: SimulatedNode): void {
   node.server!.machine.state.channels.get("foo")!.lastSubscriptionId += 7;
 }
@@ -36,7 +36,7 @@ function stored(node: SimulatedNode): string[] {
   return texts;
 }
 
-test("a follower whose state differs is named, stops, and gets everything anew", async (world) => {
+test("a follower whose state differs is reported, stops, and is rebuilt", async (world) => {
   const leader = await world.leader();
   const [victim] = world.followers;
   spoil(victim!);
@@ -77,7 +77,7 @@ test("a leader whose state differs from the majority's is the one that stops", a
   await world.agreed((node) => node.server!.machine.state.digest);
 });
 
-test("where no majority agrees nobody is stopped, but it is said", async (world) => {
+test("without a majority digest no node stops, but the divergence is reported", async (world) => {
   const leader = await world.leader();
   const [one, other] = world.followers;
   spoil(one!);
@@ -89,7 +89,7 @@ test("where no majority agrees nobody is stopped, but it is said", async (world)
   assert.deepEqual(leader.journal!.status().different, [one!.name]);
 });
 
-test("members that tell no digest are left alone", async (world) => {
+test("members that report no digest are left alone", async (world) => {
   const leader = await world.leader();
   for (const follower of world.followers) follower.server!.machine.state.digest = 0;
   await publish(world, 600);

@@ -1,4 +1,6 @@
-/** Writing a node for the Go server while power fails at any call: what is there afterwards is one server's or the other's, whole. */
+/**
+ * A power loss at any disk call during an export for the Go server leaves one server's files or the other's, complete.
+ */
 import assert from "node:assert/strict";
 import { runCommand } from "../../../src/commands/mod.ts";
 import { readNodePast } from "../../../src/go_cluster/mod.ts";

@@ -61,7 +61,7 @@ class Alone {
     await this.#settled(this.client.request("_STAN.discover.alone", request, 1_000));
   }
 
-  /** Publishes everything in one turn; gives the error text of each. */
+  /** Publishes everything in one turn, and returns the error text of each publish. */
   async publish(...messages: readonly (readonly [channel: string, payload: string])[]): Promise<string[]> {
     const answers = messages.map(async ([channel, payload]) => {
       const guid = `g${++this.#count}`;
@@ -90,7 +90,7 @@ function contents(server: StreamingServer, channel: string): string[] {
   return found;
 }
 
-Deno.test("a full disk refuses publishes with a reason and takes them again when there is room; nothing acked is lost", async () => {
+Deno.test("a full disk refuses publishes with a reason and accepts them again once space is free; nothing acked is lost", async () => {
   const world = new Alone();
   const files = new MemoryFiles();
   const server = await world.serve(files);
@@ -98,7 +98,7 @@ Deno.test("a full disk refuses publishes with a reason and takes them again when
   assert.deepEqual(await world.publish(["foo", "foo 1"], ["bar", "bar 1"]), ["", ""]);
 
   files.capacity = 0;
-  // Files are filled ahead: what is larger than that finds no room.
+  // Files are preallocated, so only a larger message runs out of space.
   const large = "x".repeat(500_000);
   const refused = await world.publish(["foo", large], ["bar", large], ["new", large]);
   assert.ok(refused.every((error) => error !== ""), refused.join());

@@ -1,4 +1,4 @@
-/** Three whole servers on virtual time, and raw STAN requests to them: for scenarios that say exactly what happens when. */
+/** Three whole servers on virtual time and a raw STAN client, for scripted scenarios. */
 import type { Inbound } from "../../../src/ports/message_bus.ts";
 import {
   Ack,
@@ -30,7 +30,7 @@ export interface Delivered {
   readonly payload: string;
   readonly redelivered: boolean;
   readonly count: number;
-  /** When it came. */
+  /** The arrival time. */
   readonly at: Millis;
 }
 
@@ -40,7 +40,7 @@ export interface HeldSubscription {
   readonly ackInbox: string;
   readonly channel: string;
   readonly received: Delivered[];
-  /** Acks each message as it comes, while set. */
+  /** While set, each message is acked on arrival. */
   auto: boolean;
 }
 
@@ -73,7 +73,7 @@ export class Harness {
     this.#settingsOf = settingsOf;
   }
 
-  /** Three nodes with a leader that serves; with the same settings, or each with its own. */
+  /** Starts three nodes, with shared or individual settings, and waits for a serving leader. */
   static async start(
     settings: Partial<ServerSettings> | ((name: string) => Partial<ServerSettings>) = {},
     seed = 1,
@@ -133,7 +133,7 @@ export class Harness {
     await this.clock.advance(time);
   }
 
-  /** What every living node says, once all say the same. */
+  /** Waits until `of` returns the same value for every live node, and returns it. */
   async agreed<T>(of: (node: SimulatedNode) => T): Promise<T> {
     const alive = () => [...this.nodes.values()].filter((node) => node.alive);
     const same = () => new Set(alive().map((node) => JSON.stringify(of(node)))).size === 1;
@@ -141,7 +141,7 @@ export class Harness {
     return of(alive()[0]!);
   }
 
-  /** Sends a request and waits for its answer in virtual time; `undefined` when none comes within `limit`. */
+  /** Sends a request and waits for the reply in virtual time. Returns `undefined` if none arrives within `limit`. */
   async request(subject: string, payload: Uint8Array, limit = 2_000): Promise<Uint8Array | undefined> {
     let isOver = false;
     const answered = this.client.request(subject, payload, limit).finally(() => isOver = true);
@@ -150,7 +150,7 @@ export class Harness {
     return answer.kind === "reply" ? answer.payload : undefined;
   }
 
-  /** Connects; the client answers heartbeats until {@link silence}. Gives the error text. */
+  /** Connects and returns the error text. The client replies to heartbeats until {@link silence}. */
   async connect(clientId: string, connId = clientId): Promise<string> {
     const heartbeatInbox = `_INBOX.hb.${clientId}.${connId}`;
     this.#beating.add(heartbeatInbox);
@@ -165,7 +165,7 @@ export class Harness {
     return answer === undefined ? "no answer" : ConnectResponse.decode(answer).error;
   }
 
-  /** The client answers no heartbeats any more. */
+  /** Stops replying to the client's heartbeats. */
   silence(clientId: string, connId = clientId): void {
     this.#beating.delete(`_INBOX.hb.${clientId}.${connId}`);
   }
@@ -180,7 +180,7 @@ export class Harness {
     return answer === undefined ? "no answer" : PingResponse.decode(answer).error;
   }
 
-  /** Publishes and waits for the acknowledgement: empty when stored. */
+  /** Publishes and returns the ack's error text, which is empty on success. */
   async publish(clientId: string, channel: string, payload: string): Promise<string> {
     const message = PubMsg.encode({
       clientId,
@@ -221,7 +221,7 @@ export class Harness {
     const response = answer === undefined ? { error: "no answer", ackInbox: "" } : SubscriptionResponse.decode(answer);
     if (response.error !== "") throw new Error(response.error);
     held.ackInbox = response.ackInbox;
-    // Messages may have overtaken this step, though not the response itself.
+    // Messages may have arrived before this step, though not before the response.
     for (const { sequence } of held.received) this.ack(held, sequence);
     return held;
   }
@@ -230,7 +230,7 @@ export class Harness {
     this.client.publish(text.encode(held.ackInbox), Ack.encode({ subject: held.channel, sequence }));
   }
 
-  /** `how`: `unsub` forgets a durable, `subclose` keeps it. Gives the error text. */
+  /** `unsub` deletes a durable, and `subclose` keeps it. Returns the error text. */
   async end(how: "unsub" | "subclose", clientId: string, held: HeldSubscription): Promise<string> {
     held.auto = false;
     const request = UnsubscribeRequest.encode({ clientId, subject: held.channel, inbox: held.ackInbox });
@@ -238,7 +238,7 @@ export class Harness {
     return answer === undefined ? "no answer" : SubscriptionResponse.decode(answer).error;
   }
 
-  /** Waits until the subscription has received so many messages. */
+  /** Waits until the subscription has received `count` messages. */
   async received(held: HeldSubscription, count: number): Promise<readonly Delivered[]> {
     await this.clock.until(
       () => held.received.length >= count,
@@ -253,14 +253,14 @@ export class Harness {
   }
 }
 
-/** The doors are open: the last step of a promotion has been logged. */
+/** Returns whether the node accepts requests: the last step of its promotion has been logged. */
 function isReady(node: SimulatedNode): boolean {
   const lines = node.log.lines;
   return lines.lastIndexOf("INF Streaming Server is ready") >
     lines.findLastIndex((line) => line.includes("performing leader stepdown actions"));
 }
 
-/** A test in a world of three servers, where the client "me" is connected. */
+/** Declares a test with three servers and the connected client "me". */
 export function connectedTest(name: string, run: (world: Harness) => Promise<void>): void {
   Deno.test(name, async () => {
     const world = await Harness.start();
@@ -274,7 +274,7 @@ export function connectedTest(name: string, run: (world: Harness) => Promise<voi
   });
 }
 
-/** Everything a node's store holds of a channel: sequence and message. */
+/** Returns the sequence and contents of every message that a node stores for a channel. */
 export function stored(node: SimulatedNode, channel = "foo"): string[] {
   const texts: string[] = [];
   const messages = node.server?.recorder.channels.get(channel)?.messages;

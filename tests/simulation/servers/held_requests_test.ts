@@ -1,4 +1,4 @@
-/** Requests other than publishes that fall into a change of leader: carried out once, and answered in time. */
+/** Requests other than publishes that arrive during a leader change are executed once and get a timely reply. */
 import assert from "node:assert/strict";
 import {
   CloseRequest,
@@ -19,7 +19,7 @@ interface Asked {
   readonly at: number[];
 }
 
-/** Sends a request, and gathers every answer to it with the time it took. */
+/** Sends a request, and collects every reply with its latency. */
 function ask(world: Harness, subject: string, payload: Uint8Array): Asked {
   const asked: Asked = { answers: [], at: [] };
   const reply = `_INBOX.asked.${asking++}`;
@@ -44,7 +44,7 @@ function subscribing(inbox: string, more: Partial<SubscriptionRequest> = {}): Ui
   });
 }
 
-/** One answer, in time, and it says that it went well. */
+/** Asserts exactly one timely, successful reply. */
 function inTime(
   { answers, at }: Asked,
   decode: (bytes: Uint8Array) => { error: string } = ConnectResponse.decode,
@@ -81,10 +81,10 @@ test("every kind of request that is sent while nobody leads is answered by the n
   assert.deepEqual((await world.agreed(subscriptionsOf)).sort(), [durable.inbox, "_INBOX.one"].sort());
 });
 
-test("what the old leader carried out without an answer is answered by the next one, and not done again", async (world) => {
+test("a request that the old leader executed without a reply is answered by the next one, not repeated", async (world) => {
   const old = await world.leader();
   const own = new Set(old.buses.map(({ name }) => name));
-  // Nothing that it says reaches the client any more.
+  // The leader's messages no longer reach the client.
   world.net.loses = (from, to) => own.has(from) && to === "client";
   const connected = ask(world, "discover", connecting("new"));
   const subscribed = ask(world, "sub", subscribing("_INBOX.one", { queueGroup: "g" }));
@@ -101,12 +101,12 @@ test("what the old leader carried out without an answer is answered by the next 
   assert.ok((await world.leader()).server!.machine.state.channels.get("foo")!.byAckInbox.has(ackInbox));
 });
 
-test("what was carried out and ended again before the leader died does not come back", async (world) => {
+test("a request that was executed and undone before the leader died is not replayed", async (world) => {
   const held = await world.subscribe("me", "foo");
   assert.equal(await world.end("unsub", "me", held), "");
   assert.equal(await world.connect("short"), "");
   assert.equal(await world.close("short"), "");
-  // Closed and connected again: the close must not hit the second one.
+  // After a close and a reconnect, the close must not affect the second connection.
   assert.equal(await world.connect("twice", "first"), "");
   assert.equal(await world.close("twice"), "");
   assert.equal(await world.connect("twice", "second"), "");
@@ -117,7 +117,7 @@ test("what was carried out and ended again before the leader died does not come 
   assert.deepEqual(await world.agreed(subscriptionsOf), []);
 });
 
-test("a second client under an id whose holder answers is refused by the next leader too, once it may speak", async (world) => {
+test("a second client under an id whose holder answers is refused by the next leader too, once it holds the lease", async (world) => {
   (await world.leader()).kill();
   const refused = ask(world, "discover", connecting("me", "_INBOX.hb.other"));
   await world.pass(5_000);
@@ -126,7 +126,7 @@ test("a second client under an id whose holder answers is refused by the next le
   assert.ok(refused.at[0]! < 2_000, `after ${refused.at[0]} ms`);
 });
 
-test("requests that nobody waits for any more are not carried out", async (world) => {
+test("requests that their clients have abandoned are not executed", async (world) => {
   const [one, other] = [...world.nodes.values()].filter((node) => node.serving);
   assert.equal(other, undefined);
   const [follower, last] = world.followers;
@@ -144,7 +144,7 @@ test("requests that nobody waits for any more are not carried out", async (world
   assert.deepEqual([...(await world.leader()).server!.machine.state.clients.keys()], ["me"]);
 });
 
-test("clients that come and go while leadership is handed over hear of no error", async (world) => {
+test("clients that come and go during a leadership transfer get no error", async (world) => {
   const old = await world.leader();
   const asked: Asked[] = [];
   const subscribed: Asked[] = [];
@@ -164,11 +164,11 @@ test("clients that come and go while leadership is handed over hear of no error"
   assert.equal((await world.agreed(subscriptionsOf)).length, subscribed.length);
 });
 
-test("a connect that waits for a sign of life while another server leads and carries it out is not carried out again", async (world) => {
+test("a connect that waits for a ping reply is not repeated after another leader has executed it", async (world) => {
   const connected = ask(world, "discover", connecting("gone", "_INBOX.hb.first"));
   await world.pass(20);
   inTime(connected);
-  // The client is there, and says nothing, as far as the first leader can tell; then nobody is there any more.
+  // To the first leader the client is subscribed but silent; later there are no responders.
   const mute = world.client.subscribe("_INBOX.hb.first", () => {});
   const first = await world.leader();
   const asked = ask(world, "discover", connecting("gone", "_INBOX.hb.again"));

@@ -1,4 +1,4 @@
-/** One machine of the world of servers: its disk stays when its server is killed, loses power, or is started again. */
+/** One machine of the servers simulation. Its disk persists across kills, power losses and restarts. */
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
 import { readMember } from "../../../src/raft/members/mod.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
@@ -8,7 +8,7 @@ import { LogWatch } from "./log_watch.ts";
 import type { ServerWorld } from "./server_world.ts";
 import { CLUSTER, SimulatedNode } from "./simulated_node.ts";
 
-/** What was seen of a process when it was last looked at. */
+/** The state of a process at the previous check. */
 export interface Seen {
   readonly role: RaftJournalStatus["role"];
   readonly term: number;
@@ -24,43 +24,46 @@ export class Host {
   files = new MemoryFiles();
   node: SimulatedNode | undefined;
   log: LogWatch;
-  /** What its own log held, while another directory is in the place of its own. */
+  /** The host's own log, while another directory replaces it. */
   logAside: LogWatch | undefined;
   /** Counts the starts of the server. */
   boot = 0;
   seen: Seen = NOTHING_SEEN;
-  /** The server did something since it was last looked at. */
+  /** The server has been active since the previous check. */
   touched = false;
-  /** Why the server may end by itself: a fault that it is right to die of. */
+  /** Matches the fatal error that an injected fault justifies. */
   excuse: RegExp | undefined;
-  /** A bit of its disk went over. */
+  /** A bit on its disk was flipped. */
   isRotten = false;
-  /** Messages of its store are damaged or lost, and it has to get them again. */
+  /** Messages in its store are corrupt or lost, and must be fetched again. */
   isSpoiled = false;
-  /** Drawn with its directory; tells a node from one that had its name before. */
+  /** Chosen when its directory is created; distinguishes the node from an earlier one with the same name. */
   incarnation = "";
-  /** Grows when the disk goes back in time: what it promised since may be broken then, as a lost disk's promises. */
+  /** Incremented when the disk is rolled back, which may break its promises as a wipe does. */
   epoch = 0;
-  /** Of each channel the newest sequence that was compared with what all nodes have to hold. */
+  /** By channel: the latest sequence that was compared with the expected history. */
   readonly compared = new Map<string, number>();
   startedAt = 0;
-  /** Until when its disk may lack what its server took in, because it was full. */
+  /** Until this time its disk may lag the server, because it was full. */
   lagsUntil = 0;
-  /** What its server is started with besides the world's usual. */
+  /** Overrides of the simulation's server settings. */
   settings: Partial<ServerSettings> = {};
-  /** Which nodes it is told to form a cluster with, where somebody told it another list than the others. */
+  /** Its peer list, if it was given a different one than the other nodes. */
   peers: readonly string[] | undefined;
-  /** The founders by the list that this start was given; empty where that names nobody else: it goes by an earlier one. */
+  /**
+   * The founders in the peer list of this start. Empty if that list names no other node, so that an earlier one
+   * applies.
+   */
   founders = "";
-  /** There was something in its log when it was started: it goes by the founders that it began with. */
+  /** Its log was not empty at startup, so its original founders apply. */
   hadLog = false;
-  /** Which cluster it is told to be of. */
+  /** The configured cluster ID. */
   clusterId = CLUSTER;
-  /** Counts the boots of the machine: it lost power in between. */
+  /** Counts machine boots, each of which follows a power loss. */
   machineBoot = 1;
-  /** Where nothing is synced: what its log held whenever power was lost, as long as its server does not trust the rest. */
+  /** With `sync` off: its log before each power loss, kept while the server distrusts the remaining log. */
   readonly logsBefore: LogWatch[] = [];
-  /** How fast its clock goes. */
+  /** The rate of its clock. */
   speed = 1;
   readonly #world: ServerWorld;
 
@@ -70,12 +73,15 @@ export class Host {
     this.speed = world.random.pick([1, 1, 1, 0.9, 0.95, 1.05, 1.1]);
   }
 
-  /** The log on its own disk, whatever directory it runs on at this moment. */
+  /** The log on its own disk, even while it runs on another directory. */
   get ownLog(): LogWatch {
     return this.logAside ?? this.log;
   }
 
-  /** Its own log holds this entry, durably where logs are synced; or it did, and lost it when power failed without syncing. */
+  /**
+   * Returns whether its own log holds this entry (durably, with `sync` on), or held it until a power loss with `sync`
+   * off.
+   */
   vouchesFor(index: number, term: number, synced: boolean): boolean {
     if (this.ownLog.isDurable(index, term)) return true;
     return !synced && [this.ownLog, ...this.logsBefore].some((log) => log.termAt(index) === term);
@@ -93,12 +99,12 @@ export class Host {
     return this.#world.clock.now() < this.lagsUntil;
   }
 
-  /** Its server would answer clients at this moment. */
+  /** Whether its server would serve clients now. */
   get serving(): boolean {
     return this.node?.serving === true;
   }
 
-  /** Starts the server on what the disk holds, unless it runs. */
+  /** Starts the server on the current disk, unless it is running. */
   start(): void {
     if (this.up) return;
     const world = this.#world;
@@ -124,12 +130,12 @@ export class Host {
     });
   }
 
-  /** As SIGKILL: the system still has everything. */
+  /** Like SIGKILL: unsynced writes survive. */
   kill(): void {
     this.#end(() => this.files.afterKill());
   }
 
-  /** Power fails: of what was not synced, a part is lost. */
+  /** Simulates a power loss, which drops part of the unsynced writes. */
   losePower(): void {
     this.#end(() => this.files.afterCrash(this.#world.survival()));
     this.machineBoot++;
@@ -138,14 +144,14 @@ export class Host {
     this.log = this.#watch();
   }
 
-  /** Power fails, and the disk has lied about what it has: what is left of it. */
+  /** Simulates a power loss on a disk that lied about fsync, and returns what survives. */
   loseLies(): MemoryFiles {
     const left = this.files.afterCrash(this.#world.survival());
     this.files.settle();
     return left;
   }
 
-  /** The disk is exchanged while the server is down. */
+  /** Replaces the disk while the server is down. */
   exchangeDisk(files: MemoryFiles): void {
     this.#end(() => files);
     this.isRotten = false;
@@ -153,13 +159,13 @@ export class Host {
     this.epoch++;
   }
 
-  /** As {@link exchangeDisk}, where nothing was lost. */
+  /** Like {@link exchangeDisk}, but no data was lost. */
   putBack(files: MemoryFiles): void {
     this.#end(() => files);
     this.log = this.#watch();
   }
 
-  /** Which node the disk belongs to; empty while it belongs to none. */
+  /** Returns the incarnation on the disk; empty if there is none. */
   readIncarnation(): string {
     const { files } = this;
     const { failsRead } = files;
@@ -173,7 +179,7 @@ export class Host {
     }
   }
 
-  /** Whether its disk tells which cluster it is of. */
+  /** Whether its disk records a cluster identity. */
   get knowsCluster(): boolean {
     try {
       return (readMember(this.files, MEMBER)?.identity ?? "") !== "";
@@ -183,7 +189,7 @@ export class Host {
   }
 
   #end(left: () => MemoryFiles): void {
-    // What a lie has to do with is {@link loseLies}'s affair alone.
+    // Only {@link loseLies} drops data that the disk lied about.
     if (this.files.lies) this.files.settle();
     const files = left();
     if (this.up) {

@@ -1,6 +1,6 @@
 /**
- * What must be true of a channel that is deleted when nobody uses it for a while, and made anew by whoever uses it next:
- * each of its lives begins at sequence 1.
+ * The invariants of a channel that is deleted after inactivity and recreated on its next use. Each incarnation begins
+ * at sequence 1.
  */
 import { StoreFailed } from "../../../src/ports/store.ts";
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
@@ -11,8 +11,8 @@ import type { Host } from "./host.ts";
 
 export const IDLE = "idle";
 
-/** Clocks may go faster than the world's by a tenth. */
-const HASTE = 0.85;
+/** Allows for clocks that run up to 10 % fast. */
+const DRIFT_MARGIN = 0.85;
 
 interface Place {
   /** The incarnation. */
@@ -20,16 +20,16 @@ interface Place {
   readonly sequence: Sequence;
 }
 
-/** What was seen of the channel on a leader. */
+/** An observation of the channel on a leader. */
 interface Sight {
   /** Process and term. */
   readonly leadership: string;
   readonly life: number;
-  /** How long it may idle. */
+  /** The inactivity limit. */
   readonly limit: Millis;
 }
 
-/** What a subscriber got in the newest life that it knows of. */
+/** What a subscriber received in the latest incarnation that it knows. */
 export interface IdleReception {
   life: number;
   readonly payloads: Map<Sequence, string>;
@@ -39,14 +39,14 @@ const decoder = new TextDecoder();
 
 export class IdleChannel {
   readonly #clock: { now(): Millis };
-  /** Messages that somebody published, by payload, and the channel. */
+  /** The channel of each attempted publish, by payload. */
   readonly #attempted: ReadonlyMap<string, string>;
   readonly #places = new Map<string, Place>();
   readonly #payloads = new Map<string, string>();
-  /** When somebody stored a message that nobody had stored before. */
+  /** When a new message was last stored. */
   #usedAt = -Infinity;
   #sight: Sight | undefined;
-  /** Somebody wants to be subscribed to it in the end. */
+  /** Whether a client wants to be subscribed at the end. */
   isWanted = false;
 
   constructor(clock: { now(): Millis }, attempted: ReadonlyMap<string, string>) {
@@ -58,7 +58,10 @@ export class IdleChannel {
     return this.#attempted.get(payload) === IDLE;
   }
 
-  /** `host` did something. What a leader holds is compared, and what it deletes must have idled. Answers whether it deleted it. */
+  /**
+   * Checks an active `host`: a leader's messages must match, and it may delete the channel only after inactivity.
+   * Returns whether it deleted the channel.
+   */
   looked(host: Host): boolean {
     const { machine } = host.node!.server!;
     if (!machine.leading) return false;
@@ -77,11 +80,11 @@ export class IdleChannel {
   #deleted({ name }: Host, limit: Millis): void {
     if (limit === 0) throw new Violation("stored once", `${name} deletes ${IDLE}, which may idle for ever`);
     const unused = this.#clock.now() - this.#usedAt;
-    if (unused >= limit * HASTE) return;
+    if (unused >= limit * DRIFT_MARGIN) return;
     throw new Violation("stored once", `${name} deletes ${IDLE}, used ${unused} ms ago, after ${limit} ms`);
   }
 
-  /** A publish to it is acknowledged: the message was in it when the channel was there last. */
+  /** An acknowledged message must be in the latest incarnation of the channel. */
   acknowledged(host: Host, payload: string): void {
     if (!this.compare(host)) return;
     if (!this.#places.has(payload)) {
@@ -93,8 +96,8 @@ export class IdleChannel {
   }
 
   /**
-   * All that a node holds stands where it stands for everybody. The node has applied all that its store has: it leads, or
-   * rests. Answers whether it could be read.
+   * Checks that a node stores each message at the same position as all others. The node must have applied all that it
+   * stores, so it is the leader or idle. Returns whether the store was readable.
    */
   compare(host: Host): boolean {
     const { recorder, machine } = host.node!.server!;
@@ -113,7 +116,7 @@ export class IdleChannel {
         return true;
       });
     } catch (error) {
-      // What is rotten is found when it is read; and a machine may go down at any step, this one too.
+      // Bit rot is detected on read, and the machine may crash at any step, including this one.
       const isExcused = !host.up || host.isRotten || host.files.failsRead !== undefined;
       if (!isExcused || !(error instanceof StoreFailed)) throw error;
       return false;
@@ -144,7 +147,7 @@ export class IdleChannel {
     this.#places.set(payload, { life, sequence });
   }
 
-  /** A subscriber got a message. What it got in earlier lives does not count any more. */
+  /** Records a delivery to a subscriber, and discards those of earlier incarnations. */
   received(name: string, reception: IdleReception, sequence: Sequence, payload: string): void {
     const place = this.#places.get(payload);
     if (place?.sequence !== sequence) {
@@ -160,7 +163,7 @@ export class IdleChannel {
     reception.payloads.set(sequence, payload);
   }
 
-  /** Once everything is well: it is there for those who are subscribed, and only for them; all nodes hold the same. */
+  /** After healing, the channel must exist exactly if it has subscribers, and be equal on all nodes. */
   isSettled(leader: Host, hosts: Iterable<Host>): boolean {
     const { state } = leader.node!.server!.machine;
     const channel = state.channels.get(IDLE);
@@ -176,7 +179,7 @@ export class IdleChannel {
     return true;
   }
 
-  /** Whether a subscriber has all that the channel holds. */
+  /** Returns whether a subscriber has received all of the channel's messages. */
   isComplete(leader: Host, { life, payloads }: IdleReception): boolean {
     const { recorder, machine } = leader.node!.server!;
     const channel = machine.state.channels.get(IDLE);

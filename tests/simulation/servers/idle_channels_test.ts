@@ -1,4 +1,4 @@
-/** Channels that are deleted when nobody uses them, and nodes that come back and still know them. */
+/** Channels that are deleted after inactivity, and returning nodes that still have them. */
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import { Harness, stored } from "./harness.ts";
@@ -51,7 +51,7 @@ test("two of three nodes are started with snapshots that name a channel deleted 
   await publish(world, 3, "foo");
   await publish(world, 80, "idle");
   await deleted(world);
-  // How far the log is committed is written down a little later.
+  // The commit index is persisted a little later.
   await world.pass(200);
   const left = [...world.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
   world.stop();
@@ -77,7 +77,7 @@ test("all nodes lose power just when they have deleted a channel that their snap
 test("whoever subscribes while the channel is being deleted gets all of the next one, whatever the old one still held", async (world) => {
   await publish(world, 60, "idle");
   const leader = await world.leader();
-  // Long enough for requests to come in while the deletion is on its way.
+  // Long enough for requests to arrive while the deletion is in flight.
   world.net.delay = (from) => from.includes("-raft") ? 5 : 0.2;
   const channel = leader.server!.machine.state.channels.get("idle")!;
   await world.clock.until(() => channel.deleting, 10_000, "the deletion's proposal");

@@ -1,6 +1,6 @@
 /**
- * Taking over a Go cluster under the worst: power fails on all machines at any call to a disk, nodes are missing, behind or
- * wiped. Whatever happens, what was agreed upon is there in the end, and the Go files stay until it is.
+ * Taking over a Go cluster under faults: power losses on all machines at any disk call, and missing, lagging or wiped
+ * nodes. All committed data must survive, and the Go files must remain until it is taken over.
  */
 import assert from "node:assert/strict";
 import { goClusterNames } from "../../support/go_cluster_fixtures.ts";
@@ -36,7 +36,7 @@ for (const [name, step] of [["single", rounds(2, 1)], ["deleted", rounds(5, 1)]]
   });
 }
 
-/** How many calls a takeover makes that change or sync something, on all disks together. */
+/** Counts the writing and syncing disk calls of a takeover, on all disks together. */
 async function callsOf(name: string): Promise<number> {
   const world = new InheritingWorld(name, 0);
   let calls = 0;
@@ -95,7 +95,7 @@ Deno.test("stores that are lost beside their logs are filled again, from these a
   }
 });
 
-Deno.test("two nodes without any files begin anew, and the third keeps what it was left", async () => {
+Deno.test("two nodes without any files start from scratch, and the third keeps its inherited data", async () => {
   const world = new InheritingWorld("deleted", 4);
   world.disks.set("a", new MemoryFiles());
   world.disks.set("c", new MemoryFiles());

@@ -1,4 +1,4 @@
-/** A Go cluster's nodes, each with a disk and this server on it, on virtual time; and what has to come of them. */
+/** The nodes of a Go cluster, each running this server on its disk in virtual time, and the expected result. */
 import assert from "node:assert/strict";
 import { goPredecessors } from "../../../src/go_cluster/mod.ts";
 import type { Subscription } from "../../../src/streaming/mod.ts";
@@ -42,12 +42,12 @@ export class InheritingWorld {
       const { powerLosses } = this;
       const node = new SimulatedNode(this, name, files, peers, {}, undefined, { clusterId, raft });
       this.nodes.set(name, node);
-      // It came while the node was being started.
+      // Power failed while the node was starting.
       if (this.powerLosses > powerLosses) return node.kill();
     }
   }
 
-  /** Power fails everywhere, or what stops all processes. */
+  /** Stops all processes, as a power loss on all machines does. */
   losePower(): void {
     this.powerLosses++;
     const survival = randomSurvival(this.random);
@@ -73,7 +73,7 @@ export class InheritingWorld {
     return ready()!;
   }
 
-  /** All nodes have the state, and none needs the Go files any more. */
+  /** Waits until all nodes have the state and none needs the Go files. */
   async settled(): Promise<void> {
     const isSettled = (node: SimulatedNode) =>
       !node.files.exists("/raft/test-cluster/raft.log") && node.server!.machine.state.channels.size > 0;
@@ -99,7 +99,9 @@ function disksOf(name: string): Map<string, MemoryFiles> {
   );
 }
 
-/** What the reference finds is there: deliveries may have gone on since, but nothing that was acknowledged is pending again. */
+/**
+ * Asserts the state that the Go server recovers. Deliveries may have advanced, but no acked message is pending again.
+ */
 export function assertTakenOver(node: SimulatedNode, { recovered }: GoFixture): void {
   const { state } = node.server!.machine;
   assert.deepEqual([...state.clients.keys()].sort(), recovered.clients.map(({ id }) => id).sort());

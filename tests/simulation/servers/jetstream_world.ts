@@ -193,9 +193,9 @@ class JetStreamWorld {
   async #work(client: JetStreamClient): Promise<void> {
     const random = this.#random.fork();
     while (!this.#ended) {
-      const wish = { stream: STREAM, consumer: CONSUMER, batch: random.between(1, 10), expires: 500 };
+      const options = { stream: STREAM, consumer: CONSUMER, batch: random.between(1, 10), expires: 500 };
       const acks: Promise<void>[] = [];
-      await client.pull(wish, (message) => {
+      await client.pull(options, (message) => {
         this.#received(client.name, CONSUMER, message);
         // Some are forgotten, and come again.
         if (!random.chance(0.05)) acks.push(this.#acknowledge(client, CONSUMER, message));
@@ -219,12 +219,12 @@ class JetStreamWorld {
     const { net, clock } = this.#harness;
     const random = this.#random.fork();
     const client = new SimulatedClient("old", net, clock, (text) => this.#note(text));
-    const wish = { channel: STREAM, durable: CONSUMER, queue: CONSUMER, startPosition: 4 };
+    const options = { channel: STREAM, durable: CONSUMER, queue: CONSUMER, startPosition: 4 };
     while (!this.#ended) {
       let heardAt = clock.now();
       try {
         await client.connect();
-        await client.subscribe({ ...wish, maxInFlight: 5, ackWaitInSecs: 1 }, (sequence, text) => {
+        await client.subscribe({ ...options, maxInFlight: 5, ackWaitInSecs: 1 }, (sequence, text) => {
           heardAt = clock.now();
           this.#received(client.id, CONSUMER, { sequence, text });
           if (random.chance(0.05)) return undefined;

@@ -1,4 +1,4 @@
-/** A node that is started without its cluster: whatever it is interrupted by, all that its log holds comes into its store. */
+/** A cluster node that starts standalone moves its whole log into its store, however it is interrupted. */
 import assert from "node:assert/strict";
 import { readServer } from "../../../src/commands/read_server.ts";
 import { parseCommandLine } from "../../../src/config/mod.ts";
@@ -11,7 +11,7 @@ import { VirtualClock } from "../../support/virtual_clock.ts";
 import { Harness } from "./harness.ts";
 import { CLUSTER } from "./simulated_node.ts";
 
-/** What a server alone finds on a node's disk. Nobody is served. */
+/** Returns what a standalone server recovers from a node's disk, without serving clients. */
 async function alone(files: MemoryFiles) {
   const parsed = parseCommandLine(
     ["-cid", CLUSTER, "-store", "file", "-dir", "/store", "-cluster_log_path", "/raft"],
@@ -35,7 +35,7 @@ async function alone(files: MemoryFiles) {
   };
 }
 
-/** The disk of a leader that was killed right behind the last acknowledgement. */
+/** Returns the disk of a leader that was killed right after its last acknowledgement. */
 async function killedLeader(): Promise<MemoryFiles> {
   const world = await Harness.start();
   try {
@@ -53,7 +53,7 @@ async function killedLeader(): Promise<MemoryFiles> {
   }
 }
 
-Deno.test("a killed node has everything alone, however often that is interrupted", async () => {
+Deno.test("a killed node converts to standalone with all its data, however often that is interrupted", async () => {
   const disk = await killedLeader();
   const store = openFileStore({ directory: "/store" }, {
     files: disk.afterKill(),

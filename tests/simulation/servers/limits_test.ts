@@ -1,4 +1,4 @@
-/** Nodes whose own limits differ keep what the cluster agreed upon, over restarts and snapshots too. */
+/** Nodes with different configured limits enforce the committed ones, also across restarts and snapshots. */
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import { Harness } from "./harness.ts";
@@ -8,7 +8,7 @@ function limited(maxMessages: number, maxAge = 0n) {
   return { limits: { maxChannels: 0, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxMessages, maxAge }] } };
 }
 
-/** Three nodes of which each has its own limit on messages; the leader's is the first to be agreed upon. */
+/** Runs three nodes with different message limits. The leader's limit is committed first. */
 async function test(name: string, run: (world: Harness) => Promise<void>, own: Record<string, number>): Promise<void> {
   await Deno.test(name, async () => {
     const world = await Harness.start((name) => limited(own[name]!));
@@ -30,7 +30,7 @@ function range(node: SimulatedNode): string {
   return messages === undefined ? "none" : `${messages.first} to ${messages.last}, ${messages.count}`;
 }
 
-/** What all nodes hold once they are quiet; a node that never gets there is named. */
+/** Returns the range that all nodes hold once idle. A failure names the node that does not converge. */
 async function committedRange(world: Harness): Promise<string> {
   await world.pass(3_000);
   const ranges = [...world.nodes.values()].filter(({ alive }) => alive).map((node) => `${node.name}: ${range(node)}`);
@@ -42,7 +42,7 @@ async function committedRange(world: Harness): Promise<string> {
 const OWN = { a: 10, b: 30, c: 0 };
 
 for (const [what, count] of [["the log", 35], ["a snapshot", 150]] as const) {
-  test(`each node is started again, by ${what}: all hold what the agreed limits leave`, async (world) => {
+  test(`each node is started again, by ${what}: all hold what the committed limits retain`, async (world) => {
     await publish(world, count);
     const before = await committedRange(world);
     for (const follower of world.followers) {
@@ -136,7 +136,7 @@ Deno.test("what was evicted does not come back where the limits are raised, over
   }
 });
 
-Deno.test("what expires is everybody's, whatever a node's own maximum age is when it starts again", async () => {
+Deno.test("expiry is the same on all nodes, whatever a node's own maximum age is when it starts again", async () => {
   const second = 1_000_000_000n;
   let age = 60n * second;
   const world = await Harness.start(() => limited(0, age));
@@ -144,7 +144,7 @@ Deno.test("what expires is everybody's, whatever a node's own maximum age is whe
     await world.connect("me");
     await publish(world, 10);
     await committedRange(world);
-    // This one would forget all at once; the next one would keep everything.
+    // One node's own limit would expire everything at once, and the other's would retain everything.
     const [one, other] = world.followers;
     age = second;
     world.restart(one!);

@@ -1,7 +1,6 @@
 /**
- * Direct links between simulated servers, and what may become of them: they break, hold things back, and are slow, so that
- * what comes by one way overtakes what comes by the other. It has chance of its own: a world without links lives as if
- * there were none.
+ * Direct links between simulated servers, and their faults: links break, stall and slow down, so that messages on one
+ * path overtake those on the other. They have their own random generator, so a simulation without links is unaffected.
  */
 import type { Message } from "../../../src/raft/core/mod.ts";
 import { framesIn } from "../../../src/raft/links/frames.ts";
@@ -10,19 +9,19 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { SocketNet } from "../../support/socket_net.ts";
 import type { VirtualClock } from "../../support/virtual_clock.ts";
 
-/** What a dialler writes before the first frames: its greeting and its second proof. */
-const GREETINGS = 2;
+/** The number of writes before a dialler's first frame: its handshake and its second proof. */
+const HANDSHAKE_WRITES = 2;
 
 export class LinkTrouble {
   readonly sockets: SocketNet;
   readonly #clock: VirtualClock;
   readonly #random: SeededRandom;
-  /** Nodes whose connections bring nothing at the moment. */
+  /** Nodes whose connections are currently stalled. */
   readonly #held = new Set<string>();
-  /** The most that a message takes, in ms. */
+  /** The maximum message delay, in ms. */
   #slowness = 1;
 
-  /** `sent` is told of each message that a node gives to a link. */
+  /** `sent` is called for each message that a node writes to a link. */
   constructor(clock: VirtualClock, seed: number, sent: (from: string, message: Message) => void) {
     const random = new SeededRandom(seed);
     this.#clock = clock;
@@ -31,19 +30,19 @@ export class LinkTrouble {
     this.sockets.delay = () => 0.1 + random.below(10 * this.#slowness) / 10;
     this.sockets.reaches = (from, to) => !this.#held.has(from) && !this.#held.has(to);
     this.sockets.onWrite = (from, bytes, count) => {
-      if (count <= GREETINGS) return;
+      if (count <= HANDSHAKE_WRITES) return;
       for (const frame of framesIn(bytes)) {
         if (frame.length > 0) sent(from, decodeMessage(frame.slice(), "sim").message);
       }
     };
   }
 
-  /** Where a node reaches others directly; or `undefined`, for one of a release without links. */
+  /** Returns a node's network for direct links, or `undefined` to simulate a release without links. */
   socketsFor(): SocketNet | undefined {
     return this.#random.chance(0.85) ? this.sockets : undefined;
   }
 
-  /** Troubles links of `names` again and again, while that `goesOn`. */
+  /** Injects faults into the links of `names` while `goesOn` returns true. */
   plan(names: readonly string[], goesOn: () => boolean, note: (text: string) => void): void {
     const pause = this.#random.pick([40, 150, 600]);
     const next = () => {

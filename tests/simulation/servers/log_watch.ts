@@ -1,6 +1,6 @@
 /**
- * A node's Raft log as its disk gets it: read off the writes to its files, with the marks of the format only, so that
- * nothing the code under test believes of its log is believed here.
+ * A node's Raft log, reconstructed from the writes to its files. It relies only on the file format, not on what the
+ * code under test believes about its log.
  */
 import {
   BASE,
@@ -21,17 +21,22 @@ export interface WatchedEntry {
   readonly term: number;
   readonly kind: number;
   readonly checksum: number;
-  /** Counts the writes of this log: an entry is durable once a sync of its file that began after its write has ended. */
+  /**
+   * The number of its write. An entry is durable once an fsync of its file that began after this write has completed.
+   */
   readonly write: number;
   readonly path: string;
 }
 
 export interface LogListener {
-  /** `entry` is written after one of `previousTerm`; its payload is good during the call only. */
+  /** `entry` is written after an entry of `previousTerm`. `payload` is valid only during the call. */
   appended(entry: WatchedEntry, previousTerm: number | undefined, payload: Uint8Array): void;
   /** Entries from `index` on are replaced. */
   cutFrom(index: number): void;
-  /** Entries up to `index` are dropped: a snapshot holds them, or, where the log `restarts`, takes the place of all. */
+  /**
+   * Entries up to `index` are dropped because a snapshot covers them. If the log `restarts`, the snapshot replaces all
+   * entries.
+   */
   dropped(index: number, restarts: boolean): void;
 }
 
@@ -43,12 +48,12 @@ export class LogWatch implements FileWatcher {
   baseTerm = 0;
   readonly #entries: WatchedEntry[] = [];
   #writes = 0;
-  /** By file: up to which write it is on the disk. */
+  /** By file: the last durable write. */
   readonly #synced = new Map<string, number>();
   readonly #listener: LogListener;
   #reading = false;
 
-  /** Begins with what is on the disk. */
+  /** Starts from the current contents of the disk. */
   constructor(files: MemoryFiles, listener: LogListener) {
     this.#listener = listener;
     this.#reading = true;
@@ -97,7 +102,7 @@ export class LogWatch implements FileWatcher {
   wrote(path: string, bytes: Uint8Array, at: number): void {
     if (!path.startsWith(DIRECTORY)) return;
     if (at > 0) return this.#take(path, bytes, 0);
-    // The first segment is made once in the life of a log: this node begins anew.
+    // The first segment is created only once per log, so this node is starting from scratch.
     const isFirst = new DataView(bytes.buffer, bytes.byteOffset).getUint32(12, true) === 1;
     if (!isFirst) return;
     this.#entries.length = 0;
@@ -116,7 +121,7 @@ export class LogWatch implements FileWatcher {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     let at = start;
     while (at + RECORD_HEADER <= bytes.length && bytes[at] === 0x52 && bytes[at + 1] === 0xa5) {
-      // On a disk that lost power there may be half a record, and whole ones behind it.
+      // After a power loss, a torn record may be followed by complete ones.
       if (this.#reading) {
         if (!readRecord(bytes, at, bytes.length, SCRATCH) || !chainFits(bytes, at, chain)) return;
         chain = SCRATCH.chain;
@@ -140,7 +145,7 @@ export class LogWatch implements FileWatcher {
       if (!this.#reading) this.#listener.cutFrom(entry.index);
       this.#entries.length = Math.max(0, entry.index - this.baseIndex - 1);
     }
-    // The first record of a log whose beginning was tidied away; it may itself have been replaced from far before on.
+    // This is the first record of a compacted log. It may itself have been overwritten from a much earlier index.
     if (entry.index > this.lastIndex + 1 || entry.index <= this.baseIndex) {
       this.#entries.length = 0;
       this.baseIndex = entry.index - 1;
@@ -152,7 +157,7 @@ export class LogWatch implements FileWatcher {
 
   #rebase(type: number, index: number, term: number): void {
     if (!this.#reading) this.#listener.dropped(index, type === RESTART);
-    // It was told when files that are gone by now were still there.
+    // This base was recorded before older segments were deleted.
     if (type === BASE && index < this.baseIndex) return;
     if (type === BASE) this.#entries.splice(0, Math.max(0, index - this.baseIndex));
     else if (type === RESTART) this.#entries.length = 0;

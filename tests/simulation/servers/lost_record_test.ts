@@ -1,4 +1,4 @@
-/** A node whose store has lost the record of whose it is, while its log knows. */
+/** A node whose store has lost its identity record, while its log still has the identity. */
 import assert from "node:assert/strict";
 import type { MemoryFiles } from "../../support/memory_files.ts";
 import { copyTree } from "./disk_copies.ts";
@@ -38,7 +38,7 @@ function said(node: SimulatedNode): string {
 
 for (const names of [["a"], ["a", "b", "c"]]) {
   for (const [what, damage, says] of DAMAGES) {
-    Deno.test(`a node of ${names.length} whose server.dat ${what} makes it anew from what its log knows, and says so`, async () => {
+    Deno.test(`a node of ${names.length} whose server.dat ${what} rebuilds it from its log, and reports that`, async () => {
       const world = await Harness.start({}, 1, names.length === 1 ? { raft: { bootstrap: true } } : {}, names);
       try {
         await world.connect("me");
@@ -55,7 +55,7 @@ for (const names of [["a"], ["a", "b", "c"]]) {
         assert.match(said(back), says);
         assert.match(said(back), /done: .*server\.dat.* was made anew/);
         assert.equal(files.exists(`${RECORD}.damaged`), what !== "is lost");
-        // It is whole again.
+        // The store is repaired.
         const again = world.restart(back);
         await world.leader();
         assert.equal((await world.agreed(stored)).length, 71);
@@ -69,7 +69,7 @@ for (const names of [["a"], ["a", "b", "c"]]) {
   }
 }
 
-Deno.test("without a log that knows whose the store is, the node does not start", async () => {
+Deno.test("without a log that identifies the store, the node does not start", async () => {
   const world = await Harness.start({}, 1, { raft: { bootstrap: true } }, ["a"]);
   try {
     await world.connect("me");
@@ -85,7 +85,7 @@ Deno.test("without a log that knows whose the store is, the node does not start"
     await world.clock.until(() => back.fatal !== undefined, 10_000, "the refusal");
     assert.match(back.fatal!, /streaming state was recovered but cluster log path "\/raft" is empty/);
     assert.equal(files.exists(`${RECORD}.damaged`), false);
-    // Nothing was changed: with its log it starts.
+    // Nothing was modified: the node starts once it has its log.
     const left = back.files.afterKill();
     copyTree(kept, left, "/raft");
     world.begin("a", left);

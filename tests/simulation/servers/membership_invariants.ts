@@ -1,4 +1,4 @@
-/** Who belongs to the cluster, who counts, and which cluster it is. */
+/** The invariants of membership, quorums and cluster identity. */
 import type { Member, Membership, Message } from "../../../src/raft/core/mod.ts";
 import type { Presence } from "../../../src/raft/members/mod.ts";
 import type { RaftJournalStatus } from "../../../src/raft/status.ts";
@@ -38,7 +38,7 @@ export class MembershipsOverlap implements ClusterInvariant {
 
 export class OnlyVotersCount implements ClusterInvariant {
   readonly name = "only voters count";
-  /** Snapshots that were told of, as index/term: what they hold is committed, whoever counts. */
+  /** Announced snapshots, as index/term. Their contents are committed whatever the current membership is. */
   readonly #announced = new Set<string>();
 
   sent(_cluster: Cluster, _host: Host, message: Message): void {
@@ -58,7 +58,7 @@ export class OnlyVotersCount implements ClusterInvariant {
     while (first - 1 > host.log.baseIndex && host.log.termAt(first - 1) === term) first--;
     const { membership } = book.membershipBefore(host, first);
     const votes = book.votesFor(term, host.name);
-    // A voter alone needs not ask anybody.
+    // A sole voter sends no vote requests.
     votes.push({ id: host.name, incarnation: host.incarnation });
     if (majorityOf(membership, (member) => votes.some((vote) => isVoteOf(vote, member)))) return;
     throw new Violation(this.name, `${host.name} leads in term ${term} without a majority of votes`);
@@ -81,8 +81,8 @@ export class OnlyVotersCount implements ClusterInvariant {
       if (member.incarnation !== "" && incarnation !== member.incarnation) return false;
       return other.vouchesFor(commit, own, synced);
     };
-    // The membership may have changed in the very instant in which the count was complete, and while a leader's disk is full
-    // the entry that changed it is not on it.
+    // The membership may have changed in the instant in which the quorum was reached, and a leader's full disk may lack
+    // the entry that changed it.
     if ([membership, earlier, { members }].some((each) => majorityOf(each as Membership, held))) return;
     const who = membership.members.map((member) => {
       const { incarnation, log } = hosts.get(member.id)!;
@@ -111,7 +111,7 @@ export class OneIdentity implements ClusterInvariant {
   }
 }
 
-/** A founder that knows no cluster yet goes by the list of peers that it was given this time, and tells no other. */
+/** A founder without a cluster identity uses and announces only the peer list of its current start. */
 export class ListIsTheLastOne implements ClusterInvariant {
   readonly name = "one identity";
 

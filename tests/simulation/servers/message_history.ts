@@ -1,4 +1,4 @@
-/** What all stores have to hold: every message that any of them held, by channel and sequence. */
+/** The expected contents of all stores: every message that any of them has held, by channel and sequence. */
 import { type MessageLog, StoreFailed } from "../../../src/ports/store.ts";
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
 import type { Sequence } from "../../../src/protocol/units.ts";
@@ -15,15 +15,15 @@ const decoder = new TextDecoder();
 
 export class MessageHistory {
   readonly #channels = new Map<string, (StoredMessage | undefined)[]>(CHANNELS.map((name) => [name, []]));
-  /** By payload: the first place it is stored at. */
+  /** By payload: the first position at which it was stored. */
   readonly #places = new Map<string, string>();
-  /** Messages that somebody published, by payload, and the channel. */
+  /** The channel of each attempted publish, by payload. */
   readonly attempted = new Map<string, string>();
-  /** The guids they were published under, by payload. */
+  /** The guid of each publish, by payload. */
   readonly guids = new Map<string, string>();
-  /** All machines lost power without syncing: stores may hold more than what is agreed upon. */
+  /** All machines lost power with `sync` off, so stores may hold uncommitted messages. */
   #hasForgotten = false;
-  /** Messages that were lost then: channel, sequence, and payload. */
+  /** The messages that this power loss destroyed: channel, sequence and payload. */
   readonly #lost = new Set<string>();
   /** Payloads of publishes that were sent more than once. */
   readonly repeated = new Set<string>();
@@ -36,10 +36,10 @@ export class MessageHistory {
     return this.#channels.get(channel)?.length ?? 0;
   }
 
-  /** Some node has, or had, limits by which messages go that nobody may have got. */
+  /** Some node has, or had, limits that may evict undelivered messages. */
   isLimited = false;
 
-  /** By channel: some node's store began here; what is older may have expired before anybody got it. */
+  /** By channel: the first sequence of some node's store. Older messages may have expired undelivered. */
   readonly firsts = new Map<string, Sequence>();
   /** Some messages expired unseen. */
   hasGaps = false;
@@ -48,7 +48,7 @@ export class MessageHistory {
     return this.#places.has(payload);
   }
 
-  /** Compares what the store of `host` got since the last time. Answers whether all of it could be read. */
+  /** Checks the messages that `host` has stored since the previous call. Returns whether all were readable. */
   compare(host: Host): boolean {
     const { recorder } = host.node!.server!;
     let isRead = true;
@@ -67,7 +67,7 @@ export class MessageHistory {
       const from = Math.max(compared + 1, messages.first);
       this.#passOver(channel, messages.first - 1);
       this.firsts.set(channel, Math.max(messages.first, this.firsts.get(channel) ?? 0));
-      // What is rotten is found when it is read, and does not keep others from reading what was written later.
+      // Bit rot is detected on read, and does not prevent reading later messages.
       const isWhole = this.#read(host, channel, messages, from, last) ||
         this.#read(host, channel, messages, Math.max(from, this.last(channel) + 1), last);
       if (isWhole) host.compared.set(channel, last);
@@ -76,14 +76,14 @@ export class MessageHistory {
     return isRead;
   }
 
-  /** The last message in the store of `host` that is agreed upon, where stores may hold more. */
+  /** Returns the last committed sequence in the store of `host`, which may also hold uncommitted ones. */
   heldBy({ node }: Host, channel: string): Sequence {
     const last = node?.server?.recorder.channels.get(channel)?.messages.last ?? 0;
     if (!this.#hasForgotten) return last;
     return Math.min(last, node?.server?.machine.state.channels.get(channel)?.last ?? 0);
   }
 
-  /** Forgets all from the first message of each channel that does not stay; answers the last ones that do. */
+  /** Truncates each channel at the first message that `stays` rejects. Returns the last remaining sequences. */
   forget(stays: (guid: string | undefined) => boolean): ReadonlyMap<string, Sequence> {
     this.#hasForgotten = true;
     const left = new Map<string, Sequence>();
@@ -105,7 +105,7 @@ export class MessageHistory {
     return this.#lost.has(`${channel} ${sequence} ${payload}`);
   }
 
-  /** `false`: something is rotten. */
+  /** Returns `false` if a message is corrupt. */
   #read(host: Host, channel: string, messages: MessageLog, from: Sequence, to: Sequence): boolean {
     let expected = from;
     try {
@@ -125,7 +125,7 @@ export class MessageHistory {
     }
   }
 
-  /** Messages that were stored and expired again before anybody looked. */
+  /** Skips messages that were stored and expired between two checks. */
   #passOver(channel: string, upTo: Sequence): void {
     const all = this.#channels.get(channel)!;
     if (upTo > all.length) this.hasGaps = true;
@@ -142,7 +142,7 @@ export class MessageHistory {
         `${host.name} stores ${described(message)} as ${channel} ${sequence}, others ${described(known)}`,
       );
     }
-    // Passed over before, as one that had expired everywhere where somebody looked.
+    // This message was skipped earlier, because it had expired on every node that was checked.
     if (sequence <= all.length) {
       all[sequence - 1] = message;
       return;
@@ -151,7 +151,7 @@ export class MessageHistory {
       throw new Violation("no gaps", `${host.name} stores ${channel} ${sequence}, nobody has ${all.length + 1}`);
     }
     const previous = all[all.length - 1];
-    // Times go back only where a clock was ahead, by more than a minute.
+    // Timestamps decrease only after a clock was more than a minute ahead.
     const back = previous === undefined ? 0n : previous.timestamp - message.timestamp;
     if (back > 0n && back <= 60_000_000_000n) {
       throw new Violation(

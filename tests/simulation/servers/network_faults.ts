@@ -1,9 +1,9 @@
-/** Faults of NATS and of the way to it. */
+/** Faults of NATS and of the connections to it. */
 import type { MemoryBus } from "../../support/memory_bus.ts";
 import type { ServerWorld } from "./server_world.ts";
 import { type ServerFault, victim } from "./victim.ts";
 
-/** NATS takes no less. */
+/** The smallest maximum payload that is simulated. */
 const SMALL_PAYLOAD = 9_000;
 const USUAL_PAYLOAD = 1_048_576;
 
@@ -12,14 +12,14 @@ function names(world: ServerWorld): string[] {
   return [...world.hosts.keys(), ...clients];
 }
 
-/** Everybody on one side or the other. */
+/** Partitions everything into two sides. */
 const split: ServerFault = (world) => {
   const all = names(world);
   const left = all.filter(() => world.random.chance(0.5));
   world.trouble.split(left, all.filter((name) => !left.includes(name)), world.random.chance(0.3));
 };
 
-/** Two nodes cannot talk to one another, while both reach all others. */
+/** Cuts the link between two nodes, which both still reach all others. */
 const cutOneLink: ServerFault = (world) => {
   const all = [...world.hosts.keys()];
   world.trouble.split([world.random.pick(all)], [world.random.pick(all)], world.random.chance(0.5));
@@ -32,7 +32,7 @@ const isolateLeader: ServerFault = (world) => {
   world.trouble.split([leader.name], others, world.random.chance(0.3));
 };
 
-/** A link that comes and goes. */
+/** A link flaps. */
 const flap: ServerFault = (world) => {
   const all = [...world.hosts.keys()];
   const one = world.random.pick(all);
@@ -51,7 +51,7 @@ const healNetwork: ServerFault = (world) => {
   world.trouble.heal();
 };
 
-/** Loss, repetition and disorder of every kind, in a mixture. */
+/** A mix of loss, duplication and reordering. */
 const badNetwork: ServerFault = (world) => {
   const { random } = world;
   Object.assign(world.trouble.odds, {
@@ -84,14 +84,14 @@ function reconnectLater(world: ServerWorld, buses: readonly MemoryBus[], after: 
   });
 }
 
-/** All connections break; afterwards NATS may take less at a time than before. */
+/** All connections break, and NATS may come back with a smaller maximum payload. */
 const restartBroker: ServerFault = (world) => {
   const { random } = world;
   reconnectLater(world, world.buses(), random.pick([1, 20, 200, 600]));
   world.net.maxPayload = random.pick([SMALL_PAYLOAD, USUAL_PAYLOAD]);
 };
 
-/** NATS cuts one connection that takes too little off, and it comes back at once. */
+/** NATS disconnects a slow consumer, which reconnects at once. */
 const cutSlowConsumer: ServerFault = (world) => {
   const buses = world.buses();
   if (buses.length === 0) return false;

@@ -1,32 +1,32 @@
-/** What may become of messages on their way between the connections of a world of servers. */
+/** The fault model of messages between the connections of the servers simulation. */
 import type { Millis } from "../../../src/protocol/units.ts";
 import type { Arrival, MemoryNet } from "../../support/memory_bus.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import type { VirtualClock } from "../../support/virtual_clock.ts";
 
-/** Shares of the messages between servers that something happens to. */
+/** The probability of each fault for a message between servers. */
 export interface Odds {
   drop: number;
   duplicate: number;
-  /** Overtaken by others, by a few ms. */
+  /** Delayed by a few ms, so that others overtake it. */
   reorder: number;
-  /** Comes so late that its sender may have forgotten it. */
+  /** Arrives so late that its sender may have forgotten it. */
   late: number;
   corrupt: number;
-  /** Arrives without its end. */
+  /** Arrives truncated. */
   truncate: number;
 }
 
 const NO_ODDS: Odds = { drop: 0, duplicate: 0, reorder: 0, late: 0, corrupt: 0, truncate: 0 };
 const LATEST: Millis = 2_500;
-/** How many messages are kept to be sent again long after. */
+/** How many messages are retained to be replayed much later. */
 const KEPT = 60;
 
 export class NetworkTrouble {
   readonly odds: Odds = { ...NO_ODDS };
   /** Links that are cut, as `from>to`. */
   readonly cut = new Set<string>();
-  /** Shares of the requests that are told that nobody listens although somebody does, and the other way round. */
+  /** The probabilities of a false "no responders" status, and of a missing one. */
   falseNoResponders = 0;
   missingNoResponders = 0;
   readonly #clock: VirtualClock;
@@ -56,7 +56,7 @@ export class NetworkTrouble {
     }
   }
 
-  /** Sends some messages between servers again that were sent long ago. */
+  /** Replays some old messages between servers. */
   repeatOld(): void {
     const ghost = this.#net.connect("ghost");
     for (const { subject, payload } of this.#kept) {
@@ -69,7 +69,7 @@ export class NetworkTrouble {
     this.#kept = [];
   }
 
-  /** Whether messages come through as they should. */
+  /** Whether messages are delivered normally. */
   get isCalm(): boolean {
     const { drop, late, corrupt, truncate } = this.odds;
     return this.cut.size === 0 && drop + late + corrupt + truncate === 0;
@@ -82,7 +82,7 @@ export class NetworkTrouble {
     this.missingNoResponders = 0;
   }
 
-  /** On a grid, so that much happens in one instant. */
+  /** Delays are quantized, so that many events share an instant. */
   #delay(): Millis {
     const grid = 0.5;
     const now = this.#clock.now();

@@ -1,16 +1,16 @@
-/** What operators and loads do to a cluster. */
+/** Faults that operators and clients cause. */
 import { Violation } from "../simulation.ts";
 import { CLUSTER } from "./simulated_node.ts";
 import { type ServerFault, victim } from "./victim.ts";
 
 const BROKEN_DISK = /injected failure|no space left/;
 
-/** A node in order leaves, hands its leadership over, and is started again, maybe with other options. */
+/** A node stops cleanly, transfers its leadership, and restarts, possibly with other options. */
 const stopInOrder: ServerFault = (world) => {
   const host = victim(world);
   if (host?.node?.server === undefined) return false;
   const { node, boot } = host;
-  // On a broken disk it ends with an error, and the process all the same.
+  // On a broken disk the stop fails, but the process still ends.
   node!.server!.stop().catch((error: Error) => {
     if (!BROKEN_DISK.test(error.message)) throw error;
     world.note(`${host.name} does not stop in order: ${error.message}`);
@@ -22,7 +22,7 @@ const stopInOrder: ServerFault = (world) => {
   });
 };
 
-/** A node is taken out, and later in again. */
+/** A node is removed, and later added again. */
 const removeNode: ServerFault = (world) => {
   const { operator, random } = world;
   if (operator.weak !== undefined || !operator.isSettled) return false;
@@ -35,7 +35,7 @@ const readSomewhere: ServerFault = (world) => {
   world.read(host);
 };
 
-/** Somebody wants another leader, and another one, and another one; who is to lead may not be heard by who led. */
+/** Requests several leadership transfers in a row. The old leader may be unable to hear the target. */
 const handOver: ServerFault = (world) => {
   const { random } = world;
   if (world.leader() === undefined) return false;
@@ -52,7 +52,7 @@ const handOver: ServerFault = (world) => {
   }
 };
 
-/** Somebody starts a node with the ID of another cluster: it has to refuse, and to be as before with its own. */
+/** Starts a node with another cluster's ID. It must refuse, and then start unchanged with its own. */
 const otherCluster: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined || host === world.operator.weak || host.excuse !== undefined) return false;
@@ -68,7 +68,7 @@ const otherCluster: ServerFault = (world) => {
   });
 };
 
-/** Somebody gives a node other limits and another list of peers: the cluster's go on being in force. */
+/** Gives a node other limits and another peer list. The cluster's must remain in effect. */
 const otherConfiguration: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined || host.incarnation === "") return false;
@@ -79,7 +79,7 @@ const otherConfiguration: ServerFault = (world) => {
   world.operator.startLater(host, 5);
 };
 
-/** A client answers no heartbeats for a while, and goes on publishing and acknowledging: it is taken for dead meanwhile. */
+/** A client ignores heartbeats for a while but keeps publishing and acknowledging, so the server evicts it. */
 const deafen: ServerFault = (world) => {
   if (!world.evicts) return false;
   const client = world.random.pick(world.population.clients);

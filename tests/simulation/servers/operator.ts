@@ -1,6 +1,6 @@
 /**
- * Who looks after the servers of a world: starts again what stopped, does what an error text asks for, adds nodes that
- * were removed; and keeps count of disks that lost something, for no cluster survives more than one of those at a time.
+ * The simulated operator: restarts stopped nodes, follows the remedies in error messages, and adds removed nodes again.
+ * It also tracks disks that lost data, because a cluster survives only one of those at a time.
  */
 import type { Millis } from "../../../src/protocol/units.ts";
 import { MemoryFiles } from "../../support/memory_files.ts";
@@ -8,43 +8,43 @@ import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";
 import type { ServerWorld } from "./server_world.ts";
 
-/** A start that says so cannot go on with what is on its disk; its text tells to take it away. */
+/** Matches startup errors that tell the operator to remove the node's data. */
 export const BEYOND_REPAIR =
   /unable to recover|damaged|Move this directory|cannot be read|is empty|edited|checksum|corrupt/i;
-/** A server ends that finds no NATS when it starts, or is told to stop meanwhile. */
+/** A server exits if NATS is unreachable at startup, or if it is stopped while starting. */
 const NO_START = /connection to NATS is down|stopped while starting/;
-/** The disk failed: there is no other reason for that here. */
+/** Disk errors, which only injected faults cause here. */
 const INJECTED = /injected failure|no space left/;
-/** Both sides say so, and end. */
+/** Both sides of a peer list mismatch report it and exit. */
 const OTHER_PEERS = /give the same list to all nodes/;
 const REMOVED = /^this node was removed from the cluster$/;
-/** A node says so of itself. */
+/** A node logs this when it detects its own data loss. */
 const LOSS = /the disk went back in time; this node does not vote|this node does not vote before a leader/;
 const DISTRUST = /does not vote: its log may lack/;
 const ROUND: Millis = 60;
 
 export class Operator {
-  /** Its disk lost something, and it is not a full member again. */
+  /** The host whose disk lost data, until it is a full member again. */
   weak: Host | undefined;
-  /** The weak host's disk went back in time: while nobody has noticed, nothing else may happen. */
+  /** The weak host's disk was rolled back. No other fault may happen until that is detected. */
   fragile = false;
-  /** The incarnation of the weak host when its disk went back; and what it had acknowledged then to the leader of a term. */
+  /** The incarnation of the weak host when its disk was rolled back. */
   #turnedBack = "";
   #unnoticed: { readonly counted: number; readonly term: number } | undefined;
-  /** Where nothing is synced: they lost power, and do not trust their logs again yet. */
+  /** With `sync` off: the hosts that lost power and still distrust their logs. */
   readonly #forgetful = new Set<Host>();
-  /** Until when starts are planned. */
+  /** The time of the last scheduled start. */
   busyUntil: Millis = 0;
   readonly #world: ServerWorld;
   readonly #planned = new Set<Host>();
   readonly #removed = new Set<Host>();
-  /** Whose removal was asked for without an answer: it may still take effect. */
+  /** Hosts whose removal request got no reply, and may still take effect. */
   readonly #leaving = new Set<Host>();
   readonly #wiped = new Set<Host>();
   readonly #rotten = new Set<Host>();
-  /** A founder was given another list of peers than the others. */
+  /** A founder was given a different peer list than the others. */
   #mistaken = false;
-  /** A second process under the name of a host. */
+  /** Functions that stop duplicate processes. */
   #stopExtras: (() => void)[] = [];
 
   constructor(world: ServerWorld) {
@@ -75,7 +75,7 @@ export class Operator {
     });
   }
 
-  /** Whether the disk of `host` may lose something now: no other did, and the rest of the cluster can bear it. */
+  /** Returns whether the disk of `host` may lose data now: no other has, and the rest of the cluster can survive it. */
   mayLose(host: Host): boolean {
     const leader = this.#world.leader();
     if (leader?.serving !== true || this.weak !== undefined || !this.#world.troubled) return false;
@@ -83,8 +83,8 @@ export class Operator {
     if (this.#removed.size > 0 || this.#forgetful.size > 0) return false;
     if (!this.#everybodyVotes() || this.#world.hosts.size < 3) return false;
     const { members } = leader.node!.journal!.status();
-    // A founder that was away since the cluster was formed knows no more of it than one that lost its disk.
-    // One that is about to end acknowledges nothing any more.
+    // A founder that has been down since the cluster formed knows as little as a wiped node. A node that is shutting
+    // down acknowledges nothing.
     const knows = ({ node }: Host) => {
       const status = node?.journal?.status();
       return status !== undefined && status.identity !== "" && status.role !== "Shutdown";
@@ -95,19 +95,19 @@ export class Operator {
     return members.length >= 3 && members.every(isBound) && host.readIncarnation() !== "";
   }
 
-  /** Whether `host` may lose what was not synced: only a minority did, and the others are there to tell it what it lacks. */
+  /** Returns whether `host` may lose unsynced writes: only a minority has, and the others are up to repair its log. */
   mayForget(host: Host): boolean {
     if (this.weak !== undefined || this.#removed.size > 0 || host.logAside !== undefined) return false;
     return new Set([...this.#forgetful, host]).size <= (this.#world.hosts.size - 1) / 2;
   }
 
-  /** Whether power may fail everywhere at once: all know their cluster, and nobody is about to come or go. */
+  /** Whether all hosts may lose power at once: all know the cluster identity, and none is joining or leaving. */
   get mayForgetAll(): boolean {
     if (this.weak !== undefined || this.#removed.size > 0 || this.#wiped.size > 0) return false;
     return [...this.#world.hosts.values()].every((host) => host.knowsCluster && host.logAside === undefined);
   }
 
-  /** Power fails where nothing is synced. */
+  /** Simulates a power loss with `sync` off. */
   forget(host: Host): void {
     this.#forgetful.add(host);
     host.losePower();
@@ -116,7 +116,9 @@ export class Operator {
     );
   }
 
-  /** A node that comes back as another incarnation has set aside what was there: only what is rotten or lost may be. */
+  /**
+   * A node that returns as a new incarnation has quarantined its data, which is allowed only after corruption or loss.
+   */
   begun(host: Host): void {
     const before = host.incarnation;
     const now = host.readIncarnation();
@@ -128,7 +130,7 @@ export class Operator {
     this.#world.book.lost.add(`${host.name}/${before}`);
   }
 
-  /** Takes the disk of `host` away. */
+  /** Wipes the disk of `host`. */
   wipe(host: Host): void {
     this.loseDisk(host, new MemoryFiles());
   }
@@ -142,7 +144,7 @@ export class Operator {
     host.exchangeDisk(left);
   }
 
-  /** The disk of `host` goes back in time: what `left` lacks, though a leader counts on it, has to be noticed. */
+  /** Rolls the disk of `host` back to `left`. The node must detect missing entries that a leader relies on. */
   turnBack(host: Host, left: MemoryFiles): void {
     const leader = this.#world.leader()!;
     const { peers, commit, term } = leader.node!.journal!.status();
@@ -153,7 +155,7 @@ export class Operator {
     this.#unnoticed = host.log.lastIndex < counted ? { counted, term } : undefined;
   }
 
-  /** What the weak host has lost its leader tells it of, as long as there is no other. */
+  /** Checks that the weak host has reported its loss, provided that the leader has not changed. */
   #notice(weak: Host, term: number): void {
     if (this.#unnoticed === undefined || this.#unnoticed.term !== term) return;
     const { counted } = this.#unnoticed;
@@ -164,7 +166,7 @@ export class Operator {
     );
   }
 
-  /** Something on this disk is rotten: a start that finds it may refuse, and in the end the disk is exchanged. */
+  /** Marks a disk as corrupt. A start may refuse it, and it is eventually replaced. */
   suspect(host: Host): void {
     this.#world.book.lost.add(`${host.name}/${host.readIncarnation()}`);
     this.weak = host;
@@ -181,7 +183,7 @@ export class Operator {
     });
   }
 
-  /** A process that ends with the next fault. */
+  /** Registers an extra process to be stopped. */
   alsoStop(stop: () => void): void {
     this.#stopExtras.push(stop);
   }
@@ -190,7 +192,7 @@ export class Operator {
     for (const stop of this.#stopExtras.splice(0)) stop();
   }
 
-  /** What ended by itself is started again, if it was right to end. */
+  /** Restarts a server that stopped itself, if it had cause to stop. */
   supervise(host: Host): void {
     const { node } = host;
     if (node === undefined || node.alive || node.fatal === undefined || this.#planned.has(host)) return;
@@ -211,7 +213,7 @@ export class Operator {
     this.startLater(host, this.#world.random.pick([10, 100, 600]));
   }
 
-  /** Gives everybody the same list of peers. Answers whether somebody had, or was told of, another one. */
+  /** Gives all hosts the same peer list. Returns whether any had, or had heard of, a different one. */
   #correctPeers(): boolean {
     for (const host of this.#world.hosts.values()) {
       if (host.peers === undefined) continue;
@@ -221,7 +223,7 @@ export class Operator {
     return this.#mistaken;
   }
 
-  /** Does its rounds from now on. */
+  /** Starts the periodic checks. */
   watch(): void {
     const world = this.#world;
     const round = () => {
@@ -233,7 +235,7 @@ export class Operator {
     world.later(ROUND, round);
   }
 
-  /** Ends every fault of every host. */
+  /** Heals all faults of all hosts. */
   heal(): void {
     this.stopExtras();
     this.#correctPeers();
@@ -256,7 +258,7 @@ export class Operator {
     files.onSync = (done) => done();
   }
 
-  /** The weak host is one no longer when it is a voter that has everything. */
+  /** Clears the weak host once it is a voter and has caught up. */
   #strengthen(): void {
     const { weak } = this;
     const leader = this.#world.leader();
@@ -265,7 +267,7 @@ export class Operator {
     const member = members.find(({ id }) => id === weak.name) as { voter: boolean; incarnation?: string } | undefined;
     if (member?.voter !== true || member.incarnation !== weak.readIncarnation()) return;
     const peer = peers.find(({ id }) => id === weak.name);
-    // What the leader counts on may be from before.
+    // The leader's match index may predate the data loss.
     const held = this.#world.synced ? weak.log.durableIndex : weak.log.lastIndex;
     if (weak !== leader && (peer === undefined || Math.min(peer.match, held) < commit)) return;
     if (member.incarnation === this.#turnedBack) this.#notice(weak, term);
@@ -275,7 +277,7 @@ export class Operator {
     this.#world.note(`${weak.name} is whole again`);
   }
 
-  /** Who trusts its log again has been brought in step. */
+  /** A host that trusts its log again has caught up. */
   #trust(): void {
     for (const host of this.#forgetful) {
       const status = host.running ? host.node!.journal!.status() : undefined;
@@ -290,7 +292,7 @@ export class Operator {
     const leader = this.#world.leader();
     const members = leader?.serving === true ? leader.node!.journal!.status().members : undefined;
     for (const host of this.#world.hosts.values()) {
-      // A removal that nobody had an answer to took effect after all.
+      // A removal that got no reply took effect after all.
       if (members?.some(({ id }) => id === host.name) === false) this.#removed.add(host);
     }
     for (const host of this.#removed) {
@@ -310,7 +312,7 @@ export class Operator {
     return [...this.#world.hosts.values()].every((host) => this.#isVoter(host));
   }
 
-  /** Whether there was an answer. */
+  /** Returns whether there was a reply. */
   async #ask(what: "add" | "remove", payload: string): Promise<boolean> {
     const bus = this.#world.net.connect("operator");
     const answer = await bus.request(`_STAN.raft.sim.node.${what}`, new TextEncoder().encode(payload), 3_000);

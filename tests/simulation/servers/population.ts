@@ -1,4 +1,6 @@
-/** The clients of a world of servers: publishers of several habits, and subscribers of every kind that come and go. */
+/**
+ * The clients of the servers simulation: various publishers, and subscribers of every kind that connect and disconnect.
+ */
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import type { SeededRandom } from "../../support/seeded_random.ts";
 import { Violation } from "../simulation.ts";
@@ -8,26 +10,26 @@ import type { ServerWorld } from "./server_world.ts";
 import { Forgotten, type HeldSubscription, SimulatedClient, type Subscribing } from "./simulated_client.ts";
 
 export const CHANNELS = ["foo", "bar"] as const;
-/** Seconds, the least that a client may ask for. */
+/** The minimum that a client may request, in seconds. */
 const ACK_WAIT = 1;
 
-/** So long after everything healed nobody has a reason to take a client for dead. */
+/** This long after healing, no server has cause to evict a client. */
 const SETTLED: Millis = 1_500;
 
-/** What subscribers that share a position got, by sequence. */
+/** The messages received by subscribers that share a position, by sequence. */
 export interface Reception {
   readonly name: string;
   readonly channel: string;
   readonly payloads: Map<Sequence, string>;
-  /** The incarnation of a channel that is made again and again. */
+  /** The incarnation, for a channel that is recreated repeatedly. */
   life: number;
-  /** Whether everything that the channel holds has to come here in the end. */
+  /** Whether all of the channel's messages must eventually be received. */
   readonly complete: boolean;
 }
 
-/** How a publisher goes about it. */
+/** The behaviour of a publisher. */
 interface Habit {
-  /** Publishes under way at a time. */
+  /** The maximum number of publishes in flight. */
   readonly window: number;
   /** Sends the same message again, under the same guid, until it is acknowledged. */
   readonly retries: boolean;
@@ -38,9 +40,9 @@ interface Habit {
 export class Population {
   readonly receptions: Reception[] = [];
   readonly clients: SimulatedClient[] = [];
-  /** Publishes that wait for an answer. */
+  /** The number of publishes in flight. */
   publishing = 0;
-  /** Subscribers that are where they want to be. */
+  /** The number of subscribers that have reached their final state. */
   #settled = 0;
   #subscribers = 0;
   readonly #world: ServerWorld;
@@ -70,7 +72,7 @@ export class Population {
     this.#subscriber("victim", { channel: POISON, durable: "v", queue: "" });
   }
 
-  /** Whoever uses the channel that is deleted when it idles. */
+  /** Starts the clients of the channel that is deleted after inactivity. */
   #idlers(): void {
     const { idle } = this.#world;
     const random = this.#random;
@@ -95,7 +97,7 @@ export class Population {
       .join("; ");
   }
 
-  /** Power failed everywhere: of each channel in `left` only messages up to that one are left. */
+  /** Handles a power loss on all hosts: `left` has the last surviving sequence of each channel. */
   forget(left: ReadonlyMap<string, Sequence>): void {
     for (const { channel, payloads } of this.receptions) {
       const last = left.get(channel);
@@ -163,7 +165,7 @@ export class Population {
     void send();
   }
 
-  /** Whether the servers took this client for dead. Once all is well they have no reason to. */
+  /** Returns whether the servers have evicted this client. After healing they have no cause to. */
   async #isForgotten(client: SimulatedClient): Promise<boolean> {
     const world = this.#world;
     const { connectedAt } = client;
@@ -181,7 +183,7 @@ export class Population {
     await client.connect();
   }
 
-  /** Leaves, in one way or the other, and connects again under the same id. */
+  /** Closes or drops the connection, and reconnects with the same id. */
   async #comeBack(client: SimulatedClient, random: SeededRandom): Promise<void> {
     const leaves = random.chance(0.5);
     this.#world.note(`${client.id} ${leaves ? "closes" : "vanishes"} and comes back`);
@@ -257,7 +259,7 @@ export class Population {
     void work();
   }
 
-  /** A subscriber leaves its subscription, or its connection, and takes it up again. */
+  /** A subscriber leaves its subscription or its connection, and then resumes. */
   async #change(
     client: SimulatedClient,
     held: HeldSubscription,
@@ -265,7 +267,7 @@ export class Population {
     subscribe: () => Promise<HeldSubscription>,
   ): Promise<HeldSubscription> {
     const how = random.pick(["unsub", "subclose", "close", "vanish"] as const);
-    // Begun anew it would get everything, and leave everything, once more.
+    // A new subscription would receive every message again, and again leave it unacknowledged.
     if (held.channel === POISON && how === "unsub") return held;
     this.#world.note(`${client.id}: ${how}`);
     if (how === "close" || how === "vanish") {
@@ -286,9 +288,9 @@ export class Population {
     if (channel === POISON) return void payloads.set(sequence, payload);
     if (channel === IDLE) return this.#world.idle.received(name, reception, sequence, payload);
     const stored = this.#world.history.at(channel, sequence);
-    // It was on its way when power failed.
+    // The delivery was in flight when power failed.
     if (stored?.payload !== payload && this.#world.history.isLost(channel, sequence, payload)) return;
-    // It may have expired everywhere before anybody looked.
+    // The message may have expired on all nodes between two checks.
     if (stored === undefined && this.#world.history.hasGaps) return void payloads.set(sequence, payload);
     if (stored?.payload !== payload) {
       throw new Violation(
@@ -300,7 +302,7 @@ export class Population {
   }
 }
 
-/** Some messages are large, so that entries travel in pieces where NATS takes little. */
+/** Some messages are large, so that entries are chunked when NATS has a small maximum payload. */
 function paddingOf(random: SeededRandom): string {
   return random.chance(0.03) ? ` ${"x".repeat(random.between(3_000, 7_000))}` : "";
 }

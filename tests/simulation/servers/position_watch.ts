@@ -1,6 +1,6 @@
 /**
- * Where each plain subscription and durable stands as far as the cluster agreed on it: read off the reports in the
- * committed log. No leader may deliver again what stands there as acknowledged.
+ * The committed position of each plain and durable subscription, read from the delivery reports in the log. No leader
+ * may redeliver a message that these reports show as acknowledged.
  */
 import { decodeFacts } from "../../../src/protocol/operation_codec.ts";
 import type { Sequence } from "../../../src/protocol/units.ts";
@@ -16,13 +16,13 @@ export class PositionWatch {
 
   #isOver = false;
 
-  /** Reports were lost: what they said is not known any more. */
+  /** Stops tracking, because reports were lost. */
   stop(): void {
     this.#isOver = true;
     this.#positions.clear();
   }
 
-  /** An entry with reports is committed. */
+  /** Records a committed entry of delivery reports. */
   committed(payload: Uint8Array): void {
     if (this.#isOver) return;
     for (const { channel, incarnation, subscriptionId, sent, acknowledged, complete } of decodeFacts(payload)) {

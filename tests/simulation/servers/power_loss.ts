@@ -1,12 +1,12 @@
 /**
- * Power fails on all machines at once where nothing is synced: what the longest log that is left holds has to stay, and only
- * what is beyond its end may be lost.
+ * A power loss on all machines with `sync` off. The longest surviving log must be retained, and only entries after its
+ * end may be lost.
  */
 import type { Host } from "./host.ts";
 import type { MessageHistory } from "./message_history.ts";
 import type { ClusterBook } from "./cluster_book.ts";
 
-/** What is left of a log: entries up to `covered` are in a snapshot. */
+/** A surviving log. Entries up to `covered` are in a snapshot. */
 interface Left {
   readonly host: Host;
   readonly covered: number;
@@ -14,7 +14,7 @@ interface Left {
   readonly lastTerm: number;
 }
 
-/** The host whose log goes furthest after the power loss. */
+/** Returns the host with the longest log after the power loss. */
 export function longestLog(hosts: Iterable<Host>): Left {
   return [...hosts].map(leftOf).reduce((one, other) => isShorter(one, other) ? other : one);
 }
@@ -31,7 +31,7 @@ function leftOf(host: Host): Left {
     if (match !== null && Number(match[2]) > newest.index) newest = { index: Number(match[2]), term: Number(match[1]) };
   }
   const { index: covered, term } = newest;
-  // A log that does not reach its snapshot begins anew behind it.
+  // A log that does not reach its snapshot restarts after it.
   if (log.termAt(covered) !== term && covered >= log.baseIndex) {
     return { host, covered, lastIndex: covered, lastTerm: term };
   }
@@ -50,7 +50,7 @@ export function firstLost({ host, covered }: Left, { committed }: ClusterBook): 
   return index;
 }
 
-/** Forgets what entries from `lost` on had brought; answers by channel the last message that has to stay. */
+/** Forgets the messages of the entries from `lost` on. Returns the last sequence that must survive, by channel. */
 export function forgetMessages(history: MessageHistory, book: ClusterBook, lost: number): ReadonlyMap<string, number> {
   const stays = (guid: string | undefined) =>
     guid === undefined || book.placesOf(guid).some((place) => place.index < lost && book.isCommitted(place));

@@ -22,7 +22,7 @@ const kill: ServerFault = (world) => {
   world.operator.startLater(host, world.random.pick(DOWN));
 };
 
-/** Any part of what was not synced is gone: writes, parts of writes, entries of directories. */
+/** Any part of the unsynced state is lost: whole writes, partial writes and directory entries. */
 const losePower: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined) return false;
@@ -33,15 +33,15 @@ const restartAll: ServerFault = (world) => {
   for (const host of world.hosts.values()) if (host.up) losePowerOf(world, host);
 };
 
-/** As {@link restartAll}; where nothing is synced, any part of what all of them wrote is gone. */
+/** Like {@link restartAll}, but with `sync` off, so every node may lose any part of its writes. */
 const losePowerEverywhere: ServerFault = (world) => {
-  // What becomes of a channel that is made and deleted all the time is told by the log alone.
+  // Only the log determines the fate of a channel that is constantly created and deleted.
   if (world.synced || world.idleAfter > 0 || !world.operator.mayForgetAll) return false;
   world.losePowerEverywhere();
   for (const host of world.hosts.values()) world.operator.startLater(host, world.random.pick(DOWN));
 };
 
-/** The machine goes down in the middle of whatever the server does with its disk next. */
+/** The machine crashes during the server's next disk operations. */
 const crashInStep: ServerFault = (world) => {
   const host = victim(world);
   if (host === undefined) return false;
@@ -75,14 +75,14 @@ function freezeFor(world: ServerWorld, host: Host, time: number): void {
   });
 }
 
-/** Somebody starts a second server under the name of one that runs, with an empty disk: it has to notice and go. */
+/** Starts a second server with the name of a running one and an empty disk. It must detect the conflict and exit. */
 const duplicate: ServerFault = (world) => {
   const host = victim(world);
-  // Where they do not hear each other, nobody can tell which of them is the second one.
+  // Unless the two hear each other, neither can tell which is the duplicate.
   if (host === undefined || !world.operator.isSettled || !world.trouble.isCalm) return false;
-  // One that is about to end gives way.
+  // A server that is shutting down yields to the duplicate.
   if (host.node!.journal!.status().role === "Shutdown") return false;
-  // Of two that start nearly together either may go.
+  // If both start at nearly the same time, either may exit.
   if (world.clock.now() - host.startedAt < 400) return false;
   const clock = new ProcessClock(world.clock);
   const { settings, raft, peers, code } = world.startOptions(host);

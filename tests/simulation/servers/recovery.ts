@@ -1,4 +1,4 @@
-/** Whether a world that has healed is well again: every node holds the same, and every subscriber has everything. */
+/** Checks recovery after healing: all nodes hold the same data, and every subscriber has every message. */
 import { Violation } from "../simulation.ts";
 import { POISON } from "./dead_letters.ts";
 import type { Host } from "./host.ts";
@@ -13,7 +13,7 @@ export class Recovery {
     this.#world = world;
   }
 
-  /** Nothing is left to be done. */
+  /** Whether recovery is complete. */
   get isSettled(): boolean {
     if (!this.#world.population.isSettled || !this.#world.operator.isSettled) return false;
     if (this.#world.steward?.isSettled === false) return false;
@@ -26,7 +26,7 @@ export class Recovery {
     if (this.#world.letters?.isComplete(leader) === false) return false;
     if (this.#world.idleAfter > 0 && !this.#world.idle.isSettled(leader, this.#world.hosts.values())) return false;
     if (!this.#world.population.receptions.every((each) => this.#isComplete(leader, each))) return false;
-    // It would report within a second: not waited for.
+    // Flush now instead of waiting up to a second for the next report.
     leader.node!.journal!.flushReports();
     return this.#statesAgree();
   }
@@ -46,7 +46,7 @@ export class Recovery {
     return true;
   }
 
-  /** Once everything is reported, all nodes know the same of clients, subscriptions and what is pending. */
+  /** Once everything is reported, all nodes have the same clients, subscriptions and pending messages. */
   #statesAgree(): boolean {
     const states = [...this.#world.hosts.values()].map((host) => host.node!.server!.machine.snapshot());
     return states.every((state) =>
@@ -54,7 +54,7 @@ export class Recovery {
     );
   }
 
-  /** What all hold is compared once more, from the beginning. */
+  /** Compares all stores once more, from the beginning. */
   compare(): void {
     for (const host of this.#world.hosts.values()) {
       if (!this.#holdsAll(host)) throw new Violation("stored once", `${host.name} lacks messages`);
@@ -65,7 +65,7 @@ export class Recovery {
     }
   }
 
-  /** What is left, for whoever reads that it was not done. */
+  /** Describes what has not recovered, for the failure message. */
   get lack(): string {
     const hosts = [...this.#world.hosts.values()].map((host) => {
       const { role, term, commit, applied } = host.seen;

@@ -1,4 +1,4 @@
-/** Servers that lost their log, or part of their store: what is there is compared, repaired, never mixed. */
+/** Servers that lost their log or part of their store: the remaining data is compared and repaired, never mixed. */
 import assert from "node:assert/strict";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { ServerSettings } from "../../../src/server/mod.ts";
@@ -35,8 +35,8 @@ function restartWith(world: Harness, node: SimulatedNode, change: (files: Memory
   return world.begin(node.name, files);
 }
 
-/** Waits until a node that lost its log has begun anew. */
-async function begunAnew(world: Harness, node: SimulatedNode): Promise<void> {
+/** Waits until a node that lost its log has started as a new incarnation. */
+async function untilNewIncarnation(world: Harness, node: SimulatedNode): Promise<void> {
   const line = /this node starts empty as incarnation/;
   await world.clock.until(() => node.log.lines.some((each) => line.test(each)), 20_000, "the node that lost its log");
 }
@@ -58,7 +58,7 @@ for (const [path, count] of [["the log", 10], ["a snapshot", 150]] as const) {
   test(`the log is lost, the store is not: the node comes back by ${path}, and all hold the same`, async (world) => {
     await publish(world, count);
     const back = restartWith(world, world.followers[0]!, (files) => files.removeTree("/raft"));
-    await begunAnew(world, back);
+    await untilNewIncarnation(world, back);
     await threeVoters(world);
     assert.equal((await world.agreed(stored)).length, count);
     tells(back, /disagreed: streaming state was recovered but cluster log path "\/raft" is empty/);
@@ -73,7 +73,7 @@ const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, m
 
 for (const [path, count] of [["the log", 3], ["a snapshot", 150]] as const) {
   test(
-    `the channel was made anew meanwhile: what the store holds is dropped, by ${path}; nothing is mixed`,
+    `the channel was recreated meanwhile: what the store holds is dropped, by ${path}; nothing is mixed`,
     async (world) => {
       await publish(world, 5, "old");
       assert.equal((await world.agreed(stored)).length, 5);
@@ -88,7 +88,7 @@ for (const [path, count] of [["the log", 3], ["a snapshot", 150]] as const) {
       );
       await publish(world, count, "new");
       const back = restartWith(world, away, (files) => files.removeTree("/raft"));
-      await begunAnew(world, back);
+      await untilNewIncarnation(world, back);
       if (count > 100) await threeVoters(world);
       const texts = await world.agreed(stored);
       assert.equal(texts.length, count);
@@ -114,7 +114,7 @@ for (const [path, count] of [["the log", 5], ["a snapshot", 150]] as const) {
       files.removeTree("/store/foo");
       copyTree(alien, files, "/store/foo");
     });
-    await begunAnew(world, back);
+    await untilNewIncarnation(world, back);
     await threeVoters(world);
     await publish(world, 2);
     const texts = await world.agreed(stored);
@@ -130,7 +130,7 @@ test("a flipped bit in the log of a whole server: the node comes back, the opera
     file.writeAt(Uint8Array.of(0xff, 0xff), 400);
     file.close();
   });
-  await begunAnew(world, back);
+  await untilNewIncarnation(world, back);
   await threeVoters(world);
   assert.equal((await world.agreed(stored)).length, 20);
   assert.ok(back.files.exists("/raft/sim/damaged/log/00000001.wal"));
@@ -142,7 +142,7 @@ test("a channel's directory is lost: it is filled from other nodes before its no
   await world.agreed((node) => stored(node, "bar"));
   const [one, other] = world.followers;
   const back = restartWith(world, one!, (files) => files.removeTree("/store/foo"));
-  // Nothing is in the way of an election while it is repaired, and it is not elected.
+  // An election can proceed during the repair, but this node is not elected.
   other!.kill();
   (await world.leader()).kill();
   world.restart(other!);
@@ -158,7 +158,7 @@ test("a node that lost everything gets all from the cluster's members, whatever 
   await publish(world, 150);
   const [one] = world.followers;
   one!.kill();
-  // It hears of nobody at first, so that this list is all it has to go by.
+  // The node hears no peer at first, so it has only this list.
   const isBack = (bus: string) => bus.startsWith(`${one!.name}-`);
   world.net.reaches = (from, to) => isBack(from) === isBack(to);
   const back = world.begin(one!.name, new MemoryFiles(), ["x", "y"]);
@@ -207,7 +207,7 @@ test("all lost their messages: the cluster starts from what exists, says so, and
   const leader = await world.leader();
   tells(leader, /channel "foo": no node holds messages \d+ to \d+ any more/);
   await publish(world, 1, "after");
-  // How much of the end each finds in its log depends on its last snapshot.
+  // How much of the tail each node finds in its log depends on its last snapshot.
   assert.match((await world.agreed((node) => stored(node).slice(-1)))[0]!, /^151 .*after/s);
   assert.equal((await world.agreed((node) => stored(node, "bar"))).length, 3);
 });
@@ -217,7 +217,7 @@ test("a node that lost its disk and is given another list of peers gets everythi
   const [lost] = world.followers;
   lost!.kill();
   await publish(world, 5, "later");
-  // Nobody answers when it decides what to form a cluster with.
+  // No peer replies while the node decides which cluster to form.
   world.net.reaches = (from, to) => from.startsWith(`${lost!.name}-`) === to.startsWith(`${lost!.name}-`);
   const node = world.begin(lost!.name, new MemoryFiles(), ["x", "y"]);
   await world.pass(600);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { serverSimulation } from "./server_world.ts";
 
-Deno.test("a world of servers lives through the same events again, traced or not", async () => {
+Deno.test("a seed of the servers simulation repeats its events, traced or not", async () => {
   for (const seed of [77]) {
     const first = await serverSimulation.run(seed, { trace: true });
     const second = await serverSimulation.run(seed, { trace: true });

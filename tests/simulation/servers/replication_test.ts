@@ -59,7 +59,7 @@ test("what a queue passes on to another member is with that one alone, on every 
   await world.received(deaf, 3);
   const heir = await world.subscribe("other", "foo", { queueGroup: "q", ackWaitInSecs: 1, maxInFlight: 10 });
   await world.received(heir, 1);
-  // Sent to the heir and acknowledged by it within one report; on other nodes the deaf one's share is over by that.
+  // The new member receives and acks these within one report, which also clears the silent member's share on followers.
   await world.clock.until(() => new Set(heir.received.map(({ sequence }) => sequence)).size === 3, 20_000, "all three");
   await world.pass(3_000);
   const pending = (node: SimulatedNode) =>
@@ -88,7 +88,7 @@ const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, m
 
 for (const what of ["a subscription", "a publish"]) {
   test(
-    `${what} that races with the deletion of an idle channel keeps it, or finds it made anew`,
+    `${what} that races with the deletion of an idle channel keeps it, or finds it recreated`,
     async (world) => {
       const exists = (node: SimulatedNode) => node.server!.machine.state.channels.has("foo");
       for (let early = 0; early < 2; early += 0.25) {
@@ -114,7 +114,7 @@ for (const what of ["a subscription", "a publish"]) {
   );
 }
 
-test("a deletion that is not agreed upon is asked for again", async (world) => {
+test("a deletion that is not committed is proposed again", async (world) => {
   await publish(world, "foo", 1);
   const followers = world.followers;
   await world.pass(2_700);
@@ -143,13 +143,13 @@ test("a follower that was away for many batches has exactly the window of 234 me
   assert.deepEqual(await world.agreed(bounds), [468, 701, 234]);
 }, { limits: WINDOW });
 
-test("where a durable queue group stands outlives its members, snapshots and all nodes", async (world) => {
+test("the position of a durable queue group outlives its members, snapshots and all nodes", async (world) => {
   const options = { queueGroup: "q", durableName: "d" };
   const first = await world.subscribe("me", "foo", options);
   await publish(world, "foo", 10);
   await world.received(first, 10);
   assert.equal(await world.end("subclose", "me", first), "");
-  // More than it takes for every node to have taken snapshots.
+  // Enough for every node to take snapshots.
   await publish(world, "bar", 150);
   await publish(world, "foo", 3, 11);
   await world.restartAll();

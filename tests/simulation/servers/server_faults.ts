@@ -1,4 +1,4 @@
-/** The faults that trouble a world of servers, each a thing that may happen at any time. */
+/** The faults of the servers simulation. Each may happen at any time. */
 import { DISK_FAULTS } from "./disk_faults.ts";
 import { NETWORK_FAULTS } from "./network_faults.ts";
 import { OPERATION_FAULTS } from "./operation_faults.ts";
@@ -17,14 +17,14 @@ export class ServerFaults {
   readonly #favourites: readonly FaultName[];
   readonly #chosen: boolean;
 
-  /** Each world has its own favourites, unless some are given. */
+  /** Each seed favours different faults, unless `favourites` is given. */
   constructor(world: ServerWorld, favourites: readonly FaultName[] | undefined) {
     this.#world = world;
     this.#chosen = favourites !== undefined;
     this.#favourites = favourites ?? Array.from({ length: 4 }, () => world.random.pick(NAMES));
   }
 
-  /** Plans faults, one after another, as long as the world is troubled. */
+  /** Schedules one fault after another until the fault phase ends. */
   plan(): void {
     const world = this.#world;
     const { random } = world;

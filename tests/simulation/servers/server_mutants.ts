@@ -1,6 +1,6 @@
 /**
- * Servers with one rule broken each, to prove that the simulation sees it. A mutant is made of the production source with
- * one place changed, so that no switch for tests has to stand in the product.
+ * Servers that each break one rule, to prove that the simulation detects it. A mutant is the production source with one
+ * edit, so the product needs no test switches.
  */
 import type { OpenFiles } from "../raft_disk_files.ts";
 import type { InvariantName } from "../simulation.ts";
@@ -11,19 +11,19 @@ import type { ServerCode } from "./simulated_node.ts";
 export interface ServerMutant {
   /** What the server does wrong. */
   readonly bug: string;
-  /** The first world to look at: there it showed soonest when this was written. */
+  /** The first seed to try; it exposed the bug when the mutant was written. */
   readonly seed: number;
   readonly changes: readonly Change[];
-  /** The invariants that may notice. */
+  /** The invariants that may catch the bug. */
   readonly caughtBy: readonly InvariantName[];
-  /** Faults that bring the bug to light sooner. */
+  /** Faults that expose the bug sooner. */
   readonly favourites: readonly FaultName[];
-  /** What its worlds are like. */
+  /** Options of its simulations. */
   readonly world?: Pick<ServerWorldOptions, "synced" | "mistaken" | "idleAfter" | "spoiled">;
 }
 
 interface Change {
-  /** Below `src/`. */
+  /** Relative to `src/`. */
   readonly file: string;
   /** Occurs exactly once in the file. */
   readonly find: string;
@@ -320,7 +320,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
 const SOURCES = new URL("../../../src/", import.meta.url);
 const COPIED = ["ports", "protocol", "raft", "server", "store", "streaming"];
 
-/** Servers with the bug; `remove` takes the mutated source away again. */
+/** Returns server code with the bug. `remove` deletes the mutated source. */
 export async function mutateServers(
   { changes }: Pick<ServerMutant, "changes">,
 ): Promise<{ readonly code: ServerCode; readonly openNodeFiles: OpenFiles; remove(): Promise<void> }> {
@@ -328,7 +328,8 @@ export async function mutateServers(
   const open = new Set(changes);
   for (const name of COPIED) await copy(name, folder, open);
   if (open.size > 0) throw new Error(`no such file: ${[...open].map(({ file }) => file)}`);
-  // Disks of the simulation throw the production's errors, which the copy must know; and worlds know those of stores.
+  // The copy must share the production error classes: simulated disks throw them, and the simulation checks those of
+  // stores.
   for (const name of ["files.ts", "store.ts"]) {
     await Deno.writeTextFile(
       `${folder}/ports/${name}`,

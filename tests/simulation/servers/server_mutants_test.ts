@@ -3,10 +3,10 @@ import { failureText, Violation } from "../simulation.ts";
 import { mutateServers, SERVER_MUTANTS, type ServerMutant } from "./server_mutants.ts";
 import { liveServerWorld } from "./server_world.ts";
 
-/** A planted bug has to show within so many worlds. */
+/** A planted bug must be caught within this many seeds. */
 const SEEDS = 80;
 
-/** What is found first, in the world of the mutant's seed or a later one. */
+/** Returns the first failure, starting at the mutant's seed. */
 async function firstFailure(mutant: ServerMutant): Promise<Error> {
   const { code, remove } = await mutateServers(mutant);
   try {

@@ -1,7 +1,7 @@
 /**
- * Whole servers (Raft, file store, streaming) with clients in one world made from one seed: a time of faults, then one of
- * healing after which everything acknowledged has to be there, in order, once, on every node, and delivered. Invariants
- * watch after everything that happens.
+ * Simulates whole servers (Raft, file store, streaming) and their clients from one seed. After a fault phase and a
+ * healing phase, every acknowledged message must be stored once, in order, on every node, and be delivered. Invariants
+ * are checked after every event.
  */
 import { Malformed } from "../../../src/protocol/varint.ts";
 import { Ack } from "../../../src/protocol/client_messages.ts";
@@ -40,24 +40,24 @@ import { CLUSTER, type ServerCode } from "./simulated_node.ts";
 import { StoreTrouble } from "./store_trouble.ts";
 import { Steward } from "./steward.ts";
 
-/** So that they are met. */
+/** Small, so that the limits are reached. */
 const SMALL_LIMITS = {
   ...{ appendBytes: 2_000, windowMessages: 4, windowBytes: 6_000 },
   ...{ uncommittedBytes: 2_000, applyBytes: 3_000, cacheBytes: 3_000 },
 };
-/** Some worlds are troubled for longer than messages may go unacknowledged. */
+/** Some fault phases are longer than the ack wait. */
 const TROUBLE_MS = [500, 1_000, 1_800, 2_800] as const;
-/** Everything has to be well again so long after the last fault: a hundred election timeouts, for what waits longest. */
+/** The deadline for recovery after the last fault: a hundred election timeouts, to cover the longest wait. */
 const HEALING_MS = 25_000;
-/** How often it is looked whether all is well. */
+/** The interval between recovery checks. */
 const SETTLED_EVERY = 40;
 const ELECTION_MS = 250;
-/** Messages between nodes whose kind is looked at: votes, answers to votes and to appends. */
+/** The kinds of Raft messages that are inspected: votes, vote replies and append replies. */
 const WATCHED_KINDS: ReadonlySet<number> = new Set([2, 3, 5, 12]);
 const RAFT = `_STAN.raft.${CLUSTER}.n.`;
 const WHO = `_STAN.raft.${CLUSTER}.who`;
 const WHO_ANSWERS = "_INBOX.raft.";
-/** The checksum before a presence. */
+/** The size of the checksum that precedes a presence message. */
 const PRESENCE = 4;
 const CLIENTS = "_INBOX.c.";
 const CONNECTS = `_STAN.discover.${CLUSTER}`;
@@ -68,21 +68,21 @@ export interface ServerWorldOptions {
   readonly troubleMs?: number;
   /** What the nodes run; a test of the simulator plants bugs here. */
   readonly code?: ServerCode;
-  /** Faults that happen more often than others; drawn from the seed when absent. */
+  /** Faults that happen more often than others; derived from the seed by default. */
   readonly favourites?: readonly FaultName[];
-  /** Whether logs are synced; drawn from the seed when absent. */
+  /** Whether logs are fsynced; derived from the seed by default. */
   readonly synced?: boolean;
-  /** Whether somebody gives a founder another list of peers than the others; drawn from the seed when absent. */
+  /** Whether one founder gets a different peer list; derived from the seed by default. */
   readonly mistaken?: boolean;
-  /** After so many ms without use a channel is deleted, 0 for never; drawn from the seed when absent. */
+  /** The inactivity limit of a channel in ms, or 0 for none; derived from the seed by default. */
   readonly idleAfter?: number;
-  /** Whether nodes reach each other directly, too; two worlds in three when absent. */
+  /** Whether nodes have direct links; by default for two seeds in three. */
   readonly linked?: boolean;
-  /** Whether somebody gives orders; one world in four when absent. */
+  /** Whether admin commands are sent; by default for one seed in four. */
   readonly ordered?: boolean;
-  /** Whether there are messages that nobody acknowledges; one world in three when absent, where logs are synced. */
+  /** Whether some messages are never acknowledged; by default for one seed in three, if logs are fsynced. */
   readonly lettered?: boolean;
-  /** Whether message files are damaged and lost; one world in five when absent, where logs are synced. */
+  /** Whether message files are corrupted and lost; by default for one seed in five, if logs are fsynced. */
   readonly spoiled?: boolean;
 }
 
@@ -95,29 +95,29 @@ export class ServerWorld implements Cluster {
   readonly history = new MessageHistory();
   readonly idle = new IdleChannel(this.clock, this.history.attempted);
   readonly trouble: NetworkTrouble;
-  /** Absent where no node can reach another directly. */
+  /** Undefined if there are no direct links. */
   readonly links: LinkTrouble | undefined;
   readonly operator: Operator;
   readonly service: ServiceInvariants;
   readonly trace: string[] = [];
   readonly synced: boolean;
-  /** Heartbeats to clients are so close together that those who do not answer are taken for dead. */
+  /** Whether client heartbeats are frequent enough that unresponsive clients are evicted. */
   readonly evicts: boolean;
   healedAt: number | undefined;
-  /** After so many ms without use a channel is deleted; 0: there is none of that kind. */
+  /** The inactivity limit of the idle channel in ms; 0 if there is no such channel. */
   readonly idleAfter: number;
-  /** Faults happen. */
+  /** True during the fault phase. */
   troubled = true;
-  /** Publishers that repeat themselves go on doing so. */
+  /** Whether retrying publishers keep retrying. */
   retrying = true;
   population!: Population;
-  /** Absent where nobody gives orders. */
+  /** Undefined if no admin commands are sent. */
   steward: Steward | undefined;
-  /** Absent where every message finds somebody who acknowledges it. */
+  /** Undefined if every message is acknowledged. */
   readonly letters: DeadLetterWatch | undefined;
-  /** Absent where no store loses anything by itself. */
+  /** Undefined if no message files are corrupted or lost. */
   storeTrouble: StoreTrouble | undefined;
-  /** How often power failed everywhere. */
+  /** The number of power losses on all hosts. */
   losses = 0;
   events = 0;
   #digest = 0;
@@ -179,7 +179,7 @@ export class ServerWorld implements Cluster {
     return this.evicts ? { heartbeatTimeout: 60, heartbeatFailCount: 2, heartbeatInterval: 100 } : usual;
   }
 
-  /** Limits of channels; `idleAfter`: of the one that may be deleted, in ms. */
+  /** Returns the channel limits. `idleAfter` is the inactivity limit of the idle channel, in ms. */
   limitRows(maxMessages: number, idleAfter: number): ResolvedLimits["channels"] {
     if (maxMessages > 0) this.history.isLimited = true;
     const usual = { ...DEFAULT_LIMITS.channels[0]!, maxMessages };
@@ -206,7 +206,7 @@ export class ServerWorld implements Cluster {
     this.note(`${this.service.acks} acks, ${CHANNELS.map((name) => this.history.last(name))} messages`);
   }
 
-  /** Everything stops at once. */
+  /** Stops everything at once. */
   end(): void {
     for (const host of this.hosts.values()) if (host.up) host.node!.kill();
   }
@@ -230,12 +230,12 @@ export class ServerWorld implements Cluster {
     return leader;
   }
 
-  /** What a power loss leaves of unsynced changes, drawn anew. */
+  /** Randomly chooses which unsynced changes survive a power loss. */
   survival(): Survival {
     return this.random.pick([randomSurvival(this.random), () => 0, () => Infinity]);
   }
 
-  /** What `host` is started with; limits of log and snapshots differ from start to start. */
+  /** Returns a host's start options. The log and snapshot limits vary from start to start. */
   startOptions({ peers, clusterId, machineBoot }: Host): {
     settings: Partial<ServerSettings>;
     raft: Partial<RaftOptions>;
@@ -258,7 +258,7 @@ export class ServerWorld implements Cluster {
     this.history.attempted.set(payload, channel);
   }
 
-  /** Power fails on all machines, which sync nothing: only what is beyond the longest log that is left may be lost. */
+  /** All machines lose power with `sync` off. Only entries after the end of the longest surviving log may be lost. */
   losePowerEverywhere(): void {
     for (const host of this.hosts.values()) {
       this.operator.forget(host);
@@ -279,7 +279,7 @@ export class ServerWorld implements Cluster {
     this.service.subscribed(held);
   }
 
-  /** Every connection to NATS that there is, of servers and clients. */
+  /** Returns all NATS connections of servers and clients. */
   buses(): MemoryBus[] {
     const servers = [...this.hosts.values()].flatMap((host) => host.up ? host.node!.buses : []);
     return [...servers, ...this.population.clients.map((client) => client.bus)];
@@ -319,12 +319,12 @@ export class ServerWorld implements Cluster {
     });
   }
 
-  /** Somebody who lives in this world has found something wrong. */
+  /** Reports a failure that a client or an invariant has found. */
   failed(error: unknown): void {
     this.#failure ??= error;
   }
 
-  /** What is found wrong must end the world, also where it is found inside a promise. */
+  /** A failed check must end the simulation, even if it runs inside a promise. */
   #guarded(check: () => void): void {
     try {
       check();
@@ -334,13 +334,13 @@ export class ServerWorld implements Cluster {
     }
   }
 
-  /** To the next instant at which something happens, at most until `limit`. */
+  /** Advances to the next event, but not past `limit`. */
   #step(limit: number): void {
     this.#live(limit);
     this.events++;
     if (this.#failure !== undefined) throw this.#failure;
     for (const host of this.hosts.values()) {
-      // It may end outside of what it does by its own clock: when a sync fails.
+      // A failed fsync can end a server without any activity on its own clock.
       if (!host.touched && host.node?.fatal === undefined) continue;
       host.touched = false;
       if (host.running) this.#look(host);
@@ -349,12 +349,12 @@ export class ServerWorld implements Cluster {
     this.service.happened();
   }
 
-  /** What a process does that was killed in the middle of something fails, and concerns nobody. */
+  /** Errors from a process that was killed in mid-operation are ignored. */
   #live(limit: number): void {
     try {
       this.clock.step(limit);
     } catch (error) {
-      if (!isGhostly(error)) throw error;
+      if (!isFromKilledProcess(error)) throw error;
     }
   }
 
@@ -363,7 +363,7 @@ export class ServerWorld implements Cluster {
     if (node!.server === undefined) return;
     const before = host.seen;
     const status = node!.journal!.status();
-    // Before it has a core it has nothing to say.
+    // The node has no Raft core yet.
     if (status.term === 0) return;
     if (before.term === 0) this.operator.begun(host);
     if (before.role !== status.role || before.term !== status.term) {
@@ -400,7 +400,7 @@ export class ServerWorld implements Cluster {
     } else if (subject === CONNECTS) this.service.connecting(from, this.clock.now());
   }
 
-  /** A node says something to another one. */
+  /** Called when a node sends a Raft message. */
   #spoke(host: Host, message: Message): void {
     for (const each of this.#invariants) each.sent?.(this, host, message);
   }
@@ -426,7 +426,7 @@ export class ServerWorld implements Cluster {
     this.operator.heal();
   }
 
-  /** Until every node holds the same and every subscriber has everything. */
+  /** Runs until all nodes hold the same data and every subscriber has every message. */
   #settleDown(): void {
     const end = this.clock.now() + HEALING_MS;
     const leaderBy = this.clock.now() + 10 * 2 * ELECTION_MS;
@@ -446,24 +446,24 @@ export class ServerWorld implements Cluster {
   }
 }
 
-/** Somebody gives one of the founders another list of peers than the others. */
+/** Gives one founder a different peer list than the others. */
 function mistakePeers({ hosts, book, random }: ServerWorld): void {
   const host = random.pick([...hosts.values()]);
   const { founders } = book;
   host.peers = random.chance(0.5) ? [...founders, "stranger"] : founders.filter((name) => name !== host.name).slice(1);
 }
 
-/** The failure of a process that is gone. */
-function isGhostly(error: unknown): boolean {
+/** Returns whether the error comes from a process that was already killed. */
+function isFromKilledProcess(error: unknown): boolean {
   return error instanceof Error && error.message.includes("its process is gone");
 }
 
-/** Lives through the world that `options` make. */
+/** Runs one simulation. */
 export async function liveServerWorld(options: ServerWorldOptions): Promise<SimulationResult> {
   const world = new ServerWorld(options);
   let failure: Error | undefined;
   try {
-    await inMacrotask(() => world.run(), (error) => !isGhostly(error));
+    await inMacrotask(() => world.run(), (error) => !isFromKilledProcess(error));
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   }

@@ -1,4 +1,4 @@
-/** What must be true of the service that clients get, at any time: of acknowledgements, deliveries and leases. */
+/** The invariants that clients rely on: acknowledgements, deliveries and leases. */
 import { MsgProto, PubAck } from "../../../src/protocol/client_messages.ts";
 import type { Member } from "../../../src/raft/core/mod.ts";
 import type { Subscription } from "../../../src/streaming/core/state.ts";
@@ -12,9 +12,9 @@ import { IDLE, type IdleChannel } from "./idle_channel.ts";
 import type { MessageHistory } from "./message_history.ts";
 import type { HeldSubscription } from "./simulated_client.ts";
 
-/** So long after a request to connect the server may still ask the client that has the name for a sign of life. */
+/** For this long after a connect request, the server may still ping the current holder of the client ID. */
 const PROBING = 5_000;
-/** How often queue groups are looked through, in looks. */
+/** Queue groups are checked once in this many checks. */
 const GROUPS_EVERY = 8;
 
 export class ServiceInvariants {
@@ -23,13 +23,13 @@ export class ServiceInvariants {
   readonly #idle: IdleChannel;
   /** Payloads by guid. */
   readonly #payloads: ReadonlyMap<string, string>;
-  /** Plain subscriptions and durables by the inbox of their acks. */
+  /** Plain and durable subscriptions, by ack inbox. */
   readonly #inboxes = new Map<string, string>();
-  /** Acks that a serving leader took: process, term, inbox and sequence. */
+  /** Acks that a serving leader accepted: process, term, inbox and sequence. */
   readonly #acked = new Set<string>();
-  /** When a client last asked to be connected. */
+  /** The time of each client's last connect request. */
   readonly #connecting = new Map<string, number>();
-  /** What clients were told: the highest place in the log whose publish was acknowledged. */
+  /** The highest log index whose publish was acknowledged to a client. */
   acknowledged = 0;
   acks = 0;
   #looks = 0;
@@ -46,7 +46,7 @@ export class ServiceInvariants {
     this.#payloads = payloads;
   }
 
-  /** What entries from `index` on had brought is lost. */
+  /** Forgets the effects of the lost entries from `index` on. */
   forget(index: number): void {
     this.acknowledged = Math.min(this.acknowledged, index - 1);
   }
@@ -74,12 +74,12 @@ export class ServiceInvariants {
     else if (subject.endsWith(".hb") && !this.#asked(subject, now)) this.#needsLease(host, "asks for a heartbeat");
   }
 
-  /** Something arrives at a server: acks of plain subscriptions and durables are noted. */
+  /** A message arrives at a server. Acks of plain and durable subscriptions are recorded. */
   arrived(host: Host, subject: string, sequence: () => number): void {
     const inbox = this.#inboxes.get(subject);
     if (inbox === undefined || !host.serving) return;
     const acked = sequence();
-    // A leader that does not know of the delivery makes nothing of the ack.
+    // A leader ignores the ack of a delivery that it does not know.
     const isKnown = [...host.node!.server!.machine.state.channels.values()].some((channel) =>
       channel.byAckInbox.get(subject)?.pending.has(acked)
     );
@@ -94,7 +94,7 @@ export class ServiceInvariants {
     }
   }
 
-  /** A read that began when `acknowledged` was known sees at least that. */
+  /** A read must see everything that was acknowledged before it began. */
   read(host: Host, applied: number, acknowledged: number): void {
     if (applied >= acknowledged) return;
     throw new Violation(
@@ -116,13 +116,13 @@ export class ServiceInvariants {
     }
   }
 
-  /** What is acknowledged is committed, durable on a majority, and in the store of the node that says so. */
+  /** An acknowledged publish is committed, durable on a quorum, and in the store of the acknowledging node. */
   #publishAcknowledged(host: Host, bytes: Uint8Array): void {
     const { guid, error } = PubAck.decode(bytes);
     if (error !== "") return;
     this.acks++;
     const places = this.#cluster.book.placesOf(guid);
-    // The first counts: the same message may have been sent again, and be agreed upon once more without being applied yet.
+    // Use the first position: a retry of the message may be committed again and not be applied yet.
     const durable = places.find((place) => this.#isDurable(host, place));
     if (durable === undefined) {
       const where = places.map(({ index, term }) => `${index}/${term}`).join(", ");
@@ -138,21 +138,21 @@ export class ServiceInvariants {
     }
   }
 
-  /** Whether a majority has what is in this place on its disks. */
+  /** Returns whether the entry at this position is durable on a quorum. */
   #isDurable(host: Host, { index, term }: Place): boolean {
     const { book, hosts, synced } = this.#cluster;
     const held = (member: Member) => {
       if (book.lost.has(`${member.id}/${member.incarnation}`)) return true;
       return hosts.get(member.id)?.vouchesFor(index, term, synced) === true;
     };
-    // A membership counts from when it is appended, and what was appended before it is counted with it, too.
+    // A membership takes effect when it is appended, and then also applies to earlier entries.
     const written = [index + 1, host.log.lastIndex + 1].map((at) => book.membershipBefore(host, at).membership);
     if (written.some((membership) => majorityOf(membership, held))) return true;
-    // While a leader's disk is full it is not on it.
+    // A leader's full disk may lack the latest membership.
     return majorityOf({ members: host.node!.journal!.status().members as readonly Member[] }, held);
   }
 
-  /** Within the lease; new messages only while there is room in flight; none that was acknowledged. */
+  /** A delivery needs the lease, must not be of an acknowledged message, and respects `maxInFlight` if it is new. */
   #delivered(host: Host, inbox: string, payload: Uint8Array): void {
     this.#needsLease(host, "delivers");
     const { sequence, redelivered, subject } = MsgProto.decode(payload);
@@ -172,7 +172,7 @@ export class ServiceInvariants {
         if (group === undefined) {
           this.#cluster.book.positions.delivered(host.name, name, incarnation, id, sequence);
         }
-        // Members of a group are dealt what others leave, room or not.
+        // Queue members inherit the messages of departed members regardless of `maxInFlight`.
         if (redelivered || group !== undefined || pending.size <= maxInFlight) continue;
         throw new Violation(
           "one holder at a time",
@@ -182,7 +182,7 @@ export class ServiceInvariants {
     }
   }
 
-  /** Somebody asks to connect: the server may ask whether the one that has the name is still there. */
+  /** Records a connect request, after which the server may ping the current holder of the client ID. */
   connecting(clientId: string, now: number): void {
     this.#connecting.set(clientId, now);
   }

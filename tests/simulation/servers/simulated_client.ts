@@ -1,6 +1,6 @@
 /**
- * A STAN client on the in-memory net: speaks the wire protocol by itself, with this project's encodings but none of its
- * logic. It can be closed, or be gone without a word, and come back under the same id.
+ * A STAN client on the in-memory net. It uses this project's encodings but none of its logic. It can close or vanish,
+ * and reconnect with the same id.
  */
 import type { Inbound, MessageBus } from "../../../src/ports/message_bus.ts";
 import {
@@ -31,7 +31,7 @@ const ALREADY_REGISTERED = "stan: clientID already registered";
 const text = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** What came of one publish. A timeout means: nobody knows. */
+/** The outcome of one publish. After a timeout it is unknown whether the message was stored. */
 export type PublishResult = "acked" | "refused" | "timeout";
 
 export interface Subscribing {
@@ -49,15 +49,15 @@ export interface HeldSubscription extends Subscribing {
   readonly ackInbox: string;
 }
 
-/** Answers whether to ack a message, and after how long. */
+/** Returns whether to ack a message, and after what delay. */
 export type Receiver = (sequence: Sequence, payload: string, redelivered: boolean) => Millis | undefined;
 
-/** The client was closed, or is gone, while something of it was under way. */
+/** The client closed or vanished while one of its requests was in flight. */
 export class Gone extends Error {
   override readonly name = "Gone";
 }
 
-/** The servers took this client for dead. */
+/** The servers have evicted this client. */
 export class Forgotten extends Error {
   override readonly name = "Forgotten";
 }
@@ -80,9 +80,9 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   #count = 0;
   #inbox = "";
   readonly #waiting = new Map<string, (result: PublishResult) => void>();
-  /** Answers no heartbeats, though it goes on with everything else. */
+  /** Whether the client ignores heartbeats, while it continues with everything else. */
   deaf = false;
-  /** When it was connected last. */
+  /** The time of the last connect. */
   connectedAt: Millis = 0;
 
   constructor(readonly id: string, net: ClientNet<Bus>, clock: VirtualClock, told: (text: string) => void) {
@@ -96,7 +96,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     return this.#bus;
   }
 
-  /** Connects anew, however long it takes. Rejects with Gone. */
+  /** Opens a new connection, retrying until it succeeds. Rejects with Gone. */
   async connect(): Promise<void> {
     const life = ++this.#life;
     this.#bus = this.#net.connect(this.id);
@@ -113,7 +113,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     });
     for (;;) {
       const answer = await this.#request(life, `_STAN.discover.${CLUSTER}`, request);
-      // An earlier try of this very connection may have been registered although its answer was lost.
+      // An earlier attempt of this connection may have been registered although its reply was lost.
       const error = answer === undefined ? "none" : ConnectResponse.decode(answer).error;
       if (error === "" || (error === ALREADY_REGISTERED && await this.#isRegistered(life))) {
         this.connectedAt = this.#clock.now();
@@ -124,26 +124,26 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     }
   }
 
-  /** Whether the servers know this very connection. */
+  /** Returns whether the servers know this connection. */
   async #isRegistered(life: number): Promise<boolean> {
     const answer = await this.#request(life, `_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: this.#connId }));
     return answer !== undefined && (answer.length === 0 || PingResponse.decode(answer).error === "");
   }
 
-  /** Whether the servers say that they know this connection no more. Rejects with Gone. */
+  /** Returns whether the servers report this connection as unknown. Rejects with Gone. */
   async isForgotten(): Promise<boolean> {
     const payload = Ping.encode({ connId: this.#connId });
     const answer = await this.#request(this.#life, `_STAN.discover.${CLUSTER}.pings`, payload);
     return answer !== undefined && answer.length > 0 && PingResponse.decode(answer).error !== "";
   }
 
-  /** Says goodbye, once. */
+  /** Sends one close request. */
   async close(): Promise<void> {
     await this.#request(this.#life, `_STAN.close.${CLUSTER}`, CloseRequest.encode({ clientId: this.id }));
     this.vanish();
   }
 
-  /** Is gone without a word. */
+  /** Disconnects without a close request. */
   vanish(): void {
     this.#life++;
     void this.#bus.close();
@@ -155,11 +155,11 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   }
 
   /** Publishes once and waits for the acknowledgement. */
-  publish(channel: string, payload: string, guid: string, patience: Millis): Promise<PublishResult> {
+  publish(channel: string, payload: string, guid: string, timeoutMs: Millis): Promise<PublishResult> {
     const data = text.encode(payload);
     const message = PubMsg.encode({ clientId: this.id, guid, subject: channel, data, connId: this.#connId });
     return new Promise((resolve) => {
-      const cancel = this.#clock.wakeAt(this.#clock.now() + patience, () => {
+      const cancel = this.#clock.wakeAt(this.#clock.now() + timeoutMs, () => {
         this.#waiting.delete(guid);
         resolve("timeout");
       });
@@ -174,8 +174,8 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   }
 
   /**
-   * Subscribes, however long it takes. Rejects with Gone, and with Forgotten when the servers do not know this client, or
-   * when they may know of it what is over: `isOutdated`.
+   * Subscribes, retrying until it succeeds. Rejects with Gone, or with Forgotten if the servers do not know this client
+   * or their state of it may be stale (`isOutdated`).
    */
   async subscribe(wanted: Subscribing, received: Receiver, isOutdated = () => false): Promise<HeldSubscription> {
     const life = this.#life;
@@ -203,9 +203,9 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
       this.#told(`${inbox}: ${response?.error ?? "no answer"}`);
       if (response?.error === UNKNOWN_CLIENT || isOutdated()) throw new Forgotten();
       listening.unsubscribe();
-      // As the Go client does: whatever came of the request, this subscription is not wanted any more.
+      // Like the Go client, abandon this subscription whatever the outcome of the request was.
       unwanted.push(inbox);
-      // One that was lost for now may yet have come through.
+      // A request that seemed lost may have succeeded since.
       for (const each of response === undefined ? [inbox] : unwanted) {
         await this.#end(life, "subclose", wanted.channel, each);
       }
@@ -213,7 +213,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     }
   }
 
-  /** `unsub` forgets a durable, `subclose` keeps it; however long it takes. Rejects with Gone. */
+  /** `unsub` deletes a durable, and `subclose` keeps it. Retries until it succeeds. Rejects with Gone. */
   async end(how: "unsub" | "subclose", held: HeldSubscription): Promise<void> {
     const life = this.#life;
     while (!await this.#end(life, how, held.channel, held.ackInbox)) await this.#pause(life);
@@ -222,7 +222,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   async #end(life: number, how: string, subject: string, inbox: string): Promise<boolean> {
     const request = UnsubscribeRequest.encode({ clientId: this.id, subject, inbox });
     const answer = await this.#request(life, `_STAN.${how}.${CLUSTER}`, request);
-    // That it knows of no such subscription is as good.
+    // An unknown subscription counts as success.
     return answer !== undefined && ENDED.has(SubscriptionResponse.decode(answer).error);
   }
 

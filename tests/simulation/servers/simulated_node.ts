@@ -1,4 +1,4 @@
-/** A whole clustered server of the production code on simulated time, network and disk; it can be killed, cut off and frozen. */
+/** A clustered production server on a simulated clock, network and disk. It can be killed, partitioned and paused. */
 import type { Clock } from "../../../src/ports/clock.ts";
 import type { Files } from "../../../src/ports/files.ts";
 import type { MessageBus } from "../../../src/ports/message_bus.ts";
@@ -18,7 +18,7 @@ import { ProcessClock, type VirtualClock } from "../../support/virtual_clock.ts"
 
 export const CLUSTER = "sim";
 
-/** The production code that a node runs; a test of the simulator puts a changed copy in its place. */
+/** The production code that a node runs. Tests of the simulator substitute a mutated copy. */
 export interface ServerCode {
   readonly openRaftJournal: typeof openRaftJournal;
   readonly StreamingServer: typeof StreamingServer;
@@ -29,19 +29,22 @@ export interface ServerCode {
 
 const PRODUCTION: ServerCode = { openRaftJournal, StreamingServer, messagesOnly, openFileStore, Administration };
 
-/** What sets a node apart from its usual self. */
+/** Overrides of a node's defaults. */
 export interface NodeOptions {
   readonly code?: ServerCode;
-  /** In the names of its connections; its own name by default. */
+  /** Used in the names of its connections; the node's name by default. */
   readonly label?: string;
   readonly clusterId?: string;
   /** Whether JetStream clients are served. */
   readonly jetstream?: boolean;
   readonly raft?: Partial<Parameters<typeof openRaftJournal>[0]>;
   readonly store?: Partial<OpenFileStoreOptions>;
-  /** Where nodes reach each other directly; absent: nowhere. */
+  /** The network for direct links; without it there are none. */
   readonly sockets?: SocketNet;
-  /** What the node works with where it shares a machine with a NATS server; absent: its own, and the world's net. */
+  /**
+   * The node's environment if it shares a machine with a NATS server. By default it has its own, and the simulation's
+   * net.
+   */
   readonly machine?: {
     readonly clock: Clock;
     readonly files: Files;
@@ -50,7 +53,7 @@ export interface NodeOptions {
   };
 }
 
-/** What a node stands on. */
+/** The parts of a simulation that a node depends on. */
 export interface NodeWorld {
   readonly clock: VirtualClock;
   readonly net: MemoryNet;
@@ -66,9 +69,9 @@ export class SimulatedNode {
   server: StreamingServer | undefined;
   alive = true;
   frozen = false;
-  /** Why it stopped by itself; `undefined` while it did not. */
+  /** The reason why the node stopped itself, if it did. */
   fatal: string | undefined;
-  /** Rejects never; says when the start has come to an end. */
+  /** Resolves when the start has succeeded or failed; never rejects. */
   readonly started: Promise<void>;
   readonly #network: SocketProcess | undefined;
 
@@ -88,12 +91,12 @@ export class SimulatedNode {
     });
   }
 
-  /** Whether this node would answer clients now. */
+  /** Whether this node would serve clients now. */
   get serving(): boolean {
     return this.alive && !this.frozen && this.server !== undefined && this.journal?.mayServe === true;
   }
 
-  /** As SIGKILL. */
+  /** Like SIGKILL. */
   kill(): void {
     this.alive = false;
     this.clock.kill();

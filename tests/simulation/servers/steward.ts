@@ -1,6 +1,6 @@
 /**
- * Somebody who looks after a channel by orders alone, one after the other, and goes on asking until each is answered: what
- * was ordered has to be done then, once, whoever leads.
+ * Manages a channel through admin commands alone, one at a time, and retries each until it gets a reply. The command
+ * must then have been executed exactly once, whichever node leads.
  */
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
 import { type AdminCommand, adminSubject, COPIED_HEAD } from "../../../src/protocol/administration.ts";
@@ -15,7 +15,7 @@ import { CLUSTER } from "./simulated_node.ts";
 const CHANNEL = "steward";
 const REQUEST: Millis = 600;
 const PAUSE: Millis = 40;
-/** Fewer than any limit allows. */
+/** Below every configured limit. */
 const MESSAGES_MAX = 15;
 const LINE_END = 0x0a;
 const BROKEN_DISK = /injected failure|no space left/;
@@ -25,7 +25,7 @@ interface Durable {
   pending: Sequence[];
 }
 
-/** What has to be there. */
+/** The expected state of the channel. */
 interface Model {
   readonly incarnation: number;
   /** By sequence. */
@@ -38,7 +38,7 @@ interface Model {
 // deno-lint-ignore no-explicit-any -- a test reads what it expects
 type Answer = any;
 
-/** Power failed everywhere: what was ordered before may be lost. */
+/** All hosts lost power, so the effects of earlier commands may be lost. */
 class Lost extends Error {
   override readonly name = "Lost";
 }
@@ -89,7 +89,7 @@ export class Steward {
     return new Promise((resolve) => void clock.wakeAt(clock.now() + time, resolve));
   }
 
-  /** Asks until there is an answer. */
+  /** Retries a command until it gets a reply. */
   async #ask(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
     const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
     const payload = new Uint8Array([...head, ...bytes ?? []]);
@@ -106,7 +106,7 @@ export class Steward {
     }
   }
 
-  /** An order that has to be carried out. */
+  /** Sends a command that must succeed. */
   async #order(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
     let answer = await this.#ask(order, request, bytes);
     while (BROKEN_DISK.test(answer.error)) {
@@ -120,7 +120,7 @@ export class Steward {
 
   async #begin(): Promise<void> {
     this.#model = undefined;
-    // It may be there, of a life that was lost.
+    // The channel may be left over from an incarnation that was lost.
     await this.#ask("channel.rm", { channel: CHANNEL });
     const last = this.#random.pick([0, 0, 7]);
     const { incarnation } = await this.#order("restore.channel", { channel: CHANNEL, after: last });
@@ -168,7 +168,7 @@ export class Steward {
     return { channel: CHANNEL, incarnation, last_seq: last };
   }
 
-  /** Adds so many to the model; answers them as they are copied. */
+  /** Adds `count` messages to the model, and returns them encoded for a restore. */
   #messages(model: Model, count: number): Uint8Array {
     const copied: number[] = [];
     for (let i = 0; i < count; i++) {
@@ -189,7 +189,7 @@ export class Steward {
     return subscriptions[0].id;
   }
 
-  /** A backup has what was ordered, and nothing else. */
+  /** A backup must contain exactly the effects of the commands. */
   async #compare(model: Model): Promise<void> {
     const { items: [channel, ...subscriptions] } = await this.#order("backup.state", { channels: [CHANNEL] });
     const { first_seq, last_seq } = channel;
@@ -208,7 +208,7 @@ export class Steward {
     this.#same("has messages", [copy.first, ...textsIn(copy.bytes)], [model.first, ...model.texts.values()]);
   }
 
-  /** All that `host` holds, once everything has healed. */
+  /** Checks the store of `host` after healing. */
   compareStore({ name, node }: Host): void {
     const messages = node!.server!.recorder.channels.get(CHANNEL)?.messages;
     const texts: string[] = [];

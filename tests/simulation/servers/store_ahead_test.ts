@@ -1,4 +1,4 @@
-/** Stores that hold more than their logs lead to: nothing is acknowledged that is not stored, and no sequence has two contents. */
+/** Stores that are ahead of their logs: every acknowledged message is stored, and no sequence has two contents. */
 import assert from "node:assert/strict";
 import type { MemoryFiles } from "../../support/memory_files.ts";
 import { readFile } from "../../support/store_fixtures.ts";
@@ -21,7 +21,7 @@ async function publish(world: Harness, count: number, text: string, channel = "f
   for (let i = 0; i < count; i++) assert.equal(await world.publish("me", channel, `${text} ${i}`), "");
 }
 
-/** What the messages of a channel say, in order; all sequences from 1 on must be there. */
+/** Returns a channel's payloads in order. The sequences must be consecutive from 1. */
 function texts(lines: readonly string[]): string[] {
   return lines.map((line, i) => {
     const [, sequence, text] = /^(\d+) [^]*?(old|lost|new) /.exec(line) ?? assert.fail(line);
@@ -36,7 +36,7 @@ function count(lines: readonly string[]): Record<string, number> {
   return counts;
 }
 
-/** Kills all nodes; those named in `logs` get the log they had then, and all go on from there. */
+/** Kills and restarts all nodes. Those named in `logs` get their earlier log back. */
 function restartWithLogs(
   world: Harness,
   logs: ReadonlyMap<string, MemoryFiles>,
@@ -116,7 +116,7 @@ test(
 
 const ALL = ["a", "b", "c"];
 
-/** Publishes 20 messages and 10 more; answers the disks as they were between the two. */
+/** Publishes 20 messages and then 10 more. Returns the disks as they were in between. */
 async function publishBeyond(world: Harness): Promise<Map<string, MemoryFiles>> {
   await publish(world, 20, "old");
   await world.agreed(stored);

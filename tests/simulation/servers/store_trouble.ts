@@ -1,6 +1,6 @@
 /**
- * Files of the messages of one node are damaged or lost while its server is down: it has to get all of it again by itself,
- * and no subscriber may notice. It has chance of its own: a world without lives as if there were none.
+ * Corrupts or deletes one node's message files while it is down. The node must repair them by itself, and no subscriber
+ * may notice. This has its own random generator, so a simulation without it is unaffected.
  */
 import type { Millis } from "../../../src/protocol/units.ts";
 import { StoreFailed } from "../../../src/ports/store.ts";
@@ -13,9 +13,9 @@ const DOWN = [1, 50, 400] as const;
 const PAUSE: Millis = 30;
 
 export class StoreTrouble {
-  /** The only one whose store lacks something. */
+  /** The only host whose store is incomplete. */
   victim: Host | undefined;
-  /** Until then only subscribers may meet the damage. */
+  /** Until this time only subscribers may run into the corruption. */
   #lookAt: Millis = 0;
   readonly #world: ServerWorld;
   readonly #random: SeededRandom;
@@ -25,7 +25,7 @@ export class StoreTrouble {
     this.#random = new SeededRandom(seed);
   }
 
-  /** Strikes again and again while there are faults, and looks whether what was damaged is whole again. */
+  /** Repeatedly injects corruption during the fault phase, and checks whether it has been repaired. */
   plan(): void {
     const world = this.#world;
     const next = () => {
@@ -70,7 +70,7 @@ export class StoreTrouble {
     this.#world.note(`${host.name} has all messages again`);
   }
 
-  /** Asks for everything, as another node would: what is damaged is noticed by that. */
+  /** Reads every message as a peer would, which detects any corruption. */
   #isWhole(host: Host, channel: string): boolean {
     const { history } = this.#world;
     const server = host.node!.server!;

@@ -1,4 +1,4 @@
-/** Changes of leader in awkward moments. */
+/** Leader changes at awkward moments. */
 import assert from "node:assert/strict";
 import { Ping, PubAck, PubMsg, SubscriptionRequest } from "../../../src/protocol/client_messages.ts";
 import type { Inbound } from "../../../src/ports/message_bus.ts";
@@ -11,14 +11,14 @@ function busesOf(node: SimulatedNode): string[] {
   return node.buses.map(({ name }) => name);
 }
 
-/** The node hears clients and is heard by them, but nothing reaches other nodes or comes from them. */
+/** Partitions the node from its peers, but not from clients. */
 function cutOff(world: Harness, node: SimulatedNode): void {
   const own = new Set(busesOf(node));
   const others = new Set([...world.nodes.values()].filter((each) => each !== node).flatMap(busesOf));
   world.net.loses = (from, to) => (own.has(from) && others.has(to)) || (others.has(from) && own.has(to));
 }
 
-/** Counts what comes to `subject`. */
+/** Counts the messages on `subject`. */
 function countAt(world: Harness, subject: string): { count: number } {
   const counted = { count: 0 };
   world.client.subscribe(subject, () => counted.count++);
@@ -60,7 +60,7 @@ test("leadership that is lost within the promotion leaves no subject subscribed"
   assert.equal(await world.publish("me", "foo", "message"), "");
 });
 
-test("what only the heir has heard is carried out, though another node is elected", async (world) => {
+test("a request that only the preferred successor received is executed, though another node is elected", async (world) => {
   const old = await world.leader();
   await world.pass(7_000);
   const [heir, other] = world.followers as [SimulatedNode, SimulatedNode];
@@ -89,7 +89,7 @@ test("a paused leader answers nothing of what came meanwhile", async (world) => 
   const subscribed = countAt(world, "subscribed");
   const publish = PubMsg.encode({ clientId: "new", guid: "g", subject: "foo", data: text.encode("x") });
   world.client.publishRequest(text.encode("_STAN.pub.sim.foo"), text.encode("acks"), publish);
-  // The old leader does not know this client, and would tell it that it is gone.
+  // The old leader does not know this client, and would reply that it is unknown.
   world.client.publishRequest(
     text.encode("_STAN.discover.sim.pings"),
     text.encode("pongs"),
@@ -111,7 +111,7 @@ test("a paused leader answers nothing of what came meanwhile", async (world) => 
   assert.ok(!old.server!.machine.leading);
 });
 
-test("a ping to a leader that may not speak yet is answered as soon as it may", async (world) => {
+test("a ping to a leader without a lease is answered as soon as it has one", async (world) => {
   const old = await world.leader();
   old.kill();
   const serves = (node: SimulatedNode) =>
@@ -148,7 +148,7 @@ test("after two quick changes of leader one leader alone redelivers, once an ack
   assert.ok(again.length >= 3, `${again.length} redeliveries`);
   assert.ok(again.every(({ redelivered }) => redelivered));
   const times = again.map(({ at }) => at);
-  // The first ones may come at each promotion; after that one leader keeps the time.
+  // The first redeliveries may come with each promotion; after that one leader runs the timer.
   const steady = times.filter((at) => at > times[0]! + 4_000);
   for (let i = 1; i < steady.length; i++) assert.ok(steady[i]! - steady[i - 1]! >= 1_900, times.join());
 });
@@ -162,7 +162,7 @@ test("without a lease no heartbeat goes to a client, and with it again they go o
   await world.clock.until(() => asked.length === 1, 20_000, "a heartbeat");
   let withoutLease = 0;
   for (let i = 0; i < 12; i++) {
-    // The others are out of reach when the next one is due: for about as long as a lease, for less than it takes to step down.
+    // Partition the leader when the next heartbeat is due: for about one lease, but too briefly for it to step down.
     const due = asked.at(-1)! + 5_000;
     const before = asked.length;
     await world.pass(due - 600 - 10 * i - world.clock.now());
@@ -181,7 +181,7 @@ test("without a lease no heartbeat goes to a client, and with it again they go o
   assert.ok(withoutLease > 0);
 });
 
-test("a leader that stood still for a moment goes on asking its clients", async (world) => {
+test("a leader that was briefly paused keeps sending client heartbeats", async (world) => {
   const leader = await world.leader();
   const asked = countAt(world, "_INBOX.hb.me.me");
   await world.clock.until(() => asked.count === 1, 20_000, "a heartbeat");
@@ -198,7 +198,7 @@ test("a leader that stood still for a moment goes on asking its clients", async 
 
 for (const vanishes of [true, false]) {
   const what = vanishes ? "comes again before anything new" : "does not come again before its time";
-  test(`what was under way when a leader ${vanishes ? "vanished" : "handed over"} ${what}`, async (world) => {
+  test(`what was in flight when a leader ${vanishes ? "vanished" : "handed over"} ${what}`, async (world) => {
     const held = await world.subscribe("me", "foo", { durableName: "d", ackWaitInSecs: 30 });
     held.auto = false;
     for (let i = 1; i <= 3; i++) assert.equal(await world.publish("me", "foo", `message ${i}`), "");
@@ -270,7 +270,7 @@ test("what a durable left pending comes at once after a restart of all nodes, th
   ]]);
 });
 
-/** Publishes as a client that asks again under the same guid. */
+/** Publishes like a client that retries with the same guid. */
 function publishAgain(world: Harness, guid: string): Promise<Uint8Array | undefined> {
   const message = PubMsg.encode({ clientId: "me", guid, subject: "foo", data: text.encode("message") });
   return world.request("_STAN.pub.sim.foo", message);
@@ -294,7 +294,7 @@ test("what was stored and not acknowledged is acknowledged by the next leader", 
   assert.equal(lastOf(next), 1);
 });
 
-test("a publisher that asks again after a fail-over is acknowledged, and nothing is stored twice", async (world) => {
+test("a publisher that retries after a fail-over is acknowledged, and nothing is stored twice", async (world) => {
   const leader = await world.leader();
   for (let i = 0; i < 20; i++) assert.equal(PubAck.decode((await publishAgain(world, `g${i}`))!).error, "");
   leader.kill();
@@ -309,7 +309,7 @@ test("a publisher that asks again after a fail-over is acknowledged, and nothing
   await world.agreed(lastOf);
 });
 
-test("so it is at a leader that has the state by a snapshot, and never applied what is asked for again", async (world) => {
+test("a retried publish is also deduplicated by a leader that got its state from a snapshot", async (world) => {
   const old = await world.leader();
   const [late, other] = world.followers as [SimulatedNode, SimulatedNode];
   const files = late.files.afterKill();

@@ -1,11 +1,11 @@
-/** Whom a fault befalls. */
+/** Chooses the target of a fault. */
 import type { Host } from "./host.ts";
 import type { ServerWorld } from "./server_world.ts";
 
-/** Does something to the world; answers `false` when it cannot happen now. */
+/** Injects a fault. Returns `false` if it cannot happen now. */
 export type ServerFault = (world: ServerWorld) => boolean | void;
 
-/** A host whose server runs; often the leader, which is the most interesting one. */
+/** Picks a running host, with a bias towards the leader. */
 export function victim(world: ServerWorld): Host | undefined {
   const { random } = world;
   const leader = random.chance(0.4) ? world.leader() : undefined;

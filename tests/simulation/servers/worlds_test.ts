@@ -1,7 +1,7 @@
 import { assertSound } from "../simulation.ts";
 import { serverSimulation } from "./server_world.ts";
 
-/** What is quickly lived through; thousands are for `deno task sim`. */
+/** A quick sample; `deno task sim` runs thousands. */
 const SEEDS = 50;
 
 Deno.test(`${SEEDS} worlds of servers keep every invariant under faults, and recover`, async () => {
