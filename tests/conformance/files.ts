@@ -1,8 +1,8 @@
-/** What every implementation of the Files port must do. */
+/** The conformance suite of the Files port. */
 import assert from "node:assert/strict";
 import type { Files } from "../../src/ports/files.ts";
 
-/** `open` gives fresh files and an empty directory in them that the suite may fill. */
+/** `open` returns a new Files instance and an empty directory that the suite may fill. */
 export function filesConformance(name: string, open: () => { files: Files; folder: string; done?: () => void }): void {
   const scenario = (title: string, run: (files: Files, folder: string) => void | Promise<void>) => {
     Deno.test(`${name}: ${title}`, async () => {
@@ -81,7 +81,7 @@ function readingAndWriting(scenario: Scenario): void {
 }
 
 function opening(scenario: Scenario): void {
-  scenario("each mode demands and makes what it says", (files, folder) => {
+  scenario("each open mode requires or creates the file as documented", (files, folder) => {
     for (const mode of ["read", "existing"] as const) {
       assert.throws(() => files.open(`${folder}/none`, { mode }), { name: "FileFailed", code: "not-found" });
     }
@@ -130,7 +130,7 @@ function directories(scenario: Scenario): void {
     assert.throws(() => files.list(`${folder}/none`), { name: "FileFailed", code: "not-found" });
   });
 
-  scenario("remove and removeTree do not mind what is missing", (files, folder) => {
+  scenario("remove and removeTree ignore missing paths", (files, folder) => {
     files.makeDirectory(`${folder}/d/e`);
     write(files, `${folder}/d/e/a`, "x");
     files.remove(`${folder}/none`);
@@ -147,7 +147,7 @@ function directories(scenario: Scenario): void {
     assert.deepEqual([files.isWritable(`${folder}/d`), files.isWritable(`${folder}/none`)], [true, false]);
   });
 
-  scenario("removing and syncing beside other work do as much", async (files, folder) => {
+  scenario("asynchronous remove and sync have the same effect", async (files, folder) => {
     write(files, `${folder}/a`, "x");
     await files.syncDirectoryBeside(folder);
     await files.removeBeside(`${folder}/a`);
@@ -156,7 +156,7 @@ function directories(scenario: Scenario): void {
     await assert.rejects(files.syncDirectoryBeside(`${folder}/none`), { name: "FileFailed", code: "not-found" });
   });
 
-  scenario("a directory goes only when nothing is in it", (files, folder) => {
+  scenario("a directory is removed only when it is empty", (files, folder) => {
     files.makeDirectory(`${folder}/d/e`);
     assert.equal(files.removeEmptyDirectory(`${folder}/d`), false);
     assert.equal(files.exists(`${folder}/d/e`), true);

@@ -1,13 +1,13 @@
-/** What every MessageBus must do, whatever it stands on. */
+/** The conformance suite of the MessageBus port. */
 import assert from "node:assert/strict";
 import type { Inbound, MessageBus } from "../../src/ports/message_bus.ts";
 
-/** One NATS to which any number of buses connect. */
+/** One NATS server that any number of buses connect to. */
 export interface BusWorld {
   open(): Promise<MessageBus>;
-  /** Closes what is left, the buses included. */
+  /** Closes everything that is still open, including the buses. */
   close(): Promise<void>;
-  /** Makes waits of this many milliseconds end, where time does not pass by itself. */
+  /** Advances the clock by `millis`, for implementations that run on virtual time. */
   pass?(millis: number): void | Promise<void>;
 }
 
@@ -19,7 +19,7 @@ interface Seen {
 }
 
 interface Pair {
-  /** Two buses of one world. */
+  /** Two buses on the same server. */
   a: MessageBus;
   b: MessageBus;
   world: BusWorld;
@@ -42,14 +42,14 @@ function copyOf(message: Inbound): Seen {
   };
 }
 
-/** Subscribes and keeps what comes. */
+/** Subscribes and records the messages that arrive. */
 function listen(bus: MessageBus, subject: string): { seen: Seen[]; payloads(): string[]; unsubscribe(): void } {
   const seen: Seen[] = [];
   const subscription = bus.subscribe(subject, (message) => void seen.push(copyOf(message)));
   return { seen, payloads: () => seen.map((one) => one.payload), unsubscribe: () => subscription.unsubscribe() };
 }
 
-/** Afterwards everything that `from` published has been handed out at `to`. */
+/** Resolves once everything that `from` published has been delivered at `to`. */
 async function settle(from: MessageBus, to: MessageBus): Promise<void> {
   await from.flush();
   await to.flush();
@@ -209,7 +209,7 @@ const subscriptions: Record<string, Case> = {
     await settle(a, b);
     a.publish(bytes("start"), bytes("ping"));
     await settle(a, b);
-    // The handler subscribed after the flush had begun: NATS has taken note once another one is over.
+    // The handler subscribed after the flush began, so a second flush is needed to confirm the subscription.
     await b.flush();
     a.publish(bytes("next"), bytes(""));
     await settle(a, b);

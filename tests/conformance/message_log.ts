@@ -1,4 +1,4 @@
-/** What every implementation of the MessageLog port must do. */
+/** The conformance suite of the MessageLog port. */
 import assert from "node:assert/strict";
 import { MsgProto } from "../../src/protocol/client_messages.ts";
 import { NO_LIMITS, type Scenario } from "./store_scenario.ts";
@@ -101,7 +101,7 @@ function appending(scenario: Scenario): void {
 }
 
 function reading(scenario: Scenario): void {
-  scenario("a read hands out a range, flushed or not", async (_place, store) => {
+  scenario("a read returns a range, flushed or not", async (_place, store) => {
     const { messages } = await store.createChannel("foo");
     putMany(messages, "foo", 1, 600);
     await messages.flush();
@@ -133,7 +133,7 @@ function reading(scenario: Scenario): void {
 }
 
 function times(scenario: Scenario): void {
-  scenario("[13] a time leads to the first message that is not older", async (_place, store) => {
+  scenario("[13] a lookup by time finds the first message that is not older", async (_place, store) => {
     const { messages } = await store.createChannel("foo");
     for (let i = 1; i <= 9; i++) put(messages, "foo", i, "x", START + BigInt(i) * 10n);
     for (const flushed of [false, true]) {
@@ -290,7 +290,7 @@ function emptying(scenario: Scenario): void {
 }
 
 function cutting(scenario: Scenario): void {
-  scenario("the newest messages can be forgotten, flushed or not, and others follow", async (place, store) => {
+  scenario("the newest messages can be truncated, flushed or not, and others follow", async (place, store) => {
     const { messages } = await store.createChannel("foo");
     putMany(messages, "foo", 1, 700);
     await messages.flush();
@@ -313,7 +313,7 @@ function cutting(scenario: Scenario): void {
     assert.deepEqual(await sequencesOf(messages), Array.from({ length: 1000 }, (_, i) => i + 1));
   });
 
-  scenario("what was evicted stays so when the newest messages are forgotten", async (_place, store) => {
+  scenario("evicted messages stay evicted when the newest are truncated", async (_place, store) => {
     const { messages } = await store.createChannel("foo");
     putMany(messages, "foo", 1, 30);
     messages.evictBefore(11);
@@ -330,7 +330,7 @@ function cutting(scenario: Scenario): void {
     assert.deepEqual([messages.first, messages.last, messages.count], [0, 0, 0]);
   });
 
-  scenario("forgotten messages do not come back", async (place, store) => {
+  scenario("truncated messages do not come back", async (place, store) => {
     const { messages } = await store.createChannel("foo");
     putMany(messages, "foo", 1, 50);
     await messages.forgetAfter(20);

@@ -1,4 +1,4 @@
-/** What every implementation of the Store port must do. */
+/** The conformance suite of the Store port. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../src/ports/store.ts";
 import { messageLogConformance } from "./message_log.ts";
@@ -17,7 +17,7 @@ import {
   textOf,
 } from "../support/store_messages.ts";
 
-/** `place` gives a fresh, empty one. */
+/** `place` returns a new, empty location for stores. */
 export function storeConformance(name: string, place: () => StorePlace): void {
   const scenario: Scenario = (title, run, limits = NO_LIMITS) => {
     Deno.test(`${name}: ${title}`, async () => {
@@ -161,7 +161,7 @@ function restarting(scenario: Scenario): void {
     await again.close();
   });
 
-  scenario("a channel's notes may say what limits it has, from the start on", async (place, store) => {
+  scenario("a channel's metadata can set its limits, also at startup", async (place, store) => {
     for (const name of ["own", "usual"]) {
       const { messages, notes } = await store.createChannel(name);
       putMany(messages, name, 1, 20);

@@ -1,15 +1,15 @@
-/** What the suites of stores are run on. */
+/** The fixture types of the store conformance suites. */
 import type { Store } from "../../src/ports/store.ts";
 import type { StoreLimits } from "../../src/store/mod.ts";
 import { limitsWith } from "../support/store_messages.ts";
 
-/** A place for stores, and what they promise beyond the port. */
+/** A location for stores, and the guarantees that they give beyond the port. */
 export interface StorePlace {
-  /** Opens a store there; what an earlier one kept is there again. */
+  /** Opens a store at this location, with the data that an earlier store persisted. */
   open(limits: StoreLimits): Store;
   /** Whether messages outlive the store. */
   readonly persistent: boolean;
-  /** Whether clients and subscriptions do. */
+  /** Whether clients and subscriptions outlive the store. */
   readonly keepsClients: boolean;
   /** Whether sequences that were never stored are filled with empty messages. */
   readonly fillsGaps: boolean;
