@@ -1,6 +1,7 @@
 /**
- * Three real hosts with a bad network, bad disks and bad clocks. Prints how long publishers waited; those at a host without
- * trouble may wait for a second. Needs Linux, root, iproute2, e2fsprogs and libfaketime; says so and skips otherwise.
+ * Three real hosts under network, disk and clock faults. Prints publish latencies; a publisher on a healthy host may
+ * wait at most one second. Needs Linux, root, iproute2, e2fsprogs and libfaketime, and is skipped with a message
+ * otherwise.
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
@@ -17,7 +18,7 @@ function faultScenario(name: string, run: (world: Scenario) => Promise<void>, is
   networkScenario(import.meta.url, name, run, { ignore: !isPossible });
 }
 
-/** What was acknowledged is there once, on every host. */
+/** Asserts that every host stores each acknowledged message exactly once. */
 async function mustBeStoredOnce(site: Site, publishers: readonly Publisher[]): Promise<void> {
   const acked = new Set(publishers.flatMap((publisher) => [...publisher.acked]));
   const stored = checkAll(await readAll(publishers[0]!.client), acked);
@@ -46,7 +47,7 @@ faultScenario("messages stay for their age while one clock after another is ten 
   publisher.mustHaveWaitedLittle();
 }, canSetClocks);
 
-/** What a host says to whoever looks after it: on the page about its cluster, to Prometheus, and on the status page. */
+/** Returns a host's warnings from its cluster page, its Prometheus metrics and its status page. */
 async function warningsOf(
   site: Site,
   host: string,
@@ -125,7 +126,7 @@ faultScenario(
     for (const { sequence, redelivered } of received) {
       assert.ok(sequence <= last || sequence === last + 1, `${sequence} came first after ${last}`);
       last = Math.max(last, sequence);
-      // What the first leader sent may be held up on its way, and come after what the next one sent again.
+      // A delivery from the first leader may be delayed and arrive after the next leader's redelivery.
       assert.ok(redelivered || !unmarked.has(sequence), `${sequence} came twice as if it had never been sent`);
       if (!redelivered) unmarked.add(sequence);
     }
@@ -143,7 +144,7 @@ faultScenario("all but the one are served while two followers are cut off in tur
     await site.hosts.plug(follower, false);
     await pause(7_000);
     await site.hosts.plug(follower, true);
-    // Until it follows again.
+    // Wait until the host is a follower again.
     await pause(1_000);
     cutOff.inTrouble = false;
   }
@@ -153,7 +154,7 @@ faultScenario("all but the one are served while two followers are cut off in tur
   for (const publisher of publishers) publisher.mustHaveWaitedLittle();
 });
 
-/** Whether a host answers a new NATS client, its ping, and whoever asks for a page. */
+/** Returns whether a host responds to a new NATS client, its ping, and an HTTP request. */
 async function answers(site: Site, host: string): Promise<boolean> {
   const client = await RawNatsClient.connect(4222, true, site.hosts.address(host));
   await client.ask('CONNECT {"verbose":false}\r\n');
@@ -164,7 +165,7 @@ async function answers(site: Site, host: string): Promise<boolean> {
 /** Milliseconds. */
 const ANSWER_MAX = 2_000;
 
-/** The longest that a host took to do that, asked until `end`. */
+/** Probes a host until `end`, and returns its longest response time. */
 async function longestAnswer(site: Site, host: string, end: Promise<unknown>): Promise<number> {
   let isOver = false;
   void end.then(() => isOver = true);

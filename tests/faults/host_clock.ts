@@ -1,7 +1,7 @@
-/** The wall clock of one process, which is wrong when a test says so. Needs libfaketime. */
+/** The wall clock of one process, which a test can offset. Needs libfaketime. */
 const LIBRARY = "libfaketimeMT.so.1";
 
-/** Where the library is; `undefined` when it is not there. */
+/** Returns the path of libfaketime, or `undefined` if it is not installed. */
 function findLibrary(): string | undefined {
   const places = [`/usr/lib/${Deno.build.arch}-linux-gnu/faketime`, "/usr/lib/faketime", "/usr/lib64/faketime"];
   return places.map((folder) => `${folder}/${LIBRARY}`).find((path) => {
@@ -20,13 +20,13 @@ if (!canSetClocks) console.warn(`SKIPPED: no clock can be set: there is no ${LIB
 export class HostClock {
   readonly #file: string;
 
-  /** `file`: for what it shows. */
+  /** `file` holds the clock's offset. */
   constructor(file: string) {
     this.#file = file;
     this.set(0);
   }
 
-  /** What a command is to begin with to see this clock. */
+  /** The command prefix that makes a process use this clock. */
   get command(): string[] {
     const settings = {
       LD_PRELOAD: library!,
@@ -37,9 +37,9 @@ export class HostClock {
     return ["env", ...Object.entries(settings).map(([name, value]) => `${name}=${value}`)];
   }
 
-  /** By how many seconds it is ahead from now on. */
+  /** Sets the clock's offset from real time. */
   set(seconds: number): void {
-    // At once: a process may read it at any time.
+    // Replace the file atomically, because a process may read it at any time.
     Deno.writeTextFileSync(`${this.#file}.new`, `${seconds < 0 ? "" : "+"}${seconds}`);
     Deno.renameSync(`${this.#file}.new`, this.#file);
   }

@@ -1,13 +1,13 @@
 /**
- * A disk that hangs when a test says so: a file system in a file, on a loop device. That file lies in a second file system of
- * this kind, which can be frozen: then the system still takes what is written, and no sync ends, as with a disk that does not
- * answer. All of it is in memory, so that it does not matter how busy the machine's own disk is. Needs Linux, root and e2fsprogs.
+ * A disk that a test can stall: a file system in a file on a loop device. That file is in a second such file system,
+ * which can be frozen. The kernel then still accepts writes, but no fsync completes, as with an unresponsive disk.
+ * Everything is in memory, so the load on the machine's own disk does not matter. Needs Linux, root and e2fsprogs.
  */
 import { findProgram } from "../support/programs.ts";
 
 export const canHangDisks = ["mkfs.ext4", "fsfreeze"].every((each) => findProgram(each) !== undefined);
 
-/** Bytes, and those of the file system around it. */
+/** The sizes of the inner and the outer file system, in bytes. */
 const SIZE = 256 * 1024 * 1024, OUTER_SIZE = 320 * 1024 * 1024;
 
 async function run(program: string, ...args: string[]): Promise<void> {
@@ -39,7 +39,7 @@ export class HostDisk {
     return `${this.folder}.outer`;
   }
 
-  /** `folder`: where it is mounted; made here. */
+  /** Creates `folder` and mounts the disk there. */
   static async make(folder: string): Promise<HostDisk> {
     const disk = new HostDisk(folder);
     for (const each of [folder, disk.#memory, disk.#outer]) Deno.mkdirSync(each);
@@ -49,7 +49,7 @@ export class HostDisk {
     return disk;
   }
 
-  /** Whatever is synced from now on waits, and whoever syncs it. */
+  /** Blocks every fsync, and its caller, from now on. */
   async hang(): Promise<void> {
     this.#hangs = true;
     await run("fsfreeze", "-f", this.#outer);

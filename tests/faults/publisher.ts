@@ -1,4 +1,4 @@
-/** Publishes at a rate, each text once, and remembers how long it waited for acknowledgements. */
+/** Publishes unique messages at a fixed rate, and records the ack latency. */
 import assert from "node:assert/strict";
 import { CHANNEL } from "../support/publishing_load.ts";
 import type { StanClient } from "../support/stan_client.ts";
@@ -7,20 +7,20 @@ import { pause, type Site } from "./site.ts";
 /** Milliseconds. */
 const PAUSE = 10;
 const WARM_UP = 1_000;
-/** So long it is watched without trouble. */
+/** How long the baseline latency is measured, before any fault. */
 const USUAL = 2_000;
-/** The longest that a publisher may wait who is connected to a host without trouble. */
+/** The maximum latency for a publisher on a healthy host. */
 const WAIT_MAX = 1_000;
-/** Who waits for another leader waits for so many answers that take as long as they usually do: on a busy machine, long. */
+/** A failover may take this many times the baseline latency, which is high on a busy machine. */
 const ANSWERS = 10;
 
 export class Publisher {
   readonly acked = new Set<string>();
   readonly #failed: string[] = [];
   #longest = 0;
-  /** The longest wait before there was trouble. */
+  /** The highest latency before the first fault. */
   #usual = 0;
-  /** Those that began to wait while their host was in trouble do not count. */
+  /** Publishes that began while their host was faulty do not count. */
   #troubles = 0;
   #isEnding = false;
   readonly #work: Promise<unknown>;
@@ -29,7 +29,7 @@ export class Publisher {
     this.#work = this.#publish();
   }
 
-  /** Resolves when it works as it will go on: making its channel takes longer. */
+  /** Resolves in the steady state; the first publish is slower because it creates the channel. */
   static async start(site: Site, host: string): Promise<Publisher> {
     const publisher = new Publisher(await site.client(`publisher-${host}`, host), host);
     await pause(WARM_UP);
@@ -40,7 +40,7 @@ export class Publisher {
     return publisher;
   }
 
-  /** Its host has trouble from now on, or has none any more. */
+  /** Marks the start or the end of a fault on its host. */
   set inTrouble(value: boolean) {
     if (this.#inTrouble !== value) this.#troubles++;
   }
@@ -49,7 +49,7 @@ export class Publisher {
     return this.#troubles % 2 === 1;
   }
 
-  /** Publishes no more, and resolves when everything is answered. */
+  /** Stops publishing, and resolves when every publish has a reply. */
   async stop(): Promise<void> {
     this.#isEnding = true;
     await this.#work;

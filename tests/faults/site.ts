@@ -1,4 +1,4 @@
-/** Three hosts with a server each: on a network, on disks and by clocks that go wrong when a test says so. */
+/** Three hosts with one server each, whose network, disks and clocks a test can break. */
 import { ClusterNode } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { Hosts } from "../support/hosts.ts";
@@ -13,7 +13,7 @@ const NAMES = ["a", "b", "c"] as const;
 export interface SiteOptions {
   /** Settings of `streaming`. */
   readonly settings?: string;
-  /** Whether clocks can be set: that takes time each time that a process looks at one. */
+  /** Whether clocks can be offset. This slows down every clock read. */
   readonly clocks?: boolean;
 }
 
@@ -37,7 +37,7 @@ export class Site {
       const { process } = site.#start(name, options);
       world.finally(async () => {
         await disk.answer();
-        // What is told of a server when a test fails.
+        // A failing test prints these lines.
         process.lines.push(...Deno.readTextFileSync(`${disk.folder}/server.log`).trimEnd().split("\n"));
         await disk.remove();
       });
@@ -46,7 +46,7 @@ export class Site {
     return site;
   }
 
-  /** Everything of the server is on its disk, its log too. */
+  /** All of a server's files, including its log, are on its disk. */
   #start(name: string, { settings = "", clocks = false }: SiteOptions): ClusterNode {
     const { folder } = this.#world;
     const others = NAMES.filter((other) => other !== name);
@@ -79,7 +79,7 @@ streaming {
     return node;
   }
 
-  /** The only host that leads, once there is one, and the others. */
+  /** Waits for exactly one leader, and returns it and the other hosts. */
   leader(): Promise<{ leader: string; others: [string, string] }> {
     return eventually(async () => {
       const roles = await Promise.all(NAMES.map(async (name) => (await this.#nodes.get(name)!.page())?.role));
@@ -89,7 +89,7 @@ streaming {
     }, "a single leader");
   }
 
-  /** A client that knows this host only. */
+  /** Connects a client to this host only. */
   client(id: string, host: string): Promise<StanClient> {
     const url = `nats://${this.hosts.address(host)}:4222`;
     return this.#world.client(url, id, { maxReconnectAttempts: -1, reconnectTimeWait: 100 });
@@ -103,7 +103,7 @@ streaming {
     return await (await fetch(`http://${this.hosts.address(host)}:8222/metrics`)).text();
   }
 
-  /** How many messages each host holds of a channel, once all hold the same. */
+  /** Returns a channel's message count once it is equal on all hosts. */
   messagesOf(channel: string): Promise<number> {
     return eventually(async () => {
       const pages = await Promise.all(
