@@ -13,7 +13,7 @@ class Subscription implements ReportedSubscription {
   constructor(readonly id: number, readonly group: { lastSent: number } | undefined = undefined) {}
 }
 
-/** Subscriptions of one channel and what is reported of them; each fact as `id sent|acknowledged`. */
+/** The subscriptions of one channel and their reports. Each fact is shown as `id sent|acknowledged`. */
 class Scene {
   readonly clock = new VirtualClock();
   readonly reported: { readonly at: number; readonly facts: readonly DeliveryFact[] }[] = [];
@@ -35,7 +35,7 @@ class Scene {
     this.reports.add(subscription, { sent: sequences, acknowledged: [] });
   }
 
-  /** Done with, or with another member now. */
+  /** The messages are acknowledged, or were passed to another member. */
   done(subscription: Subscription, ...sequences: number[]): void {
     for (const sequence of sequences) subscription.pending.delete(sequence);
     this.reports.add(subscription, { sent: [], acknowledged: sequences });
@@ -53,7 +53,7 @@ class Scene {
   }
 }
 
-/** With a subscription of which followers know where it stands. */
+/** Returns a scene with a subscription whose position the followers know. */
 function known(): [Scene, Subscription] {
   const scene = new Scene();
   const subscription = new Subscription(1);

@@ -8,7 +8,7 @@ function follower(cluster: TestCluster, leader: TestNode): TestNode {
   return cluster.alive.find((node) => node !== leader)!;
 }
 
-/** Cuts one node off the others. */
+/** Partitions one node from the others. */
 function isolate(cluster: TestCluster, node: TestNode): void {
   cluster.net.reaches = (from, to) => (from[0] === node.name) === (to[0] === node.name);
 }
@@ -106,7 +106,7 @@ Deno.test("an entry that a full disk refused is not committed by the entry that 
   isolate(cluster, first);
   for (const text of ["stale 1", "stale 2", "stale 3"]) void first.propose(text).catch(() => {});
   await cluster.clock.until(() => others.some((node) => node.journal.mayServe), 5000);
-  // Marks still find room.
+  // Marks still fit on the disk.
   first.files.onCall = ({ kind, path, length }) =>
     kind === "write" && path.includes("/log/") && length > 100 ? { code: "full" } : undefined;
   const next = others.find((node) => node.journal.mayServe)!;

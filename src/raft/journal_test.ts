@@ -18,7 +18,7 @@ Deno.test("three nodes with the same list of peers elect one leader within a sec
   for (const node of cluster.alive) assert.equal(node.journal.status().identity, identity);
 });
 
-/** A publisher that retries nothing: one commit every `pause` ms at whoever leads; remembers what was acknowledged. */
+/** A publisher without retries: commits on the current leader every `pause` ms, and records what was acknowledged. */
 class Publisher {
   acked: string[] = [];
   sent = 0;
@@ -221,7 +221,7 @@ Deno.test("under light load a commit is sent at once, and later commits of the t
   const cluster = new TestCluster();
   cluster.trio();
   const leader = await cluster.untilLeader(1000);
-  // Between two looks of the leader's loop.
+  // Between two iterations of the leader's loop.
   await cluster.clock.advance(105.7);
   const underWay = () => leader.journal.status().peers.map((peer) => peer.messagesInFlight);
   assert.deepEqual(underWay(), [0, 0]);

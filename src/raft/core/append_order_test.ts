@@ -3,7 +3,7 @@ import { bytes, form, type Node, settle, TIMEOUTS } from "../../../tests/support
 
 const timeouts = { ...TIMEOUTS, heartbeatTimeout: 100, electionTimeout: 100, leaseTimeout: 50, heartbeatInterval: 10 };
 
-/** Three nodes of which the first leads and has found out who is quickest: the second, as it is asked first. */
+/** Returns three nodes. The first leads and has found the second to be fastest, because it sends to it first. */
 function relaxed(): [Node, Node, Node] {
   const nodes = form(["a", "b", "c"], { timeouts: { ...timeouts, appendDelay: 3 } }) as [Node, Node, Node];
   nodes[0].raft.propose("operations", [bytes(1)]);

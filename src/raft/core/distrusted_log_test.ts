@@ -95,7 +95,7 @@ function distrusted(lastIndex: number): Node {
 
 const fromLeader = { from: "a", incarnation: "a0", to: "c", expected: "c0", identity: "x", founders: "" } as const;
 
-/** The number by which `node` asks the leader of `term`. */
+/** Returns the number of the comparison that `node` requests from the leader of `term`. */
 function comparisonOf(node: Node, term: number): number {
   node.raft.step({
     kind: "heartbeat",

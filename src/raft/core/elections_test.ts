@@ -7,7 +7,7 @@ const founders = ["a", "b", "c"];
 const timeouts = { ...TIMEOUTS, heartbeatTimeout: 200, electionTimeout: 200, leaseTimeout: 100, heartbeatInterval: 20 };
 const latest = { below: (bound: number) => bound - 1 };
 
-/** How many ticks it takes until `node` asks for pre-votes. */
+/** Returns the number of ticks until `node` requests pre-votes. */
 function ticksToPreVote(node: Node, most: number): number {
   for (let ticks = 0; ticks <= most; ticks++) {
     node.perform();
@@ -27,7 +27,7 @@ Deno.test("a node that refuses a pre-vote because its log is longer campaigns so
   const a = make("a", { ...hard, log: summaryOf(1, 2) });
   const b = make("b", { ...hard, log: summaryOf(1, 2, 2) });
   assert.equal(ticksToPreVote(b, 100), 24);
-  // Nobody was there to hear it.
+  // No node received the request.
   assert.equal(ticksToPreVote(a, 100), 24);
   a.tick(200);
   settle(a, b);
@@ -38,7 +38,7 @@ Deno.test("a node that refuses a pre-vote because its log is longer campaigns so
   assert.equal(b.raft.role, "leader");
 });
 
-/** An answer of another voter to what `node` asked for the term after its present one, or for its present one. */
+/** Delivers another voter's reply to a pre-vote for the next term of `node`, or to a vote for its current term. */
 function answer(node: Node, from: string, kind: "pre-vote reply" | "vote reply", granted: boolean): void {
   const { term, identity } = node.raft;
   const header = { from, incarnation: `${from}0`, to: "a", expected: "a0", identity, founders: "", term };
@@ -58,7 +58,7 @@ Deno.test("a candidate waits for the vote of a restarted leader despite another 
     answer(a, isBack ? "b" : "c", "pre-vote reply", true);
     assert.equal(role(), "candidate");
     answer(a, "c", "vote reply", false);
-    // The other one may be saving its vote.
+    // The other node may be persisting its vote.
     a.tick(30);
     assert.equal(role() === "candidate", isBack);
     if (isBack) answer(a, "b", "vote reply", true);
@@ -77,8 +77,8 @@ Deno.test("a node with a live leader does not campaign, whatever its log holds",
 });
 
 /**
- * Three nodes with the usual timeouts whose messages take `delay` ticks. How many pass from the death of their leader, of which
- * the others are told, until another one leads.
+ * Runs three nodes with default timeouts and a message delay of `delay` ticks. Returns the ticks from the leader's
+ * death, of which the others get a hint, until a new leader is elected.
  */
 function ticksWithoutLeader(delay: number, seed: number): number {
   const usual = { ...TIMEOUTS, heartbeatTimeout: 100, electionTimeout: 100, leaseTimeout: 80, heartbeatInterval: 10 };

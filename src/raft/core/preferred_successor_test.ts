@@ -1,10 +1,10 @@
-/** Who hears for all what clients publish, and leads when the leader is gone. */
+/** The follower that buffers publishes for all others, and leads when the leader is gone. */
 import assert from "node:assert/strict";
 import { bytes, form, type Node, settle, TIMEOUTS } from "../../../tests/support/core_nodes.ts";
 
 const timeouts = { ...TIMEOUTS, heartbeatTimeout: 100, electionTimeout: 100, leaseTimeout: 50, heartbeatInterval: 10 };
 
-/** The ticks pass with all that these nodes say; others are cut off. */
+/** Advances by `ticks` and delivers the messages between these nodes; all others are partitioned. */
 function pass(ticks: number, ...nodes: Node[]): void {
   for (let i = 0; i < ticks; i += 5) {
     for (const node of nodes) node.tick(5);

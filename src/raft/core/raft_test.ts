@@ -37,7 +37,7 @@ Deno.test("a learner that never catches up in time is reported, and tried again"
   const [a, b] = form(["a", "b"]) as [Node, Node];
   const d = make("d");
   a.raft.changeMembership({ kind: "add", id: "d", incarnation: "d0" });
-  // Entries take longer to d than an election timeout.
+  // Entries take longer than an election timeout to reach d.
   let late: Message[] = [];
   for (let i = 0; i < 14 && a.notices.length === 0; i++) {
     const arriving = late;

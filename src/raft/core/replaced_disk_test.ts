@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { bytes, form, make, type Node, settle, summaryOf } from "../../../tests/support/core_nodes.ts";
 import type { Message } from "./messages.ts";
 
-/** Node c after somebody put a backup of its disk back: entries up to `terms.length`, of which `commit` are committed. */
+/** Returns node c restored from a backup, with entries up to `terms.length`, of which `commit` are committed. */
 function restored(identity: string, commit: number, ...terms: number[]): Node {
   const log = { ...summaryOf(...terms), commit, identityIndex: 1, identityInLog: identity };
   return make("c", { founders: ["a", "b", "c"], identity, log, hardState: { term: terms.at(-1)!, vote: "" } });
@@ -19,7 +19,7 @@ Deno.test("a heartbeat does not commit the stale entries of a rolled-back disk",
     founders: "",
     term: 3,
   } as const;
-  // This node had acknowledged entries 2 to 4 of term 2 in their place.
+  // Before the restore, this node had acknowledged entries 2 to 4 of term 2.
   c.raft.step({ kind: "heartbeat", ...header, commit: 4, commitTerm: 2, round: 1, sentAt: 0, successor: "" });
   c.perform();
   assert.equal(c.raft.status().commit, 1);
@@ -39,7 +39,7 @@ Deno.test("a leader brings a member up to date whose old disk holds other entrie
   settle(a, b, c);
   const { commit, lastIndex } = b.raft.status();
   assert.deepEqual([commit, lastIndex], [shared + 4, shared + 4]);
-  // In its backup there are entries of the first term that no majority ever got.
+  // Its backup has entries of the first term that never reached a quorum.
   const old = restored(a.raft.identity, shared, ...Array(lastIndex).fill(1));
   for (let i = 0; i < 8; i++) {
     b.tick(2);
@@ -58,10 +58,10 @@ Deno.test("a follower learns of its lost entries before it gets them again, even
   settle(a, b, c);
   const { commit } = a.raft.status();
   const back = restored(a.raft.identity, 1, ...Array(commit - 2).fill(1));
-  // The next append finds nothing to follow on.
+  // The next append does not match its log.
   a.raft.propose("operations", [bytes(4)]);
   settle(a, b, back);
-  // It says what it holds, as it may at any time.
+  // The node reports its log position, as it may at any time.
   const { identity, term } = a.raft;
   const header = { from: "c", incarnation: "c0", to: "a", expected: "a0", identity, founders: "", term } as const;
   a.raft.step({ kind: "append reply", ...header, match: 1, disk: "ok" });

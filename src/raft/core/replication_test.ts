@@ -86,7 +86,7 @@ Deno.test("evicted entries are read from disk for replication and application", 
   settle(a, b);
   assert.equal(a.raft.status().commit, 8);
   assert.equal(a.fetches.length, 0);
-  // c was away for longer than a lease; it answers the next heartbeats.
+  // c was away for longer than a lease; it replies to the next heartbeats.
   for (let i = 0; i < 6; i++) {
     a.tick(2);
     a.sent = a.sent.filter((message) => message.to === "b");
@@ -101,7 +101,7 @@ Deno.test("evicted entries are read from disk for replication and application", 
   assert.equal(c.entries.length, 5);
   const next = a.fetches.at(-1)!;
   assert.deepEqual([next.from, next.to], [6, 8]);
-  // Nothing could be read: it is asked again with a later heartbeat.
+  // The fetch returned nothing, so it is retried on a later heartbeat.
   a.raft.fetched(next, []);
   settle(a, b, c);
   const before = a.fetches.length;
@@ -122,7 +122,7 @@ Deno.test("a leader keeps what a live follower still needs, within twice the tra
   const propose = (count: number) => {
     a.raft.propose("operations", Array.from({ length: count }, () => bytes(1)));
     a.perform();
-    // c answers heartbeats, but gets no entries.
+    // c replies to heartbeats, but gets no entries.
     for (let i = 0; i < 3; i++) {
       a.tick(1);
       settleBut((message) => message.kind === "append" && message.to === "c", a, b, c);

@@ -1,4 +1,4 @@
-/** What a node finds where its log should be, and what it refuses before it touches anything. */
+/** What a node finds in its Raft directory, and what it refuses before it modifies anything. */
 import assert from "node:assert/strict";
 import { goPredecessors } from "../../go_cluster/mod.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
@@ -90,7 +90,7 @@ Deno.test("without a log path the log is kept with the store, unless one exists 
   assert.equal(open(own, files).logPath, "store/.raft");
   assert.ok(files.exists("store/.raft/test/member"));
   assert.ok(!files.exists("test"));
-  // Wherever it is started, it is found, also without the store's word.
+  // The log is found from any working directory, even without the store's record.
   assert.equal(open({ ...own, ...recovered, nodeId: "" }, files.afterKill()).logPath, "store/.raft");
   assert.equal(open({ ...own, nodeId: "" }, files.afterKill()).nodeId, "a");
 
@@ -101,7 +101,7 @@ Deno.test("without a log path the log is kept with the store, unless one exists 
   assert.ok(!upgraded.exists("store"));
   const other = open({ ...own, nodeId: "b" }, upgraded);
   assert.equal(other.logPath, "store/.raft");
-  // A log of its own comes first: what lies in the folder that it is started in may be another cluster's of that name.
+  // The node's own log takes precedence: one in the working directory may belong to another cluster of the same name.
   const both = files.afterKill();
   open({}, both);
   assert.equal(open({ ...own, ...recovered }, both.afterKill()).logPath, "store/.raft");

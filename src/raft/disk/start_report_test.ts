@@ -1,11 +1,11 @@
-/** Each start tells one report: what was read, what disagreed, what was done. */
+/** Each start logs one report: what was read, what was inconsistent, and what was done. */
 import assert from "node:assert/strict";
 import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 
 const small = { snapshotEntries: 10, trailingLogs: 3 };
 
-/** A single node that agreed with itself upon thirty operations, and was killed. */
+/** Returns a single node that committed thirty operations and was killed. */
 async function killed(): Promise<{ cluster: TestCluster; node: TestNode; files: MemoryFiles }> {
   const cluster = new TestCluster(9);
   const node = cluster.add("a", { ...small, bootstrap: true });
@@ -32,7 +32,7 @@ function newest(files: MemoryFiles, directory: string): string {
   return `${directory}/${names[names.length - 1]}`;
 }
 
-/** `at`: where, by the size of what is written. Zeros may follow it. */
+/** `at` maps the size of the written data to the offset to corrupt. Zeros may follow that data. */
 function damage(files: MemoryFiles, path: string, at: (size: number) => number): void {
   const file = files.open(path, { mode: "existing" });
   const bytes = new Uint8Array(file.size());
@@ -91,7 +91,7 @@ for (const [what, change, lines] of CASES) {
     const { cluster, node, files } = await killed();
     change(files);
     const again = cluster.restart(node, { ...small, bootstrap: true }, files);
-    // As a store does.
+    // Keep the messages across the restart, as a store does.
     again.replica.messages = [...node.replica.messages];
     await cluster.clock.until(
       () => again.lines.some((line) => line.includes("start report")) || cluster.failed.size > 0,

@@ -1,14 +1,14 @@
-/** Clusters whose nodes reach each other directly as well: what goes where, and what links may not do. */
+/** Clusters with direct links: which traffic takes which path, and what links must not do. */
 import assert from "node:assert/strict";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 
-/** Subjects with messages to nodes' second lane: entries and their acknowledgements. */
+/** The subjects of the nodes' second lane, which carries entries and their acknowledgements. */
 const ENTRIES = /^_STAN\.raft\.test\.n\..*\.d$/;
 
 class LinkedCluster extends TestCluster {
-  /** Entries and acknowledgements that went over NATS since the last look. */
+  /** Entries and acknowledgements that went over NATS since the last check. */
   overNats = 0;
-  /** Writes on links, their greetings included. */
+  /** Writes on links, including handshakes. */
   direct = 0;
 
   constructor(seed = 1) {
@@ -17,7 +17,7 @@ class LinkedCluster extends TestCluster {
     this.sockets!.onWrite = () => void this.direct++;
   }
 
-  /** A leader, and time for links to come about. */
+  /** Waits for a leader and for the links to connect. */
   async settled(): Promise<TestNode> {
     await this.untilLeader();
     await this.clock.advance(2000);
@@ -116,7 +116,7 @@ Deno.test("a leader that is unreachable over NATS is replaced despite working li
   const busesOf = (name: string) => (bus: string) => bus.startsWith(`${name}-`);
   const isLeaders = busesOf(leader.name);
   cluster.net.reaches = (from, to) => isLeaders(from) === isLeaders(to);
-  // It has something to say all the time.
+  // The node sends continuously.
   const talk = () => {
     leader.propose("more").catch(() => {});
     leader.clock.wakeAt(leader.clock.now() + 20, talk);

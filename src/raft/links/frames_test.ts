@@ -1,4 +1,4 @@
-/** Frames survive however a stream cuts them; what is none is refused before memory is taken for it. */
+/** Frames survive any split of the stream, and invalid ones are refused before memory is allocated. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { FrameBuffer, FrameReader } from "./frames.ts";

@@ -1,4 +1,4 @@
-/** The sending end of a link whose other end takes nothing any more. */
+/** The sending end of a link whose receiver has stopped reading. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Connection } from "../../ports/network.ts";

@@ -1,4 +1,4 @@
-/** What a link's port does with those who are no node of its cluster. */
+/** How a link's port treats connections that are not from a node of its cluster. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
@@ -23,7 +23,7 @@ class World {
     this.b = new Process(this, "b", "00000000000000bb", ofB);
   }
 
-  /** Both hear of each other, as over NATS, until they listen and had time to dial. */
+  /** Exchanges the nodes' offers, as NATS would, until both listen and have had time to dial. */
   async meet(): Promise<void> {
     for (let i = 0; i < 3; i++) {
       this.a.links.heard(this.b.offering);

@@ -48,8 +48,8 @@ Deno.test("one corrupt copy loses nothing, and two are reported", () => {
   };
   assert.equal(new HardStateFile(files, "/raft/vote").wasRepaired, false);
   damage(0);
-  const mended = new HardStateFile(files, "/raft/vote");
-  assert.deepEqual([mended.state, mended.wasRepaired], [{ term: 7, vote: "b" }, true]);
+  const reopened = new HardStateFile(files, "/raft/vote");
+  assert.deepEqual([reopened.state, reopened.wasRepaired], [{ term: 7, vote: "b" }, true]);
   damage(4096);
   assert.deepEqual(new HardStateFile(files, "/raft/vote").state, { term: 7, vote: "b" });
   damage(0);

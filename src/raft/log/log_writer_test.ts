@@ -1,4 +1,4 @@
-/** What is synced, and when what was written counts as durable. */
+/** What is fsynced, and when a write counts as durable. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -13,7 +13,7 @@ function operations(index: number): Entry {
   return { kind: "operations", index, term: 1, payload: new Uint8Array(10) };
 }
 
-/** Each sync takes `syncTakes`, whoever waits for it. */
+/** Each fsync takes `syncTakes`, whether it blocks or not. */
 class DiskClock extends VirtualClock {
   syncTakes = 0;
   #passed = 0;
@@ -52,12 +52,12 @@ function setUp(sync: boolean) {
     storing.write({ ticket: ++ticket, hardState: undefined, restartLogAt: undefined, entries, cutThrough: 0 }, synced);
   };
   const write = (...entries: Entry[]) => writeAndWait(false, ...entries);
-  // The first write makes the file.
+  // The first write creates the file.
   write(operations(1));
   storing.sync(true);
   syncs = 0;
   told.length = 0;
-  /** Resolves when so many tickets were told as durable. */
+  /** Resolves when `count` tickets have been reported as durable. */
   const tellsOf = async (count: number) => {
     while (told.length < count) await new Promise<void>((resolve) => tell = resolve);
   };
@@ -103,7 +103,7 @@ for (const blocking of [true, false]) {
 Deno.test("a slow disk is synced in the background until it is fast again", async () => {
   const { clock, storing, write, told, tellsOf } = setUp(true);
   let index = 1;
-  /** Whether a sync was waited for. */
+  /** Returns whether the writer blocked on an fsync. */
   const blocks = async () => {
     const before = told.length;
     write(operations(++index));

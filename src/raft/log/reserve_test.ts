@@ -45,11 +45,11 @@ Deno.test("a follower with a full disk still votes, and catches up once there is
   const [full, other] = cluster.alive.filter((node) => node !== leader);
   assert.ok(full!.files.exists("/raft/test/reserve"));
   full!.files.capacity = full!.files.used;
-  // More than there is room for in the log's file.
+  // Larger than the free space in the log file.
   await cluster.done(leader.propose("fills the disk".repeat(30_000)));
   await cluster.clock.advance(600);
   assert.equal(leader.journal.status().peers.find(({ id }) => id === full!.name)!.disk, "full");
-  // Votes are needed while there is no room: the one that is left is elected with the vote of the full one.
+  // Votes must be saved on a full disk: the remaining node needs the full node's vote.
   leader.kill();
   await cluster.clock.until(() => other!.journal.status().role === "Leader", 10_000, "an election");
   assert.equal(full!.fatal, undefined);

@@ -10,7 +10,7 @@ function record(): Uint8Array {
   return bytes;
 }
 
-/** As {@link record}, as version 1 wrote it: with a CRC-32C of the payload. */
+/** Like {@link record}, but in version 1, with a CRC-32C of the payload. */
 function recordOfVersion1(payloadSum: number): Uint8Array {
   const bytes = record();
   const view = new DataView(bytes.buffer);

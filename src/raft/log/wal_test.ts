@@ -151,7 +151,7 @@ Deno.test("a flipped bit in synced records is corruption, not a torn tail", () =
     wal.append([entry(i, 1)]);
     wal.syncNow();
   }
-  // As a node does now and then.
+  // A node does this periodically.
   wal.mark(0);
   wal.close();
   const path = "/raft/log/00000001.wal";
@@ -359,7 +359,7 @@ Deno.test("a segment that cannot be created on a full disk leaves the previous o
   assert.equal(again.lastIndex, 2);
 });
 
-/** Power fails: of what was not synced, writes and new files survive; what cut them off or removed them does not. */
+/** A power loss in which unsynced writes and new files survive, but truncations and removals do not. */
 function writesOnly(change: Unsynced): number {
   if (change.kind === "truncate") return 0;
   return change.kind === "entries" && change.edits.some(({ node }) => node === undefined) ? 0 : Infinity;

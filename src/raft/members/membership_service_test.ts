@@ -91,7 +91,7 @@ Deno.test("a node that is being removed does not ask to join", async () => {
   const cluster = new TestCluster(46);
   cluster.trio(allowed);
   const leader = await cluster.untilLeader();
-  // What is to be stored does not arrive, so that the removal stays open; heartbeats do.
+  // Entries are dropped but heartbeats arrive, so the removal stays uncommitted.
   cluster.net.loses = (from) => from === `${leader.name}-raft_snap`;
   const asked: string[] = [];
   cluster.net.onSend = (from, subject) => void (subject.endsWith(".join") && asked.push(from));
@@ -156,7 +156,7 @@ Deno.test("if the leader fails during a change, the operator is told so and late
   const leader = await cluster.untilLeader();
   await cluster.clock.advance(500);
   const target = cluster.alive.find((node) => node !== leader)!;
-  // Nothing reaches the others, or comes from them; whoever asks is heard.
+  // The leader is partitioned from its peers, but still receives requests.
   const own = new Set([`${leader.name}-raft`, `${leader.name}-raft_snap`]);
   cluster.net.loses = (from, to) => own.has(from) !== own.has(to) && from !== "operator" && to !== "operator";
   const text = `-ERR removing node "${target.name}": leadership lost while committing log`;

@@ -7,7 +7,7 @@ import { rounds } from "../../../tests/support/series.ts";
 
 const small = { snapshotEntries: 40, trailingLogs: 10 };
 
-/** Has the leader agree on `count` operations, some at a time. */
+/** Commits `count` operations on the leader, in batches. */
 async function fill(cluster: TestCluster, leader: TestNode, count: number, name = "m"): Promise<void> {
   for (let i = 0; i < count; i += 10) {
     await cluster.done(
@@ -145,7 +145,7 @@ Deno.test("all nodes lost the same messages: they start from what exists and say
   await cluster.clock.advance(500);
   for (const node of cluster.alive) node.kill();
   for (const node of [...cluster.nodes.values()]) cluster.restart(node, small);
-  // The replica of these tests forgets its messages when its process dies: nobody holds any.
+  // The test replica loses its messages when its process dies, so no node has any.
   const again = await cluster.untilLeader(10_000);
   assert.ok(again.lines.some((line) => line.includes("no node holds messages")), again.lines.join("\n"));
   await cluster.done(again.propose("goes on"));
@@ -164,7 +164,7 @@ Deno.test("a snapshot that cannot be written changes nothing and is retried with
   const failures = () => leader.lines.filter((line) => line.startsWith("ERR Unable to take a snapshot")).length;
   const once = failures();
   assert.ok(once > 0);
-  // One entry a second: with nothing but the limits of entries and bytes no other would be tried.
+  // At one entry per second, the entry and byte thresholds alone would not trigger another attempt.
   for (let i = 0; i < 16; i++) {
     await cluster.clock.advance(1_000);
     await cluster.done(leader.propose(`later ${i}`));

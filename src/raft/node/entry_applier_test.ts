@@ -23,7 +23,7 @@ function messages(index: number): Entry {
   return { kind: "operations", index, term: 1, payload };
 }
 
-/** Takes its time. */
+/** A replica that applies slowly. */
 class SlowReplica extends ListReplica {
   finish: () => void = () => {};
 

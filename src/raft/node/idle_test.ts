@@ -1,4 +1,4 @@
-/** A cluster that has nothing to do. */
+/** An idle cluster. */
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 

@@ -1,4 +1,4 @@
-/** A leader whose disk is slow: nobody waits for it, and it gives way to one whose disk is not. */
+/** A leader with a slow disk delays no commit, and transfers leadership to a node with a fast one. */
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 

@@ -1,4 +1,4 @@
-/** One state replaces another: never two at once, and nothing is applied to a state that is not whole. */
+/** Snapshot installation: one at a time, and nothing is applied to an incomplete state. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
@@ -11,7 +11,7 @@ function snapshotOf(index: number): Snapshot {
   return { mark: { index, term: 1, membership, identity: "x" }, state: new TextEncoder().encode(`state ${index}`) };
 }
 
-/** A node whose own snapshot is 10; what happens is written down. */
+/** Returns a node whose own snapshot is at index 10, and records its events. */
 function node() {
   const events: string[] = [];
   const waiting = new Map<string, PromiseWithResolvers<void>>();
@@ -79,7 +79,7 @@ function node() {
   return { events, waiting, member, state, snapshotter, settle };
 }
 
-/** As {@link node}, once its own snapshot is its state. */
+/** Like {@link node}, after it has restored its own snapshot. */
 async function recovered(): Promise<ReturnType<typeof node>> {
   const made = node();
   void made.snapshotter.recover();

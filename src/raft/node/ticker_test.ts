@@ -1,4 +1,4 @@
-/** How often a node looks at the clock. */
+/** How often a node reads the clock. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import { type Activity, Ticker } from "./ticker.ts";

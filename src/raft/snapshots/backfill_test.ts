@@ -1,4 +1,4 @@
-/** Messages that other nodes hold: what has expired there is told from what is lost. */
+/** Fetching messages from peers distinguishes expired messages from lost ones. */
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
 import type { Replica } from "../../ports/journal.ts";
@@ -11,14 +11,14 @@ import { digestOf } from "./message_digest.ts";
 
 const B = { id: "b", incarnation: "", voter: true };
 
-/** The messages that one other node holds, by sequence; it evicts while it is read. */
+/** The messages of one peer, by sequence. The peer evicts messages while it is read. */
 class Holder {
   readonly held: number[];
-  /** Before the request of this number it evicts up to that message. */
+  /** By request number: the sequence up to which it evicts before that request. */
   readonly evicts = new Map<number, number>();
   #requests = 0;
   readonly told: string[] = [];
-  /** A message that cannot be read there: it is not answered. */
+  /** A corrupt message, which the peer does not return. */
   damaged = 0;
   isGone = false;
 
@@ -54,7 +54,7 @@ class Holder {
     return Promise.resolve({ kind: "reply", payload: answer.take() });
   }
 
-  /** `other`: node b, where there is one. */
+  /** `other` is node b, if there is one. */
   async fetch(from: number, to: number, other?: Holder): Promise<string> {
     const client = new BulkClient({
       transport: {
@@ -89,7 +89,7 @@ Deno.test("expiry on other nodes is reported before any message is delivered", a
 
 Deno.test("expiry during a fetch is reported before any newer message is delivered", async () => {
   const holder = new Holder(1, 12);
-  // The third request is for the second piece.
+  // The third request is for the second chunk.
   holder.evicts.set(3, 9);
   assert.equal(await holder.fetch(3, 12), "3, 4, 5, expired before 10, 10, 11, 12");
 });
@@ -139,7 +139,7 @@ function storing(first: number, ...bytes: number[]): Reader {
   };
 }
 
-/** Whether node c's messages `first` to `last` are those of node a, which holds 1 to 2; node b does not answer. */
+/** Returns whether node c's messages `first` to `last` match node a, which holds 1 to 2. Node b does not reply. */
 function agree(own: Reader, first: number, last: number): Promise<boolean> {
   const theirs = storing(1, 10, 20);
   const ask = async (id: string, bytes: Uint8Array) => {

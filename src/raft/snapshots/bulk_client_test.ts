@@ -11,7 +11,7 @@ function members(index: number, ids: string): MembershipAt {
   return { index, membership: { members: [...ids].map((id) => ({ id, incarnation: `${id}0`, voter: true })) } };
 }
 
-/** Whom node `c` asks for the snapshot at 10 that it is told of by `from`, and which none of them has. */
+/** Returns the nodes that `c` asks for the snapshot at 10, which `from` announced and none of them has. */
 async function asked(
   { known, leader, from, told }: { known: MembershipAt; leader: string; from: string; told: MembershipAt },
 ): Promise<string> {

@@ -62,7 +62,10 @@ Deno.test("replaced or compacted entries no longer count", () => {
   assert.equal(lifetimes.deletion("foo", 3), undefined);
 });
 
-/** What a node answers whose state is as of `stateIndex`, knows `known` and whose store holds three messages of foo. */
+/**
+ * Returns the reply of a node whose state is at `stateIndex` and knows `known`, and whose store has three messages of
+ * foo.
+ */
 async function answer(wal: Wal, stateIndex: number, known: number | undefined, incarnation: number): Promise<string> {
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { BUSY_PIECE_BYTES, BUSY_RATE, Pace } from "./pace.ts";
 
-/** How many bytes leave in `millis` when each piece is asked for as soon as the one before has left. */
+/** Returns the bytes sent in `millis` if each chunk is requested as soon as the previous one is sent. */
 function sent(pace: Pace, millis: number, each: () => void): number {
   let now = 1000;
   let bytes = 0;

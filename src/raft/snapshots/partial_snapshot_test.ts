@@ -1,4 +1,4 @@
-/** A snapshot's transfer that is cut short goes on after the restart; at no step is there a mix of two states. */
+/** An interrupted snapshot transfer resumes after a restart, and two states are never mixed. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
@@ -7,7 +7,7 @@ import { rounds } from "../../../tests/support/series.ts";
 
 const small = { snapshotEntries: 40, trailingLogs: 10 };
 
-/** A cluster whose log is cut behind a snapshot of some 300 KB that travels in pieces of 16 KB, and a follower that is down. */
+/** Returns a cluster with a stopped follower, and a log compacted to a snapshot of about 300 KB in chunks of 16 KB. */
 async function behind(seed: number): Promise<{ cluster: TestCluster; leader: TestNode; late: TestNode }> {
   const cluster = new TestCluster(seed);
   cluster.net.maxPayload = 16 * 1024;
@@ -94,7 +94,7 @@ Deno.test("only the verified part of a partial snapshot is kept", () => {
   second.close();
   assert.equal(new PartialSnapshot(torn.afterKill(), "/s", 10, 2).size, 3000);
 
-  // Another snapshot, or another image of the same one, has nothing to do with it.
+  // The partial file is not reused for another snapshot, or for another image of the same one.
   second.add(5000, new Uint8Array(1000));
   assert.equal(second.size, 0);
   assert.equal(new PartialSnapshot(torn, "/s", 11, 2).size, 0);

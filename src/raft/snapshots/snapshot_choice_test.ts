@@ -8,7 +8,7 @@ function snapshot(index: number) {
   return { mark: { index, term: 1, membership, identity: "" }, state: Uint8Array.of(index) };
 }
 
-/** Of a store that holds the messages of `foo` up to `last`. */
+/** Simulates a store that holds the messages of `foo` up to `last`. */
 function holding(last: number) {
   return ([to]: Uint8Array): Lack[] => to! <= last ? [] : [{ channel: "foo", from: last + 1, to: to! }];
 }

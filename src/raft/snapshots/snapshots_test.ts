@@ -19,7 +19,7 @@ Deno.test("an unreadable snapshot does not displace later ones", async () => {
   assert.match(lines[0]!, /1-20\.snapshot cannot be read/);
   await snapshots.write({ mark: markOf(15), state }, () => undefined);
   assert.deepEqual(files.list("/snapshots").map(({ name }) => name), ["1-15.snapshot"]);
-  // One of the same name takes its place.
+  // A snapshot with the same name replaces it.
   files.rot("/snapshots/1-15.snapshot", 0);
   assert.equal(snapshots.sound(() => {}).length, 0);
   await snapshots.write({ mark: markOf(15), state }, () => undefined);

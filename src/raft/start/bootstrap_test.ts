@@ -1,10 +1,10 @@
-/** `-cluster_bootstrap` where it must not be: never two leaders that both agree. */
+/** A misused `-cluster_bootstrap` never yields two leaders that both commit. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 import { rounds } from "../../../tests/support/series.ts";
 
-/** Has every node that leads agree on something; gives the nodes that did. */
+/** Proposes on every leader, and returns those that committed. */
 async function agreeing(cluster: TestCluster): Promise<TestNode[]> {
   const agreed: TestNode[] = [];
   for (const node of cluster.alive) {

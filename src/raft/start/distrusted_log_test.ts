@@ -1,4 +1,4 @@
-/** Logs that may lack what their nodes had acknowledged: their machines lost power while nothing was synced, or a disk went back. */
+/** Logs that may lack acknowledged entries, after a power loss with `sync` off or a disk rollback. */
 import assert from "node:assert/strict";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 
@@ -29,7 +29,7 @@ Deno.test("a node whose machine rebooted with an unsynced log votes only after i
   const back = cluster.restart(victim, { ...options, machineBoot: "second" }, victim.files.afterCrash(() => 0));
   await cluster.untilEqual();
   assert.equal(back.replica.applied.length, 10);
-  // It asks with the next heartbeat what it may still lack.
+  // With the next heartbeat the node asks for what it may still lack.
   await cluster.clock.advance(500);
   leader.kill();
   await cluster.untilLeader(10_000);
@@ -46,7 +46,7 @@ Deno.test("an unsynced log that is truncated at a corrupt record may lack acknow
     const victim = cluster.alive.find((node) => node !== leader)!;
     victim.kill();
     leader.kill();
-    // Synced, nothing but what was never acknowledged can be cut off: bytes that hang over at the end.
+    // With fsync, only unacknowledged bytes at the tail can be truncated.
     const left = victim.files.afterKill();
     const file = left.open("/raft/test/log/00000001.wal", { mode: "existing" });
     file.writeAt(new Uint8Array(8).fill(0x5a), sync ? file.size() : file.size() / 2);
@@ -69,7 +69,7 @@ Deno.test("a log that is not trusted stays so when the process alone is restarte
   const leader = await cluster.untilLeader();
   await cluster.done(leader.propose("m"));
   const [one, other] = cluster.alive.filter((node) => node !== leader);
-  // The leader and one more are gone; the third lost its end, and nobody can tell it what it lacks.
+  // The leader and one more node are down. The third lost its tail, and no node can tell it what it lacks.
   leader.kill();
   one!.kill();
   other!.kill();
@@ -119,7 +119,7 @@ Deno.test("where all machines were restarted, the longest log leads, though its 
   const again = { ...options, machineBoot: "second" };
   const [keeps, ...others] = nodes as [TestNode, TestNode, TestNode];
   cluster.restart(keeps, again, keeps.files.afterCrash(() => Infinity));
-  // It looks around once in a second: the others compare their logs in between.
+  // The node checks once per second; the others compare their logs in between.
   await cluster.clock.advance(600);
   for (const node of others) cluster.restart(node, again, node.files.afterCrash(() => 0));
   assert.equal((await cluster.untilLeader(5_000)).name, keeps.name);

@@ -1,4 +1,4 @@
-/** A cluster that lost its majority for ever is set up anew from what is left. */
+/** A cluster that has permanently lost its quorum is rebuilt from the remaining nodes. */
 import assert from "node:assert/strict";
 import { ListReplica, TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
@@ -9,7 +9,7 @@ import { younger } from "../members/mod.ts";
 
 const small = { snapshotEntries: 40, trailingLogs: 10 };
 
-/** Lets a process force the membership on a node's disk; its replica. */
+/** Runs a process that forces the membership on a node's disk, and returns its replica. */
 async function force(cluster: TestCluster, name: string, files: MemoryFiles, members: string[]): Promise<ListReplica> {
   const replica = new ListReplica();
   const options = { clusterId: "test", nodeId: name, logPath: "/raft", store: { recovered: true, nodeId: name } };

@@ -1,6 +1,6 @@
 /**
- * The first moments of a cluster: a founder that is wiped while hardly anybody knows of the cluster yet must not found
- * another one beside it, and nothing that was acknowledged may be lost by that.
+ * Cluster formation: a founder that is wiped while few nodes know the cluster must not found a second one, and no
+ * acknowledged entry may be lost.
  */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
@@ -19,7 +19,7 @@ function identityOnDisk(node: TestNode): string {
   return JSON.parse(new TextDecoder().decode(bytes).split("\n# crc32c")[0]!).identity;
 }
 
-/** All nodes live, and those that are of a cluster are of the same. */
+/** Asserts that all nodes are alive, and that those with a cluster identity have the same one. */
 function oneCluster(cluster: TestCluster, where: string): void {
   for (const node of cluster.nodes.values()) assert.equal(node.fatal, undefined, where);
   const identities = [...cluster.nodes.values()].map((node) => node.journal.status().identity);
@@ -67,7 +67,7 @@ Deno.test("a leader of a new cluster that is wiped at any moment founds no secon
     await cluster.clock.advance(10_000);
     const where = `wiped after ${9 * moment} ms`;
     oneCluster(cluster, where);
-    // Whether what is new now may vote for the only node with a past nobody can tell, so that there may be no leader.
+    // The new nodes cannot tell whether they may vote for the only node with history, so there may be no leader.
     const { leader } = cluster;
     if (leader !== undefined && isAcknowledged) {
       assert.ok(leader.replica.applied.some((line) => line.endsWith(":precious")), `${where}: it is lost`);

@@ -1,4 +1,4 @@
-/** Nodes that know how many they are, but not each other's names: one cluster comes of them, whenever each is started. */
+/** Nodes that know the cluster size but not each other's names form one cluster, whenever each is started. */
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";
 import { rounds } from "../../../tests/support/series.ts";

@@ -1,4 +1,4 @@
-/** A node whose log is lost or damaged: back as another incarnation, or refused precisely. */
+/** A node whose log is lost or corrupt rejoins as a new incarnation, or is refused with a precise error. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
@@ -7,7 +7,7 @@ import { rounds } from "../../../tests/support/series.ts";
 
 const IDENTITY = "0123456789abcdef0123456789abcdef";
 
-/** Three nodes that agreed upon ten operations. */
+/** Returns three nodes that have committed ten operations. */
 async function trio(seed: number, options: Partial<RaftOptions> = {}): Promise<[TestCluster, TestNode, TestNode]> {
   const cluster = new TestCluster(seed);
   cluster.trio(options);
@@ -78,7 +78,7 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, text: RegExp
 ];
 
 for (const [what, damage, text] of DAMAGES) {
-  Deno.test(`${what}: a live cluster takes the node in anew, and it votes when it has caught up`, async () => {
+  Deno.test(`${what}: a live cluster adds the node again, and it votes when it has caught up`, async () => {
     const [cluster, leader, victim] = await trio(600);
     const { incarnation } = member(victim, leader);
     const { identity } = leader.journal.status();
@@ -92,7 +92,7 @@ for (const [what, damage, text] of DAMAGES) {
     assert.notEqual(member(back, leader).incarnation, incarnation);
     assert.match(back.lines.join("\n"), text);
     await cluster.clock.until(() => !ofFiles(files).doubtful, 5000, "the end of doubt");
-    // With the vote that it was given the cluster lives on without its former leader.
+    // With this node as a voter, the cluster survives the loss of its leader.
     leader.kill();
     const next = await cluster.untilLeader(10_000);
     await cluster.done(next.propose("after"));
@@ -119,7 +119,7 @@ for (const [what, damage, text] of DAMAGES) {
   });
 }
 
-/** Names and sizes of what is below the Raft directory. */
+/** Returns the names and sizes of the files below the Raft directory. */
 function tree(files: MemoryFiles, path = "/raft"): string[] {
   if (!files.exists(path)) return [];
   return files.list(path).flatMap((entry) =>
@@ -216,7 +216,7 @@ Deno.test("rejoining needs a quorum, not only a leader that has lost its majorit
   const other = cluster.alive.find((node) => node !== leader && node !== victim)!;
   victim.kill();
   await cluster.clock.advance(20);
-  // From now on the leader is alone, and does not know yet.
+  // The leader is now alone, but does not know it yet.
   other.kill();
   const files = victim.files.afterKill();
   flip(files, "/raft/test/log/00000001.wal", 300);

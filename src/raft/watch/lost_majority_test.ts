@@ -1,11 +1,11 @@
-/** What a cluster says whose majority came back without its disks. */
+/** What a cluster reports when a majority of its nodes return with empty disks. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster, type TestNode } from "../../../tests/support/raft_cluster.ts";
 
 const PEERS = ["a", "b", "c"];
 
-/** A cluster that has stored three entries, everywhere. */
+/** Returns a cluster that has stored three entries on every node. */
 async function filled(seed: number, names: readonly string[] = PEERS): Promise<TestCluster> {
   const cluster = new TestCluster(seed);
   for (const name of names) cluster.add(name, { peers: names });
@@ -15,7 +15,7 @@ async function filled(seed: number, names: readonly string[] = PEERS): Promise<T
   return cluster;
 }
 
-/** Kills nodes, and waits until nobody leads those that are left. */
+/** Kills nodes, and waits until the remaining ones have no leader. */
 async function lose(cluster: TestCluster, ...names: string[]): Promise<void> {
   for (const name of names) cluster.nodes.get(name)!.kill();
   await cluster.clock.advance(3_000);

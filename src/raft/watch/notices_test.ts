@@ -1,4 +1,4 @@
-/** What a node says of its cluster, and when that ends it: other clusters, other lists of peers, another process of its name. */
+/** What a node reports, and when it exits: foreign clusters, different peer lists, and a duplicate of its name. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { TestCluster } from "../../../tests/support/raft_cluster.ts";

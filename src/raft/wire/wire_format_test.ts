@@ -12,7 +12,7 @@ import { anyCharacter } from "../../../tests/support/any_character.ts";
 
 const envelope = { clusterId: "test", fromBoot: "0123456789abcdef", toBoot: NO_BOOT, maxPayload: 1_048_576 };
 
-/** As fc.record, of plain objects. */
+/** Like fc.record, but generates plain objects. */
 function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
