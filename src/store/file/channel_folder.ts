@@ -1,27 +1,27 @@
 /**
- * Which folders in the store's are channels', and what in them is the store's own. Others keep files there, too: in a home
- * folder, at the root of a volume, beside a channel's messages. Theirs are never removed.
+ * Decides which directories in the store are channels, and which files in them belong to the store. Foreign files may
+ * be present (in a home directory, at the root of a volume, next to a channel's messages) and are never removed.
  */
 import { type DirectoryEntry, FileFailed, type Files } from "../../ports/files.ts";
 import { type FileContext, join } from "./context.ts";
 import type { FileHandle, WriteSteps } from "./disk/mod.ts";
 
-/** Folders inside a channel's are nobody's messages. */
+/** The subdirectory of a channel that corrupt files are moved to. Recovery does not read it. */
 export const DAMAGED_FOLDER = "damaged";
 
 const SUBSCRIPTIONS = "subs.dat";
 const MESSAGES = /^msgs\..+\.dat$/;
-/** `.new` is on its way to its place, `.bak` on its way to the archive, `.damaged` what was found where there is a new one now. */
+/** Suffixes: `.new` is a temporary file, `.bak` awaits the archive script, `.damaged` is a replaced corrupt file. */
 const OWN_FILE = /^(subs\.dat|\.notes|\.first|\.gap|\.sparse|msgs\..+\.(dat|idx))(\.(new|bak|damaged))?$/;
 
-/** File systems take no longer names; in bytes. */
+/** The file name limit of common file systems. */
 const MAX_NAME_BYTES = 255;
-/** So many of the files that are left in a folder are named. */
+/** A log line names at most this many leftover files. */
 const MAX_NAMED = 3;
 
 /**
- * The names of all channels, ascending. A folder without the store's files is none, and neither is one that cannot be looked
- * into, such as the `lost+found` of a volume: `unreadable` is told.
+ * Returns the names of all channels, sorted. Skips directories without store files, and directories that cannot be read
+ * (such as a volume's `lost+found`), which are reported to `unreadable`.
  */
 export function listChannelFolders(
   files: Files,
@@ -40,18 +40,18 @@ export function listChannelFolders(
   });
 }
 
-/** No channel's name begins with a dot, but a cluster's log may lie there. */
+/** Channel names never begin with a dot, but the directory of the Raft log may. */
 function mayBeChannel({ name, isDirectory }: DirectoryEntry): boolean {
   return isDirectory && !name.startsWith(".");
 }
 
-/** Whether a channel's subscriptions or messages are in a folder. Throws FileFailed. */
+/** Whether the directory contains a subscription or message file. Throws FileFailed. */
 function holdsChannel(files: Files, directory: string): boolean {
   return files.exists(join(directory, SUBSCRIPTIONS)) ||
     files.list(directory).some(({ name, isFile }) => isFile && MESSAGES.test(name));
 }
 
-/** Why the folder of a new channel cannot be in its place, to follow on "cannot be stored: "; `undefined`: it can. */
+/** Returns why the channel's directory cannot be created (the text after "cannot be stored: "), or `undefined`. */
 export function folderObstacle(files: Files, root: string, name: string): string | undefined {
   const problem = nameProblem(name);
   if (problem !== undefined) return problem;
@@ -69,8 +69,8 @@ export function folderObstacle(files: Files, root: string, name: string): string
 }
 
 /**
- * The steps of making a channel's folder with its file of subscriptions, in a way that survives a power loss; where a cluster's log
- * keeps what is in the channel, not before that is settled.
+ * Creates a channel's directory and its `subs.dat` durably. With a flush lag the Raft log covers the channel, so the
+ * fsyncs are deferred until the store's next `settle`.
  */
 export function* makeChannelFolder(
   directory: string,
@@ -96,22 +96,22 @@ export function* makeChannelFolder(
 }
 
 /**
- * Removes what is the store's of a channel's folder, and the folder if nothing else is in it. Answers what was left alone.
- * Where it is interrupted the channel is left without subscriptions and without its oldest messages, if at all; an index
- * goes before its messages, which would be missed otherwise. Rejects with FileFailed.
+ * Removes the store's files from a channel's directory, then the directory if it is empty. Returns the names that
+ * remain. An interruption leaves the channel without its subscriptions and its oldest messages. Each index is removed
+ * before its data file, because recovery reports an orphaned index as data loss. Rejects with FileFailed.
  */
 export async function removeChannelFolder(files: Files, directory: string): Promise<string[]> {
   for (const path of ownFiles(files, directory)) await files.removeBeside(path);
   return removeEmptyFolders(files, directory);
 }
 
-/** As {@link removeChannelFolder}, and blocks. Throws FileFailed. */
+/** The blocking form of {@link removeChannelFolder}. Throws FileFailed. */
 export function removeFolderNow(files: Files, directory: string): void {
   for (const path of ownFiles(files, directory)) files.remove(path);
   removeEmptyFolders(files, directory);
 }
 
-/** In the order in which they go. */
+/** Returns the store's files in removal order. */
 function ownFiles(files: Files, directory: string): string[] {
   if (!files.exists(directory)) return [];
   const own = files.list(directory).filter(({ name, isFile }) => isFile && OWN_FILE.test(name)).map(({ name }) => name);
@@ -123,19 +123,19 @@ function ownFiles(files: Files, directory: string): string[] {
     : [...paths, ...ownFiles(files, join(directory, DAMAGED_FOLDER))];
 }
 
-/** Answers what is left. */
+/** Returns the names that remain in the directory. */
 function removeEmptyFolders(files: Files, directory: string): string[] {
   const damaged = join(directory, DAMAGED_FOLDER);
   if (files.exists(damaged)) files.removeEmptyDirectory(damaged);
   return files.removeEmptyDirectory(directory) ? [] : files.list(directory).map(({ name }) => name);
 }
 
-/** 0 for what is no slice's. */
+/** Returns 0 for a file that belongs to no slice. */
 function sliceNumber(name: string): number {
   return Number(/^msgs\.(\d+)\./.exec(name)?.[1] ?? 0);
 }
 
-/** Why a name is no folder's. */
+/** Returns why `name` is not a valid directory name, or `undefined`. */
 function nameProblem(name: string): string | undefined {
   if (name === "" || name === "." || name === ".." || name.includes("/") || name.includes("\0")) {
     return "no folder can have that name";
@@ -144,7 +144,7 @@ function nameProblem(name: string): string | undefined {
   return length > MAX_NAME_BYTES ? `its name has ${length} bytes, a folder's at most ${MAX_NAME_BYTES}` : undefined;
 }
 
-/** Why a start is refused: later, messages would be. */
+/** The startup error for a read-only channel directory. Starting anyway would only make publishes fail later. */
 export function unwritable(path: string): string {
   return `folder ${
     JSON.stringify(path)
@@ -152,7 +152,7 @@ export function unwritable(path: string): string {
     `the folder away`;
 }
 
-/** What the operator hears of a folder that was passed over. */
+/** The warning for a directory that was skipped because it cannot be read. */
 export function unreadable(path: string): string {
   return `Folder ${
     JSON.stringify(path)
@@ -160,7 +160,7 @@ export function unreadable(path: string): string {
     `this server and let its user read it`;
 }
 
-/** What the operator hears of a deleted channel's folder that still has `left` in it. */
+/** The log line for a deleted channel whose directory still contains the foreign files `left`. */
 export function whatStays(channel: { readonly name: string; readonly directory: string }, left: string[]): string {
   const named = left.slice(0, MAX_NAMED).map((each) => JSON.stringify(each)).join(", ");
   const more = left.length > MAX_NAMED ? ` and ${left.length - MAX_NAMED} more` : "";

@@ -1,4 +1,4 @@
-/** A store in a folder that others use as well. */
+/** A store in a directory that also contains foreign files. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { contents, writeFile } from "../../../tests/support/store_fixtures.ts";
@@ -7,7 +7,7 @@ import { Place } from "../../../tests/support/store_place.ts";
 import { FileFailed } from "../../ports/files.ts";
 import { VERSION_SIZE, versionBytes } from "./format/mod.ts";
 
-/** Writes files and makes the folders that they are in. */
+/** Writes files, creating their directories. */
 function put(place: Place, ...paths: string[]): void {
   for (const path of paths) {
     place.files.makeDirectory(path.slice(0, path.lastIndexOf("/")));
@@ -15,7 +15,7 @@ function put(place: Place, ...paths: string[]): void {
   }
 }
 
-/** What is in the folder beside the store's own, by name. */
+/** The names of the foreign files in the directory. */
 function foreign(place: Place): string[] {
   return [...contents(place.files, "/data").keys()].filter((path) => /photo|notes|\.txt/.test(path)).sort();
 }
@@ -35,7 +35,7 @@ Deno.test("only folders with the store's files are channels", async () => {
   assert.deepEqual(foreign(place), before);
 });
 
-Deno.test("an empty channel is one by its subs.dat alone, a damaged one by its messages alone", async () => {
+Deno.test("either subs.dat or a message file makes a directory a channel", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ limits: limitsWith({}) });
   putMany(foo.messages, "foo", 1, 3);
@@ -54,7 +54,7 @@ Deno.test("an empty channel is one by its subs.dat alone, a damaged one by its m
   await again.close();
 });
 
-Deno.test("a deleted channel takes along only what is the store's, and comes back empty", async () => {
+Deno.test("deleting a channel removes only the store's files, and it is recreated empty", async () => {
   for (const replicated of [false, true]) {
     const log = new RecordingLog();
     const place = new Place();
@@ -90,7 +90,7 @@ Deno.test("a deleted channel takes along only what is the store's, and comes bac
   }
 });
 
-Deno.test("a folder that cannot be read does not stop the start, and is used for nothing", async () => {
+Deno.test("an unreadable directory does not prevent startup, and is not used", async () => {
   const place = new Place();
   const log = new RecordingLog();
   place.log = log;
@@ -115,7 +115,7 @@ Deno.test("a folder that cannot be read does not stop the start, and is used for
   await store.close();
 });
 
-Deno.test("a channel never takes the place of something else, nor of messages that were not read", async () => {
+Deno.test("a new channel never replaces a foreign file or unrecovered messages", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   putMany(foo.messages, "foo", 1, 3);
@@ -137,7 +137,7 @@ Deno.test("a channel never takes the place of something else, nor of messages th
   assert.deepEqual(contents(place.files, "/data"), before);
   assert.equal(store.obstacleTo!("foo"), undefined);
   assert.equal(store.obstacleTo!("photos"), undefined);
-  // A channel may share a folder; where there is no room for it, the rest stays.
+  // A channel may share a directory with foreign files. If it cannot be created, they are left untouched.
   place.files.onCall = ({ path }) => path.startsWith("/data/photos/subs.dat") ? { code: "full" } : undefined;
   await assert.rejects(async () => await store.createChannel("photos"), { code: "full" });
   place.files.onCall = undefined;

@@ -1,15 +1,15 @@
-/** Jobs on channels that go on beside everything else: a deletion waits for what has begun, and nothing more begins. */
+/** Serializes background jobs per channel. A deletion waits for the running job and prevents new ones. */
 
 export class ChannelJobs {
   readonly #running = new Map<object, Promise<void>>();
   readonly #deleting = new WeakSet<object>();
 
-  /** Whether the channel is being deleted, or is gone: nothing is to be done for it any more. */
+  /** Whether the channel is being deleted or was deleted. */
   isDeleting(channel: object): boolean {
     return this.#deleting.has(channel);
   }
 
-  /** Works on a channel, after what others do there; not at all where it is being deleted by then. */
+  /** Runs `job` after the channel's earlier jobs, unless the channel is being deleted by then. */
   async run(channel: object, job: () => Promise<void>): Promise<void> {
     const before = this.#running.get(channel) ?? Promise.resolve();
     const mine = before.catch(() => {}).then(() => this.isDeleting(channel) ? undefined : job());
@@ -21,7 +21,7 @@ export class ChannelJobs {
     }
   }
 
-  /** Lets nothing more begin there, and deletes the channel when nothing goes on. */
+  /** Blocks new jobs, waits for the running one, then runs `deletion`. */
   async delete(channel: object, deletion: () => Promise<void>): Promise<void> {
     this.#deleting.add(channel);
     await this.#running.get(channel)?.catch(() => {});

@@ -1,10 +1,10 @@
-/** Removing deleted channels, a few at a time; and what becomes of folders that cannot be removed. */
+/** Removes the directories of deleted channels with bounded concurrency, and tracks those that could not be removed. */
 import { StoreFailed } from "../../ports/store.ts";
 import { removeChannelFolder, removeFolderNow, whatStays } from "./channel_folder.ts";
 import type { FileContext } from "./context.ts";
 import { diskFailure, Slots } from "./disk/mod.ts";
 
-/** So many channels are removed side by side. */
+/** The maximum number of concurrent removals. */
 const REMOVALS_AT_ONCE = 8;
 
 interface Folder {
@@ -15,14 +15,16 @@ interface Folder {
 export class ChannelRemoval {
   readonly #context: FileContext;
   readonly #slots = new Slots(REMOVALS_AT_ONCE);
-  /** Deleted channels whose folders are still there. */
+  /** Deleted channels whose directories could not be removed. */
   readonly #left = new Set<string>();
 
   constructor(context: FileContext) {
     this.#context = context;
   }
 
-  /** Rejects with StoreFailed `io`; a folder that cannot be removed is logged, since everybody else has the channel deleted. */
+  /**
+   * Rejects with StoreFailed `io`. Recoverable errors are only logged: the rest of the server has deleted the channel.
+   */
   remove(channel: Folder): Promise<void> {
     return this.#slots.run(() => this.#remove(channel));
   }
@@ -33,7 +35,8 @@ export class ChannelRemoval {
     try {
       const left = await removeChannelFolder(files, directory);
       if (left.length > 0) log.notice(whatStays(channel, left));
-      // A cluster's node would take one that comes back for one that its log has lost.
+      // If the directory reappeared after a power loss, a cluster node would conclude that its Raft log lost the
+      // channel.
       if (!options.sync && !options.replicated) return;
       await directories.changed(left.length > 0 ? directory : options.directory).sync();
     } catch (error) {
@@ -45,12 +48,12 @@ export class ChannelRemoval {
     }
   }
 
-  /** Whether the folder of a deleted channel of that name is still there. */
+  /** Whether the directory of a deleted channel with this name still exists. */
   hasLeft(name: string): boolean {
     return this.#left.has(name);
   }
 
-  /** Makes way for a new channel of that name. Throws FileFailed. */
+  /** Completes a failed removal, so that the name can be reused. Throws FileFailed. */
   finish({ name, directory }: Folder): void {
     if (!this.#left.has(name)) return;
     removeFolderNow(this.#context.ports.files, directory);

@@ -1,4 +1,4 @@
-/** What the parts of one file store share. */
+/** State shared by the components of one file store. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Commands } from "../../ports/commands.ts";
 import type { Files } from "../../ports/files.ts";
@@ -28,20 +28,20 @@ export interface FileContext {
   readonly directories: Directories;
   readonly writer: DiskWriter;
   readonly cacheBudget: ReadCacheBudget;
-  /** Wall time, read about once a second: how old slices are. */
+  /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;
   /**
-   * The last run of this server here did not end by closing the store: ends of files that were never synced may be cut off,
-   * and what is there may not be on the disk yet.
+   * The previous run did not close the store. Unsynced file tails may be truncated, and data that can be read may not
+   * be durable yet.
    */
   unclean: boolean;
-  /** What each channel held at the last stop; `undefined` where nobody can tell. */
+  /** Each channel's contents at the last clean shutdown; `undefined` if unknown. */
   known: ReadonlyMap<string, KnownChannel> | undefined;
   /** Archive scripts that are running. */
   readonly scripts: Set<Promise<void>>;
 }
 
-/** The path of something in a directory. */
+/** Joins a directory and a name into a path. */
 export function join(directory: string, name: string): string {
   return directory.endsWith("/") ? directory + name : `${directory}/${name}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Power losses and kills at every call of recorded workloads: afterwards every flushed message is there, in order, and nothing
- * else is.
+ * Simulates a power loss or kill at every file call of recorded workloads. Recovery must find every flushed message, in
+ * order, and nothing that was not written.
  */
 import assert from "node:assert/strict";
 import { silentLog } from "../../ports/log.ts";
@@ -26,7 +26,7 @@ interface Model {
   store: ChannelStore;
   appended: number;
   flushed: number;
-  /** What happened to its subscriptions, as texts; and how much of that is flushed. */
+  /** The operations on its subscriptions, as strings, and how many of them are flushed. */
   readonly operations: Operation[];
   flushedOperations: number;
   lastId: number;
@@ -41,14 +41,14 @@ interface Operation {
 interface World {
   readonly files: MemoryFiles;
   readonly models: Map<string, Model>;
-  /** Not checked at the moment: it is being made or removed. */
+  /** The channel is being created or removed, and is not checked. */
   changing: string | undefined;
   readonly clients: Set<string>;
 }
 
 const NAMES = ["a", "b.c", "d"];
 
-/** On which everything takes a while, syncs among it: then they are not waited for. */
+/** A slow disk, on which fsyncs are asynchronous. */
 class SlowClock extends TestClock {
   #asked = 0;
   override now(): number {
@@ -66,7 +66,7 @@ function open(files: MemoryFiles, { slow = false, ...options }: Options, random:
   return openFileStore({ ...options, directory: "/data" }, ports);
 }
 
-/** What a message says: it tells channel and sequence, and its size varies. */
+/** A message's payload, which identifies its channel and sequence and varies in size. */
 function payload(channel: string, sequence: number): string {
   return `${channel}/${sequence}/`.padEnd(10 + (sequence * 37) % 160, "x");
 }
@@ -168,7 +168,7 @@ class Workload {
   }
 }
 
-/** What recovery should say of subscriptions after some operations. */
+/** The subscriptions that recovery should return after some operations. */
 function subscriptionsAfter(operations: readonly Operation[]): string {
   const found = new Map<number, { closed: boolean; lastSent: number; pending: Set<number> }>();
   for (const { kind, id, sequence } of operations) {
@@ -194,7 +194,7 @@ function describe(list: { id: number; closed: boolean; lastSent: number; pending
     .join("; ");
 }
 
-/** Checks what recovery found against what the workload knew when the lights went out. */
+/** Checks the recovered state against the workload's state at the crash. */
 async function check(world: World, state: RecoveredState): Promise<void> {
   for (const { name, store, appended, flushed, operations, flushedOperations } of world.models.values()) {
     if (name === world.changing) continue;
@@ -211,7 +211,7 @@ async function check(world: World, state: RecoveredState): Promise<void> {
     let next = Math.max(messages.first, store.messages.first);
     for (const message of found) {
       assert.equal(textOf(message), payload(name, message.sequence), context);
-      // What was evicted may be there again, in part.
+      // Some evicted messages may reappear.
       if (message.sequence >= store.messages.first) assert.equal(message.sequence, next++, context);
     }
     const subscriptions = describe(
@@ -250,7 +250,7 @@ async function checkRecovery(
   const state = await start(store);
   await check(world, state);
   const lasts = await goOn(state);
-  // What was kept in memory is let go, so that reading shows what the files hold.
+  // Drop the caches, so that reads come from the files.
   for (const now of [1, 3000, 6000]) await store.maintain(now);
   await checkFilled(state, lasts);
   await store.close();
@@ -266,7 +266,7 @@ async function checkRecovery(
   }
 }
 
-/** Adds three messages to each channel. Answers the last sequence of each. */
+/** Adds three messages to each channel. Returns the last sequence of each. */
 async function goOn(state: RecoveredState): Promise<Map<string, number>> {
   const lasts = new Map<string, number>();
   for (const [name, { store: { messages } }] of state.channels) {
@@ -290,7 +290,7 @@ async function checkFilled({ channels }: RecoveredState, lasts: Map<string, numb
   }
 }
 
-/** The world after its channels have gone on to these sequences, and evicted others, which may not have reached the disk. */
+/** The expected state after the channels have advanced to these sequences. Their evictions may not be durable. */
 function withMore(world: World, { channels }: RecoveredState, lasts: Map<string, number>): World {
   const models = new Map<string, Model>();
   for (const [name, model] of world.models) {
@@ -301,7 +301,7 @@ function withMore(world: World, { channels }: RecoveredState, lasts: Map<string,
   return { ...world, models };
 }
 
-/** Runs a workload and takes disks as a crash would leave them at its calls. Answers how many there were. */
+/** Runs a workload and snapshots the disk as a crash at its calls would leave it. Returns the number of snapshots. */
 async function crashEverywhere(
   seed: number,
   options: Options,

@@ -1,4 +1,7 @@
-/** Every file of a real directory flipped, cut and zero-filled at many places: never a crash, and the error names the place. */
+/**
+ * Flips, truncates and zeroes every file of a real directory at many offsets. The store must never crash, and its
+ * errors must name the location.
+ */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
@@ -25,7 +28,7 @@ const ways: Readonly<Record<string, Spoil>> = {
   "zero-filled": (bytes, at, random) => bytes.slice().fill(0, at, at + random.between(1, 64)),
 };
 
-/** Where records say of which type they are, which no checksum covers. */
+/** The offsets of record type bytes, which no checksum covers. */
 function isType(path: string, at: number): boolean {
   if (!/(clients|subs)\.dat$/.test(path)) return false;
   const bytes = original.get(path)!;
@@ -45,7 +48,7 @@ function spoiled(path: string, bytes: Uint8Array): MemoryFiles {
   return files;
 }
 
-/** Starts on it, reads everything and appends. A failure must be one of the store and say where. */
+/** Recovers, reads everything and appends. Any failure must be a store error that names the location. */
 async function use(files: MemoryFiles): Promise<"used" | "refused"> {
   const place = new Place(files);
   const store = place.open();
@@ -66,7 +69,7 @@ async function use(files: MemoryFiles): Promise<"used" | "refused"> {
   }
 }
 
-/** What an error says, with all that it says of its causes. */
+/** An error's text, including its causes. */
 function causes(error: unknown): string {
   return error instanceof Error ? `${error.message}; ${causes(error.cause)}` : String(error);
 }
@@ -113,7 +116,7 @@ for (const [way, spoil] of Object.entries(ways)) {
         for (const { file, offset, problem } of damage) assert.ok(file !== "" && offset >= 0 && problem !== "", where);
         const outcome = await use(files);
         if (outcome === "refused") refused++;
-        // Damage inside of a channel's files, or of the clients', is in nobody else's way.
+        // Corruption in a channel's files or in the clients file must not affect other data.
         const mayRefuse = way === "cut" || path === "server.dat" || at < VERSION_SIZE;
         assert.ok(outcome === "used" || mayRefuse, `refused for ${where}`);
         if (way === "flipped" && !isType(path, at)) assert.ok(damage.length > 0, `no damage is seen in ${where}`);

@@ -1,4 +1,4 @@
-/** Failing disks: full ones, ones that cannot sync; and when what is synced. */
+/** Full disks, failing fsyncs, and the order of fsyncs. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
@@ -21,7 +21,7 @@ function failedWith(code: StoreFailed["code"]): (error: unknown) => boolean {
   return (error) => error instanceof StoreFailed && error.code === code;
 }
 
-/** Lets the disk have no more than `room` bytes beyond what it has. */
+/** Limits the disk's free space to `room` bytes. */
 function leaveRoom(place: Place, room: number): void {
   place.files.capacity = used(place) + room;
 }
@@ -38,7 +38,7 @@ function used(place: Place): number {
   return sum;
 }
 
-Deno.test("a flush with sync brings data, then index, to the disk before it answers", async () => {
+Deno.test("a flush with sync fsyncs the data, then the index, before it returns", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   putMany(foo.messages, "foo", 1, 1);
@@ -75,7 +75,7 @@ Deno.test("files and folders are made in a way that survives a power loss", asyn
   await store.close();
 });
 
-Deno.test("several channels are synced side by side", async () => {
+Deno.test("several channels are fsynced concurrently", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   const bar = await store.createChannel("bar");
@@ -123,7 +123,7 @@ Deno.test("without sync a flush only writes; the next automatic sync makes up fo
   await store.close();
 });
 
-Deno.test("settling syncs what was written without", async () => {
+Deno.test("settle() fsyncs unsynced writes", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ sync: false, autoSync: 0 });
   putMany(foo.messages, "foo", 1, 3);
@@ -184,7 +184,7 @@ Deno.test("automatic sync can be off [58]", async () => {
   assert.ok((await place.callsOf(() => store.close())).includes("sync foo/msgs.1.dat"), "closing syncs all the same");
 });
 
-Deno.test("a full disk refuses what is new, keeps what is old, and resumes when there is room", async () => {
+Deno.test("a full disk refuses new messages, keeps old ones, and resumes when space is freed", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   putMany(foo.messages, "foo", 1, 10);
@@ -210,7 +210,7 @@ Deno.test("a full disk refuses what is new, keeps what is old, and resumes when 
   await again.store.close();
 });
 
-Deno.test("a disk that fills up in the middle of a batch gives up the whole batch", async () => {
+Deno.test("a disk that fills up in the middle of a batch rolls back the whole batch", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ bufferSize: 1000 });
   putMany(foo.messages, "foo", 1, 5);
@@ -257,7 +257,7 @@ Deno.test("a disk that is full before the first message of a slice leaves no sli
   await again.store.close();
 });
 
-Deno.test("on a full disk, slices that the new messages push out make room for them", async () => {
+Deno.test("on a full disk, slices evicted by new messages free space for them", async () => {
   const place = new Place();
   const options = { sliceMaxMessages: 2, limits: limitsWith({ maxMessages: 4 }) };
   const { store, foo } = await place.withChannel(options);
@@ -273,7 +273,7 @@ Deno.test("on a full disk, slices that the new messages push out make room for t
   await again.store.close();
 });
 
-Deno.test("messages that were appended while a flush found the disk full are given up as well, and the caller hears of it", async () => {
+Deno.test("messages appended during a flush that hits a full disk are rolled back too, with an error", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   const bar = await store.createChannel("bar");
@@ -319,7 +319,7 @@ Deno.test("on a full disk subscriptions and clients are refused, too", async () 
 
 for (const beside of [false, true]) {
   const how = beside ? ", beside other work" : "";
-  Deno.test(`a disk that cannot sync ends the store at once, and is not asked again${how}`, async () => {
+  Deno.test(`a disk that cannot fsync is fatal for the store, without a retry${how}`, async () => {
     const place = new Place();
     const { store, foo } = await place.withChannel();
     putMany(foo.messages, "foo", 1, 3);
@@ -367,7 +367,7 @@ for (const beside of [false, true]) {
       foo.subscriptions.create(subscriptionOf(1));
       await foo.subscriptions.flush();
       await store.maintain(place.clock.now());
-      // What could not be synced keeps this from being an orderly stop.
+      // The failed fsync prevents a clean shutdown.
       if (kind === "write") await store.close();
       else await assert.rejects(async () => await store.close(), failedWith("full"));
       const again = await place.again();
@@ -378,7 +378,7 @@ for (const beside of [false, true]) {
   }
 }
 
-Deno.test("any failure of the disk ends the store of a cluster's node, for which others stand in", async () => {
+Deno.test("any disk failure is fatal for the store of a cluster node", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ replicated: true });
   putMany(foo.messages, "foo", 1, 3);

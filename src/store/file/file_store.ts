@@ -1,4 +1,4 @@
-/** The store in files: one directory, one folder in it for each channel. */
+/** The file store: a root directory with one subdirectory per channel. */
 import { Pauses } from "../../ports/clock.ts";
 import { FileFailed, type FileLock } from "../../ports/files.ts";
 import {
@@ -31,11 +31,11 @@ import { ChannelRemoval } from "./channel_removal.ts";
 
 /** Held by the process that uses the directory. */
 const LOCK_FILE = ".rootdir.lck";
-/** There while a store is open for writing: still there at the start, the last run did not close it. */
+/** Exists while the store is open for writing. If it exists at startup, the previous run did not close the store. */
 const OPEN_MARK = ".open.lck";
-/** The last start cut torn files off. */
+/** Marks that the last startup was allowed to truncate torn files. */
 const TRUNCATE_MARK = ".truncate.lck";
-/** How often recovery says how far it has come. */
+/** The interval between progress lines during recovery. */
 const PROGRESS_INTERVAL: Millis = 3000;
 
 export type OpenFileStoreOptions = Partial<FileStoreOptions> & {
@@ -44,8 +44,8 @@ export type OpenFileStoreOptions = Partial<FileStoreOptions> & {
 };
 
 /**
- * Opens the store of a directory, which is made when missing; nothing in it is read yet. Throws StoreFailed `refused` for
- * options or limits that cannot be meant, with the reference's texts; `io` when the directory cannot be made.
+ * Opens a store without reading it, and creates its directory if needed. Throws StoreFailed: `refused`, with the Go
+ * server's texts, for invalid options or limits; `io` if the directory cannot be created.
  */
 export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePorts): Store {
   const { limits, ...given } = options;
@@ -59,7 +59,7 @@ export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePor
     if (!(error instanceof FileFailed)) throw error;
     throw new StoreFailed("io", error.message, { cause: error });
   }
-  // Half of what the process may have open is left to connections.
+  // Half of the process's file descriptors are reserved for connections.
   const openLimit = all.fileDescriptorsLimit > 0 ? all.fileDescriptorsLimit : Math.floor(ports.files.openLimit / 2);
   const openFiles = new OpenFiles(ports.files, openLimit);
   const context: FileContext = {
@@ -78,7 +78,7 @@ export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePor
   return new FileStore(context, resolved);
 }
 
-/** Makes the root and its parents, in a way that survives a power loss. */
+/** Creates the root directory and its parents durably. */
 function makeRoot({ directory, sync, replicated }: FileStoreOptions, { files }: FileStorePorts): void {
   const parents: string[] = [];
   for (let path = directory.replace(/\/+$/, ""); path !== "" && path !== "." && !files.exists(path);) {
@@ -187,7 +187,7 @@ class FileStore implements Store {
     return { info, clients: [...clients?.values() ?? []], channels, damages: all, losses };
   }
 
-  /** Recovers channels side by side. The first error is thrown when those under way have ended. */
+  /** Recovers channels concurrently. Throws the first error after the recoveries in flight have finished. */
   async #recoverChannels(names: readonly string[]): Promise<Map<string, RecoveredChannel>> {
     const { ports: { clock, log }, options } = this.#context;
     const recovered = new Map<string, RecoveredChannel>();
@@ -228,7 +228,7 @@ class FileStore implements Store {
     return { store: channel, subscriptions: replay.recovered(), highestSubscriptionId: replay.highestId, notes: texts };
   }
 
-  /** Notes on disk that the store is open. */
+  /** Records on disk that the store is open. */
   #mark(): void {
     if (this.#marked) return;
     this.#marked = true;
@@ -273,7 +273,7 @@ class FileStore implements Store {
     const subscriptions = new FileSubscriptionsLog(name, directory, this.#context);
     const notes = new FileNoteLog(directory, this.#context);
     const channel = { name, directory, messages, subscriptions, notes };
-    // Others may be made at the same time: they count already.
+    // Registered first, so that concurrent creations count it against the channel limit.
     this.#channels.set(name, channel);
     const failed = (error: unknown) => {
       this.#channels.delete(name);
@@ -322,7 +322,7 @@ class FileStore implements Store {
   maintain(now: Millis): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     return this.#maintaining ??= this.#maintain(now).catch((error: unknown) => {
-      if (!isPassing(error)) throw error;
+      if (!isRecoverable(error)) throw error;
       this.#context.ports.log.error(`Store "${this.#context.options.directory}": ${error.message}`);
     }).finally(() => this.#maintaining = undefined);
   }
@@ -357,7 +357,7 @@ class FileStore implements Store {
     try {
       await messages.flush();
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isRecoverable(error)) throw error;
     }
   }
 
@@ -365,7 +365,7 @@ class FileStore implements Store {
     return this.#syncAll();
   }
 
-  /** Flushes and syncs what was written without. */
+  /** Flushes and fsyncs all unsynced data. */
   async #syncAll(): Promise<void> {
     let failure: unknown;
     for (const channel of [...this.#channels.values()]) {
@@ -374,7 +374,7 @@ class FileStore implements Store {
       try {
         await this.#jobs.run(channel, () => this.#syncChannel(channel));
       } catch (error) {
-        if (!isPassing(error)) throw error;
+        if (!isRecoverable(error)) throw error;
         failure ??= error;
       }
     }
@@ -409,7 +409,7 @@ class FileStore implements Store {
             failures.push(diskFailure(error));
           }
         }
-        // What comes now opens files of its own.
+        // Writing the inventory needs file descriptors.
         this.#context.openFiles.closeAll();
         if (this.#marked && failures.length === 0) {
           this.#guard(() => this.#inventory.write(this.#clients.count, this.#channels.values()));
@@ -432,7 +432,7 @@ class FileStore implements Store {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Runs `act`; a failure of a file becomes one of the store. */
+  /** Runs `act` and converts FileFailed to StoreFailed. */
   #guard<T>(act: () => T): T {
     try {
       return act();
@@ -443,7 +443,7 @@ class FileStore implements Store {
   }
 }
 
-/** Whether others can go on, and this may go better later. */
-function isPassing(error: unknown): error is StoreFailed {
+/** Whether the error is recoverable and leaves other channels unaffected. */
+function isRecoverable(error: unknown): error is StoreFailed {
   return error instanceof StoreFailed && error.code === "full";
 }

@@ -5,23 +5,23 @@ import type { Millis } from "../../protocol/units.ts";
 import { IEEE } from "./format/mod.ts";
 
 export interface FileStoreOptions {
-  /** The root directory; made with its parents when missing. */
+  /** The root directory. It is created, with its parents, if missing. */
   readonly directory: string;
-  /** Whether `subs.dat` and `clients.dat` are rewritten when much of them is dead. */
+  /** Whether `subs.dat` and `clients.dat` are compacted. */
   readonly compact: boolean;
-  /** Percentage of dead records from which a file is rewritten; at least 1. */
+  /** The percentage of dead records that triggers compaction; at least 1. */
   readonly compactFragmentation: number;
-  /** Seconds between two rewritings of one file; at least 1. */
+  /** The minimum number of seconds between two compactions of a file; at least 1. */
   readonly compactInterval: number;
-  /** Smaller files are not rewritten; bytes, 0: any. */
+  /** Files with fewer bytes are not compacted; 0: no minimum. */
   readonly compactMinSize: number;
-  /** Bytes that are held back before they are written without being asked to. */
+  /** The size of the write buffer in bytes. Beyond it, data is written before the next flush. */
   readonly bufferSize: number;
   /** Whether checksums are checked on reading. */
   readonly crc: boolean;
   /** Polynomial in reversed form, 1 to 0xffffffff. */
   readonly crcPolynomial: number;
-  /** Whether flushing survives a power loss. */
+  /** Whether a flush includes an fsync. */
   readonly sync: boolean;
   /** A slice is closed at this many messages; 0: no such limit. With all three 0 the channel's limits decide. */
   readonly sliceMaxMessages: number;
@@ -31,28 +31,28 @@ export interface FileStoreOptions {
   readonly sliceMaxAge: Millis;
   /** Called with channel, data file and index file when a slice is no longer needed. Empty: files are removed. */
   readonly sliceArchiveScript: string;
-  /** How many files are kept open; soft, 0: half of what the process may have open. */
+  /** The soft limit on open files; 0: half of the process's limit. */
   readonly fileDescriptorsLimit: number;
-  /** How many channels are recovered side by side; at least 1. */
+  /** How many channels are recovered concurrently; at least 1. */
   readonly parallelRecovery: number;
-  /** Whether a file that ends inside a record is cut there instead of refused; not in two starts in a row. */
+  /** Whether a torn last record is truncated instead of failing recovery. Not allowed in two consecutive startups. */
   readonly truncateUnexpectedEof: boolean;
-  /** Bytes read ahead; 0: nothing. */
+  /** The maximum read-ahead in bytes; 0 disables it. */
   readonly readBufferSize: number;
-  /** What all channels keep together of what was read, bytes. */
+  /** The combined size of the read caches of all channels, in bytes. */
   readonly readCacheBytes: number;
-  /** What was written without syncing is synced this often; 0 or less: never. */
+  /** The interval of the background fsync of unsynced data; 0 or less: never. */
   readonly autoSync: Millis;
-  /** Messages are flushed this much later than asked for, while something else keeps them until they are settled; 0: at once. */
+  /** How long flushes of messages are deferred while the Raft log covers them; 0: not deferred. */
   readonly flushLag: Millis;
   /**
-   * The nodes of a cluster hold the same messages: what was evicted is noted, so that a start evicts the same, whatever the limits,
-   * and tells it from what is lost; and what cannot be used is told as damage, not refused.
+   * The store belongs to a cluster node. Evictions are persisted, so that recovery restores the same first sequence
+   * under any limits and can tell eviction from data loss. Unusable files are reported instead of failing recovery.
    */
   readonly replicated: boolean;
 }
 
-/** Every option as it is when it was not set, but for the directory. */
+/** The defaults of all options except the directory. */
 export const defaultFileStoreOptions: Omit<FileStoreOptions, "directory"> = {
   compact: true,
   compactFragmentation: 50,
@@ -76,7 +76,7 @@ export const defaultFileStoreOptions: Omit<FileStoreOptions, "directory"> = {
   replicated: false,
 };
 
-/** Throws StoreFailed `refused` with the reference's text for the first option that cannot be meant. */
+/** Throws StoreFailed `refused`, with the Go server's text, for the first invalid option. */
 export function checkFileStoreOptions(options: FileStoreOptions): void {
   const refuseUnless = (right: boolean, text: string) => {
     if (!right) throw new StoreFailed("refused", text);

@@ -18,7 +18,7 @@ import { Place } from "../../../tests/support/store_place.ts";
 import { messagesOnly } from "../messages_only_store.ts";
 import type { OpenFileStoreOptions } from "./file_store.ts";
 
-Deno.test("options that cannot be meant are refused, and nothing is written", () => {
+Deno.test("invalid options are refused, and nothing is written", () => {
   const place = new Place();
   const refused = (options: Partial<OpenFileStoreOptions>, message: string) =>
     assert.throws(() => place.open(options), { code: "refused", message });
@@ -38,7 +38,7 @@ Deno.test("options that cannot be meant are refused, and nothing is written", ()
   assert.deepEqual(place.files.list("/"), []);
 });
 
-Deno.test("a cluster's log in the store's folder is no channel", async () => {
+Deno.test("a Raft log in the store's directory is not a channel", async () => {
   const place = new Place();
   place.files.makeDirectory("/data/.raft/test/log");
   const store = place.open();
@@ -50,7 +50,7 @@ Deno.test("a cluster's log in the store's folder is no channel", async () => {
   await again.close();
 });
 
-Deno.test("channel names that are no folders are refused", async () => {
+Deno.test("channel names that are not valid directory names are refused", async () => {
   const { store } = await new Place().withChannel();
   for (const name of ["", ".", "..", "a/b", "a\0b"]) {
     await assert.rejects(async () => await store.createChannel(name), {
@@ -62,7 +62,7 @@ Deno.test("channel names that are no folders are refused", async () => {
   await store.close();
 });
 
-Deno.test("a directory has one user; the second is told so", async () => {
+Deno.test("a locked directory is refused to a second store", async () => {
   const place = new Place();
   const { store } = await place.withChannel();
   const other = place.open();
@@ -90,7 +90,7 @@ Deno.test("torn files are not cut in two starts in a row", async () => {
   await (await place.again({ truncateUnexpectedEof: true })).store.close();
 });
 
-Deno.test("channels are recovered side by side; one error of two is told, and everything closed", async () => {
+Deno.test("channels are recovered concurrently; one of two errors is thrown, and all files are closed", async () => {
   const place = new Place();
   const { store } = await place.withChannel({ limits: limitsWith({}) });
   for (let i = 0; i < 100; i++) {
@@ -112,7 +112,7 @@ Deno.test("channels are recovered side by side; one error of two is told, and ev
   await broken.close();
 });
 
-Deno.test("a long recovery says how far it has come", async () => {
+Deno.test("a long recovery logs its progress", async () => {
   const place = new Place();
   const { store } = await place.withChannel({ limits: limitsWith({}) });
   for (let i = 0; i < 50; i++) await store.createChannel(`c${i}`);
@@ -128,7 +128,7 @@ Deno.test("a long recovery says how far it has come", async () => {
   await again.close();
 });
 
-/** Files that tell how many are open. */
+/** A file system that counts open files. */
 class CountingFiles extends MemoryFiles {
   opened = 0;
   most = 0;
@@ -221,7 +221,7 @@ Deno.test("half of what the process may have open is left to connections, howeve
   await store.close();
 });
 
-Deno.test("what was read lately is read from memory, for a while", async () => {
+Deno.test("recently read messages are cached for a while", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   putMany(foo.messages, "foo", 1, 100);
@@ -308,7 +308,7 @@ Deno.test("clients.dat is rewritten when half of it is removals", async () => {
 });
 
 for (const kind of ["rename", "write", "sync"] as const) {
-  Deno.test(`a rewriting that fails at its ${kind} leaves the file as it was`, async () => {
+  Deno.test(`a compaction that fails at its ${kind} leaves the file as it was`, async () => {
     const place = new Place();
     const { store, foo } = await fragmented(place, { compact: true, compactFragmentation: 101 }, 20);
     foo.subscriptions.addPending(1, 77);

@@ -1,4 +1,4 @@
-/** Every directory that the reference wrote opens with the content that the reference finds in it, or fails with its error. */
+/** Every directory written by the Go server yields the same content, or the same error, as in the Go server. */
 import assert from "node:assert/strict";
 import { MsgProto } from "../../protocol/client_messages.ts";
 import { type MessageLog, type RecoveredState, type Store, StoreFailed } from "../../ports/store.ts";
@@ -23,7 +23,7 @@ import {
 import { openFileStore } from "./file_store.ts";
 import { encrypted } from "../encryption/encrypted_store.ts";
 
-/** Where this store knowingly does better than the reference, by fixture and case. */
+/** Intended improvements over the Go server, by fixture and case. */
 const better: Readonly<Record<string, string>> = {
   "mini-idx-header-only-dat-torn/truncate_bad_eof": "the data file is repaired, not the index",
   "encrypted-aes/wrong key": "refused at the start",
@@ -43,13 +43,13 @@ const better: Readonly<Record<string, string>> = {
   "mini-subs-unknown-type/truncate_bad_eof": "one damaged record is passed over",
 };
 
-/** What is missing in some: all others open without an alarm. */
+/** The losses expected in some fixtures. All others must open without reporting any. */
 const missed: Readonly<Record<string, RegExp>> = {
   "mini-subs-missing/default": /^channel "mini": there is no file "\/data\/mini\/subs\.dat" any more/,
   "slice-gap/default": /^channel "s\.small": messages 71 to 80 are missing: there is no file .*msgs\.8\.dat/,
 };
 
-/** Log lines of these cases name the wrong file in the reference. */
+/** Log lines of these cases name the wrong file in the Go server. */
 const otherLog = new Set(["mini-idx-header-only-dat-torn/default"]);
 
 const names = fixtureNames();
@@ -91,7 +91,9 @@ Deno.test({
   },
 });
 
-/** What the reference refuses for one damaged place, and how much of the damaged channel is there all the same. */
+/**
+ * Fixtures that the Go server rejects for a single corruption, and how much of the channel this store still recovers.
+ */
 const passedOver: [name: string, channel: string, withIndex: boolean, content: object, loss: RegExp | undefined][] = [
   [
     "basic-flipped",
@@ -162,7 +164,7 @@ async function check(fixture: Fixture, one: FixtureCase): Promise<void> {
     await checkState(state, stateOf(fixture, one));
   } catch (error) {
     if (!(error instanceof StoreFailed) || one.outcome === "ok") throw error;
-    // The reference names the file that it opened last; here it is the one that is damaged.
+    // The Go server names the file that it opened last; here it is the one that is corrupt.
     const expected = one.error!.replaceAll("<DIR>", "/data").replace(/\.idx"\)/, '.dat")');
     const said = error.message.replace(/(\[mini\]\(file: "mini\/msgs\.)x\.dat/, "$11.dat");
     assert.equal(said.slice(0, expected.length), expected);
@@ -283,7 +285,7 @@ async function lookup(messages: MessageLog, sequence: number): Promise<MsgProto 
   return found;
 }
 
-/** What the reference advises, and what this server does: in words of its own, and for a server record in the error. */
+/** The Go server's advice, which this server words differently and, for the server record, puts in the error. */
 const ADVICE =
   /^ERR (It is recommended|Restart with|Dataloss may|Server file .* corrupted|Follow instructions|Make a copy|it cuts)/;
 

@@ -1,4 +1,4 @@
-/** For equal input the store writes the bytes that the reference wrote. */
+/** For equal input the store writes the bytes that the Go server wrote. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { contents, writeFile } from "../../../tests/support/store_fixtures.ts";
@@ -61,7 +61,7 @@ Deno.test("the same content gives the same bytes", async () => {
   }
   await store.close();
   const written = contents(place.files, "/data");
-  // Which other servers do not look at.
+  // Other servers ignore this file.
   for (const name of [".rootdir.lck", ".inventory"]) written.delete(name);
   assert.deepEqual(written, expected);
 });

@@ -1,6 +1,6 @@
 /**
- * Whose a data directory is, and which channels are in it, without a server: nothing is written, repaired or locked, and what
- * cannot be read is listed instead of refused.
+ * Reads the identity and channel list of a store directory offline. Nothing is written, repaired or locked, and read
+ * errors are reported instead of thrown.
  */
 import { FileFailed, type Files, type OpenFile } from "../../ports/files.ts";
 import { ServerInfo } from "../../protocol/stored_records.ts";
@@ -9,20 +9,20 @@ import { Checksum, crcProblem, IEEE, RecordScanner, VERSION_SIZE, versionProblem
 import { listChannelFolders } from "./channel_folder.ts";
 import { join } from "./context.ts";
 
-/** Something that is not as it should be, and where. */
+/** A problem in a file, and its location. */
 export interface Damage {
   readonly file: string;
   readonly offset: Offset;
   readonly problem: string;
 }
 
-/** What a directory is read with. */
+/** The parameters of an inspection. */
 export interface Inspection {
   readonly files: Files;
   readonly directory: string;
-  /** By default that of the IEEE polynomial. */
+  /** Defaults to the IEEE polynomial. */
   readonly checksum?: Checksum;
-  /** Is told of everything that is not as it should be. */
+  /** Called for each problem found. */
   readonly damage: (damage: Damage) => void;
 }
 
@@ -41,15 +41,15 @@ export function inspectServer(inspection: Inspection): ServerInfo | undefined {
 }
 
 /**
- * The record of a store that a cluster's node left, and that no server has used without its cluster since; `undefined` for any
- * other.
+ * Returns the server record if a cluster node wrote the store and no standalone server has used it since, otherwise
+ * `undefined`.
  */
 export function inspectNode(files: Files, directory: string, crcPolynomial: number): ServerInfo | undefined {
   const path = join(directory, "server.dat");
   if (!files.exists(path)) return undefined;
   const info = inspectServer({ files, directory, checksum: new Checksum(crcPolynomial), damage() {} });
   if (info === undefined || info.nodeId === "") return undefined;
-  // Earlier releases and the reference do not note the mode; but a node keeps no clients here.
+  // Earlier releases and the Go server do not record the mode, but a cluster node stores no clients here.
   const isNode = info.mode === "" ? !hasRecords(files, join(directory, "clients.dat")) : info.mode === "clustered";
   return isNode ? info : undefined;
 }
@@ -64,7 +64,7 @@ function hasRecords(files: Files, path: string): boolean {
   }
 }
 
-/** Opens a file for reading; one that is not there or has another version is damage. */
+/** Opens a file for reading. A missing file or a wrong version is reported to `damage`. */
 export function openStored({ files, damage }: Inspection, path: string): OpenFile | undefined {
   try {
     const file = files.open(path, { mode: "read" });
@@ -80,7 +80,7 @@ export function openStored({ files, damage }: Inspection, path: string): OpenFil
   return undefined;
 }
 
-/** Reads a file's records up to the first that cannot be. */
+/** Reads a file's records up to the first unreadable one. */
 export function scanRecords(
   inspection: Inspection,
   path: string,

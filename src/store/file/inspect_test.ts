@@ -1,4 +1,4 @@
-/** Looking into directories without a server. */
+/** Offline inspection of store directories. */
 import assert from "node:assert/strict";
 import type { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { contents, readFile, writeFile } from "../../../tests/support/store_fixtures.ts";
@@ -23,7 +23,7 @@ function looking(files: MemoryFiles): Inspection & { readonly found: Damage[] } 
   return { files, directory: "/data", found, damage: (damage) => found.push(damage) };
 }
 
-Deno.test("everything in a sound directory is listed, and nothing is changed", async () => {
+Deno.test("everything in an intact directory is listed, and nothing is changed", async () => {
   const files = await filled();
   const before = contents(files, "/data");
   const inspection = looking(files);
@@ -53,7 +53,7 @@ Deno.test("everything in a sound directory is listed, and nothing is changed", a
   assert.deepEqual(contents(files, "/data"), before);
 });
 
-Deno.test("damage is listed with its file and offset, and what can be read is read", async () => {
+Deno.test("corruption is listed with its file and offset, and what can be read is read", async () => {
   const files = await filled();
   const spoil = (path: string, at: number) => {
     const bytes = readFile(files, `/data/${path}`);

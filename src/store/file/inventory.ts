@@ -1,6 +1,6 @@
 /**
- * What a store held when it was closed, noted so that the next start can tell what has gone since. Other servers do not know of it:
- * where one of them has had clients in between, it is not believed.
+ * Records the store's contents at a clean shutdown, so that the next startup can detect missing files. Other servers do
+ * not update it, so it is ignored if one of them has served clients since.
  *
  *     .inventory: 0 u32 version   4 one record, JSON
  */
@@ -12,14 +12,14 @@ import { encodeRecord, RecordScanner } from "./format/mod.ts";
 const NAME = ".inventory";
 const CLIENTS = "clients.dat";
 
-/** A slice that was there. */
+/** A slice that existed at shutdown. */
 export interface KnownSlice {
   readonly number: number;
   readonly first: Sequence;
   readonly last: Sequence;
-  /** As limits count them. */
+  /** The size that counts against limits. */
   readonly bytes: number;
-  /** When its newest message was stored: Unix time. */
+  /** The Unix time of its newest message. */
   readonly time: Millis;
 }
 
@@ -36,13 +36,16 @@ interface StoredChannel {
 }
 
 interface Contents {
-  /** Of `clients.dat`, which whoever serves clients changes. */
+  /** The size of `clients.dat`, which changes whenever any server serves clients. */
   readonly clientBytes: number;
   readonly clients: number;
   readonly channels: readonly KnownChannel[];
 }
 
-/** A cluster's node does not look at it, as the others and its log know more, and leaves it for when its store is used alone. */
+/**
+ * A cluster node ignores the inventory, because its peers and its Raft log know more. It still writes one, for later
+ * standalone use of the store.
+ */
 export class Inventory {
   readonly #context: FileContext;
   #known: Contents | undefined;
@@ -52,10 +55,10 @@ export class Inventory {
     this.#context = context;
   }
 
-  /** Before anything is made or changed. Throws FileFailed. */
+  /** Must be called before any file is created or changed. Throws FileFailed. */
   read(): void {
     const { ports: { files }, options: { directory, replicated, truncateUnexpectedEof }, unclean } = this.#context;
-    // Who starts without what is damaged misses nothing.
+    // With `truncateUnexpectedEof` the operator accepts data loss, so none is reported.
     if (replicated || truncateUnexpectedEof) return;
     const clientBytes = this.#clientBytes();
     this.#lacksClients = clientBytes === undefined && files.exists(join(directory, "server.dat"));
@@ -77,7 +80,7 @@ export class Inventory {
     }
   }
 
-  /** `undefined` where nothing was noted, or what was cannot be used. */
+  /** Returns `undefined` if the inventory is missing or unusable. */
   #readContents(): Contents | undefined {
     const { ports: { files }, options: { directory }, checksum, openFiles } = this.#context;
     const path = join(directory, NAME);
@@ -94,7 +97,7 @@ export class Inventory {
     }
   }
 
-  /** What has gone besides parts of channels. Throws FileFailed. */
+  /** Reports a missing `clients.dat` and entirely missing channels. Throws FileFailed. */
   findLosses(): Loss[] {
     const { ports: { files }, options: { directory } } = this.#context;
     const losses: Loss[] = [];
@@ -117,7 +120,7 @@ export class Inventory {
     return losses;
   }
 
-  /** Everything is in the files, and nothing more is written to them. Throws FileFailed. */
+  /** Must be called after the last write to the store. Throws FileFailed. */
   write(clients: number, all: Iterable<StoredChannel>): void {
     const { options: { directory, sync }, checksum, openFiles } = this.#context;
     const clientBytes = this.#clientBytes();
@@ -130,7 +133,7 @@ export class Inventory {
     openFiles.create(join(directory, NAME), sync, record);
   }
 
-  /** What is stored from now on it does not know. Throws FileFailed. */
+  /** Removes the inventory, which later writes would make stale. Throws FileFailed. */
   remove(): void {
     this.#context.ports.files.remove(join(this.#context.options.directory, NAME));
   }
@@ -142,7 +145,7 @@ function wholeRecord(scanner: RecordScanner): RecordScanner {
   return scanner;
 }
 
-/** A number of subscriptions in words. */
+/** Formats a subscription count for a log line. */
 export function subscriptionCount(count: number): string {
   return count === 1 ? "1 subscription" : `${count} subscriptions`;
 }

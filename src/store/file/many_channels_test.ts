@@ -1,4 +1,4 @@
-/** Many channels made, written to for the first time and removed at once: nobody else waits for the disk, and all of it is safe. */
+/** Creating, first writing to and removing many channels at once must be durable and must not block the event loop. */
 import assert from "node:assert/strict";
 import type { Files, OpenFile } from "../../ports/files.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
@@ -10,7 +10,7 @@ const NAMES = Array.from({ length: 200 }, (_, i) => `c${i}`);
 /** Only what was synced survives. */
 const nothingUnsynced = () => 0;
 
-/** A disk on which whoever blocks for a sync is told so, and on which every call takes a tenth of a millisecond. */
+/** A disk that records blocking fsyncs, and on which every call takes 0.1 ms. */
 class SlowFiles extends MemoryFiles {
   blocked = 0;
   calls = 0;
@@ -47,7 +47,7 @@ async function makeAll(place: Place, store: ReturnType<Place["open"]>): Promise<
   assert.ok(place.files.exists(`/data/${NAMES[0]}`));
 }
 
-Deno.test("many new channels are synced side by side, and never while others wait", async () => {
+Deno.test("many new channels are fsynced concurrently, without blocking", async () => {
   const files = new SlowFiles();
   const place = new Place(files);
   const store = place.open({ limits: limitsWith({}) });
@@ -94,7 +94,7 @@ Deno.test("where nothing is synced, making many files lets other work go on ever
   await store.close();
 });
 
-Deno.test("while a cluster's log keeps what is in them, new channels ask no sync of the disk before they are settled", async () => {
+Deno.test("new channels that the Raft log covers are not fsynced before settle()", async () => {
   const options = { flushLag: 50, replicated: true };
   const place = new Place();
   const store = place.open(options);
@@ -110,7 +110,7 @@ Deno.test("while a cluster's log keeps what is in them, new channels ask no sync
   await store.close();
 });
 
-Deno.test("the files of many old messages go little by little", async () => {
+Deno.test("the files of many evicted slices are removed incrementally", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 1 });
   for (let sequence = 1; sequence <= 100; sequence++) put(foo.messages, "foo", sequence);

@@ -1,5 +1,5 @@
 /**
- * The file store: the reference's directories, read and written.
+ * The file store, which reads and writes the Go server's directory format.
  * Knows the bytes of every file, recovery after a crash, and the Files port.
  * Must not know clients, deliveries, or which limits are configured where.
  */

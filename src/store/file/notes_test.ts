@@ -1,11 +1,11 @@
-/** Notes beside a channel's subscriptions: what survives, what a full disk does to them, and how large their file grows. */
+/** Channel metadata records: durability, behaviour on a full disk, and compaction. */
 import assert from "node:assert/strict";
 import type { NoteLog } from "../../ports/store.ts";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { start } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 
-/** What the next start finds of `foo`. */
+/** The records of `foo` that the next startup recovers. */
 async function found(place: Place): Promise<Record<string, string>> {
   const store = place.open();
   const { notes } = (await start(store)).channels.get("foo")!;
@@ -13,7 +13,7 @@ async function found(place: Place): Promise<Record<string, string>> {
   return Object.fromEntries(notes!);
 }
 
-Deno.test("notes outlive the store, the last one of a key counts, and a channel without any has no file", async () => {
+Deno.test("metadata records survive a restart, the last one of a key wins, and a channel without any has no file", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   await foo.notes!.flush();
@@ -24,7 +24,7 @@ Deno.test("notes outlive the store, the last one of a key counts, and a channel 
   assert.deepEqual(await found(place), { a: "3", b: "2" });
 });
 
-Deno.test("flushed notes survive a power loss, their file included", async () => {
+Deno.test("flushed metadata records survive a power loss, their file included", async () => {
   const place = new Place();
   const { foo } = await place.withChannel();
   foo.notes!.set("stream", "{}");
@@ -35,7 +35,7 @@ Deno.test("flushed notes survive a power loss, their file included", async () =>
   assert.deepEqual(await found(after), { stream: "{}" });
 });
 
-Deno.test("notes go with their channel", async () => {
+Deno.test("metadata records are deleted with their channel", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   foo.notes!.set("stream", "{}");
@@ -51,7 +51,7 @@ function rewriteOften(notes: NoteLog, times: number): Promise<void> {
   return Promise.resolve(notes.flush());
 }
 
-Deno.test("a file of notes that are rewritten all the time stays small", async () => {
+Deno.test(".notes stays small under constant updates", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   const size = () => {
@@ -71,7 +71,7 @@ Deno.test("a file of notes that are rewritten all the time stays small", async (
   assert.deepEqual(await found(place), { delivered: `2 ${"x".repeat(50)}` });
 });
 
-Deno.test("what a full disk took back is written when there is room", async () => {
+Deno.test("records rolled back on a full disk are written once space is freed", async () => {
   const place = new Place(new MemoryFiles());
   const { store, foo } = await place.withChannel();
   foo.notes!.set("a", "1");

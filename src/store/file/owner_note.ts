@@ -1,13 +1,13 @@
-/** A short text in the store's directory that says which server uses it: read and replaced whole. */
+/** The file `.ft_owner`: a short text that names the server using the store. It is read and replaced as a whole. */
 import type { Files } from "../../ports/files.ts";
 import { replaceFile } from "../../ports/whole_file.ts";
 import { join } from "./context.ts";
 
 const NAME = ".ft_owner";
-/** Longer ones are no notes of ours. */
+/** Reads are cut to this length. This server never writes more. */
 const MAX_SIZE = 4096;
 
-/** The note; empty when there is none. Throws FileFailed. */
+/** Returns the text, or "" if the file is missing. Throws FileFailed. */
 export function readOwnerNote(files: Files, directory: string): string {
   const path = join(directory, NAME);
   if (!files.exists(path)) return "";
@@ -20,7 +20,7 @@ export function readOwnerNote(files: Files, directory: string): string {
   }
 }
 
-/** Replaces the note; it is on the disk when this returns. Throws FileFailed. */
+/** Replaces the text. Durable on return. Throws FileFailed. */
 export function writeOwnerNote(files: Files, directory: string, text: string): void {
   files.makeDirectory(directory);
   replaceFile(files, join(directory, NAME), (file) => file.writeAt(new TextEncoder().encode(text), 0));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
 import { readOwnerNote, writeOwnerNote } from "./owner_note.ts";
 
-Deno.test("a note is absent, written, and replaced whole", () => {
+Deno.test(".ft_owner is absent, written, and replaced whole", () => {
   const files = new MemoryFiles();
   assert.equal(readOwnerNote(files, "/store"), "");
   writeOwnerNote(files, "/store", "a first note that is long");
@@ -12,7 +12,7 @@ Deno.test("a note is absent, written, and replaced whole", () => {
   assert.deepEqual(files.list("/store").map(({ name }) => name), [".ft_owner"]);
 });
 
-Deno.test("a note survives a power loss right after it was written, and its replacement is all or nothing", () => {
+Deno.test(".ft_owner survives a power loss right after a write, and is replaced atomically", () => {
   const files = new MemoryFiles();
   files.makeDirectory("/store");
   files.syncDirectory("/");

@@ -1,4 +1,4 @@
-/** A folder or a file that this server may not use: that one channel is refused, everything else goes on. */
+/** A permission error on a directory or file affects only that channel. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
@@ -12,12 +12,12 @@ import {
 } from "../../../tests/support/store_messages.ts";
 import { Place } from "../../../tests/support/store_place.ts";
 
-/** What a publisher is told, as with a full disk. */
+/** The error that a publisher gets, as with a full disk. */
 function isRefusal(error: unknown): boolean {
   return error instanceof StoreFailed && error.code === "full";
 }
 
-/** Two channels that new slices are begun in with each message. */
+/** Two channels in which every message starts a new slice. */
 async function twoChannels(place: Place) {
   const log = place.log = new RecordingLog();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 1, limits: limitsWith({ maxMessages: 2 }) });
@@ -49,7 +49,7 @@ Deno.test("a folder without write permission refuses its channel's messages, unt
   assert.deepEqual(await sequencesOf(again.messages), [1, 2]);
 });
 
-Deno.test("old messages that cannot be removed keep no new ones out, and go later", async () => {
+Deno.test("old slices that cannot be removed do not block appends, and are removed later", async () => {
   const place = new Place();
   const { store, foo, log } = await twoChannels(place);
   place.files.onCall = ({ kind, path }) =>
@@ -103,7 +103,7 @@ Deno.test("what is written to a file that was removed under the running server i
   await assert.rejects(async () => await store.close(), isRefusal);
 });
 
-Deno.test("a disk that can only be read refuses everything, and takes it again when it can be written to", async () => {
+Deno.test("a read-only disk refuses all writes until it is writable again", async () => {
   const place = new Place();
   const { store, foo } = await twoChannels(place);
   const changes = new Set(["write", "truncate", "rename", "remove", "directory"]);
@@ -127,7 +127,7 @@ Deno.test("a disk that can only be read refuses everything, and takes it again w
   assert.deepEqual(await sequencesOf(again.messages), [1, 2]);
 });
 
-Deno.test("what is known of a folder at the start is told then", async () => {
+Deno.test("directory problems that exist at startup are reported at startup", async () => {
   const place = new Place();
   const { store } = await twoChannels(place);
   await store.close();

@@ -1,4 +1,4 @@
-/** The read caches of one store: what they may hold together. */
+/** The memory budget shared by the read caches of one store. */
 
 interface Clearable {
   clear(): void;
@@ -9,12 +9,12 @@ export class ReadCacheBudget {
   bytes = 0;
   readonly #most: number;
 
-  /** `most`: bytes that the caches of all channels hold together; beyond, the others forget what they have. */
+  /** `most`: the combined size of the caches of all channels, in bytes. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Makes room by emptying every cache but `keep`. */
+  /** If the budget is exceeded, clears every cache except `keep`. */
   squeeze(keep: Clearable): void {
     if (this.bytes <= this.#most) return;
     for (const cache of this.all) if (cache !== keep) cache.clear();

@@ -1,6 +1,6 @@
 /**
- * `server.dat`: whose store this is. Alone, a server is nothing without it; what a cluster's node keeps there its log
- * knows, too: damaged or lost, it is made anew.
+ * `server.dat`, the identity of the store. A standalone server depends on it. A cluster node has the same data in its
+ * Raft log, and recreates the file if it is corrupt or missing.
  */
 import { type Damage, StoreFailed } from "../../ports/store.ts";
 import { ServerInfo } from "../../protocol/stored_records.ts";
@@ -10,10 +10,10 @@ import { type FileContext, join } from "./context.ts";
 import type { FileHandle } from "./disk/mod.ts";
 import { crcProblem, encodeRecord, HEADER_SIZE, payloadUntil, RecordScanner, VERSION_SIZE } from "./format/mod.ts";
 
-/** What is left of a damaged one: the name is not used otherwise. */
+/** The suffix of the saved corrupt file. */
 const DAMAGED_SUFFIX = ".damaged";
 const REMEDY = "Move this file away, and the server makes it anew";
-/** It is the first file that is read, and no file says what its checksums were made with. */
+/** `server.dat` is read first, and no file records the CRC polynomial, so a wrong polynomial shows up here. */
 const CRC_REMEDY = `If the store was written with another -file_crc_poly, start with that one. Else: ${REMEDY}`;
 
 export class ServerRecord {
@@ -29,9 +29,8 @@ export class ServerRecord {
   }
 
   /**
-   * What it says, and what is wrong with it; `undefined`: nothing was ever stored. `hasChannels`: whether there is
-   * something else in the store. Throws StoreFailed with the reference's texts where it cannot be used, and not be made
-   * anew.
+   * Returns the record and any corruption, or `undefined` for an empty store. `hasChannels`: whether the store has
+   * other data. Throws StoreFailed, with the Go server's texts, if the file is unusable and cannot be recreated.
    */
   read(hasChannels: () => boolean): { readonly info: ServerInfo | undefined; readonly damage?: Damage } | undefined {
     this.#isUnreadable = false;
@@ -49,7 +48,7 @@ export class ServerRecord {
     }
   }
 
-  /** Its checksum is wrong, and that of another file is right: so it was not made in another way. */
+  /** Whether its checksum is wrong while that of `clients.dat` is right, which rules out a different polynomial. */
   #isReplaceable({ cause }: StoreFailed): boolean {
     const { options: { directory, replicated }, ports: { files }, openFiles, checksum } = this.#context;
     const isWrongSum = cause instanceof Error && cause.message.startsWith("corrupted data");
@@ -66,7 +65,7 @@ export class ServerRecord {
     }
   }
 
-  /** Alone, the server makes it anew from its options: nothing else is in it. */
+  /** Moves the corrupt file aside. A standalone server recreates it from its options, as it holds nothing else. */
   #readWithout(damage: StoreFailed, hasChannels: () => boolean): ReturnType<ServerRecord["read"]> {
     const { ports: { files, log } } = this.#context;
     const { path } = this.#handle;
@@ -83,7 +82,7 @@ export class ServerRecord {
     return { text: damageText(refusal), refusal, harmless: true, setAside };
   }
 
-  /** Replaces it; what could not be read is put beside it. Durable with sync. Throws FileFailed. */
+  /** Replaces the file, keeping an unreadable one as `.damaged`. Durable if syncing is enabled. Throws FileFailed. */
   write(info: ServerInfo): void {
     const { ports: { files }, options: { directory, sync }, checksum, openFiles, directories } = this.#context;
     const { path } = this.#handle;
@@ -95,7 +94,7 @@ export class ServerRecord {
   }
 }
 
-/** Reads `server.dat`, made if it is missing. `undefined`: it holds nothing. Throws StoreFailed. */
+/** Reads `server.dat`, creating it if it is missing. Returns `undefined` if it is empty. Throws StoreFailed. */
 function readRecord(handle: FileHandle, context: FileContext): ServerInfo | undefined {
   openOrCreate(handle, context, 'unable to recover server file "server.dat"', REMEDY);
   const file = handle.file;
@@ -104,7 +103,7 @@ function readRecord(handle: FileHandle, context: FileContext): ServerInfo | unde
   if (found === "end") return undefined;
   const payload = payloadUntil(file, scanner, file.size(), context.checksum);
   try {
-    // It may be that its size alone is damaged.
+    // This also accepts a record of which only the size field is corrupt.
     if (payload !== undefined) return ServerInfo.decode(payload, 0, payload.length);
     if (found === "zeros") throw new Malformed("end of file padded with zeros", VERSION_SIZE);
     if (found === "torn" || found === "oversized") throw new Malformed("unexpected EOF", VERSION_SIZE);

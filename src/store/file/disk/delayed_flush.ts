@@ -1,18 +1,18 @@
 /**
- * Flushes that come later than asked for: for messages that something else keeps until they are settled, as a cluster's log does. They are read
- * from memory meanwhile, and many small flushes become one.
+ * Defers flushes of messages that are already durable elsewhere (in the Raft log). Reads are served from memory in the
+ * meantime, and many small flushes are coalesced into one.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { type Awaitable, isLater, type Millis, type Offset } from "../../../protocol/units.ts";
 import type { FlushQueue } from "./flush_queue.ts";
 
-/** With more than this in memory a flush begins early... */
+/** Above this many unflushed bytes a flush starts early. */
 const MUCH_UNFLUSHED: Offset = 1024 * 1024;
-/** ...and with more than this the caller waits. */
+/** Above this many unflushed bytes the caller waits for the flush (backpressure). */
 const MAX_UNFLUSHED: Offset = 4 * 1024 * 1024;
 
-/** What is flushed later. */
+/** A log whose flushes can be deferred. */
 export interface Delayable {
   readonly dirty: boolean;
   /** Bytes that were appended since the last flush. */
@@ -24,9 +24,9 @@ export class DelayedFlush {
   readonly #log: Delayable;
   readonly #lag: Millis;
   readonly #clock: Clock;
-  /** When the oldest message came that is only in memory, as far as a flush was asked for since. */
+  /** When the oldest deferred flush was requested. */
   #since: Millis | undefined;
-  /** The last flush found no room: nothing more is taken in before one succeeds. */
+  /** The last flush failed on a full disk. Flushes are not deferred until one succeeds. */
   #full = false;
 
   constructor(flushes: FlushQueue, log: Delayable, lag: Millis, clock: Clock) {
@@ -36,7 +36,10 @@ export class DelayedFlush {
     this.#clock = clock;
   }
 
-  /** Returns at once, unless too much waits or there was no room: then it is {@link flushNow}. Throws or rejects with StoreFailed. */
+  /**
+   * Returns immediately, unless the backlog is too large or the disk was full: then it calls {@link flushNow}. Throws
+   * or rejects with StoreFailed.
+   */
   flush(): Awaitable<void> {
     this.#flushes.check();
     if (!this.#log.dirty) return;
@@ -44,10 +47,10 @@ export class DelayedFlush {
     const now = this.#clock.now();
     this.#since ??= now;
     const isDue = now - this.#since >= this.#lag || this.#log.unflushed > MUCH_UNFLUSHED;
-    if (isDue && !this.#flushes.running) this.#behind();
+    if (isDue && !this.#flushes.running) this.#flushInBackground();
   }
 
-  /** Throws or rejects with StoreFailed; when there is no room, nothing is given up. */
+  /** Throws or rejects with StoreFailed. A full disk does not roll back any messages. */
   flushNow(): Awaitable<void> {
     this.#since = undefined;
     let flushed: Awaitable<void>;
@@ -62,8 +65,8 @@ export class DelayedFlush {
     });
   }
 
-  /** What goes wrong is told at the next flush. */
-  #behind(): void {
+  /** Starts a flush without waiting. The next flush reports its failure. */
+  #flushInBackground(): void {
     try {
       const flushed = this.flushNow();
       if (isLater(flushed)) flushed.catch(() => {});

@@ -1,4 +1,4 @@
-/** Flushes that come later than asked for: what the disk is asked for, what a kill leaves, and a disk that fills up meanwhile. */
+/** Deferred flushes: the disk calls they make, what survives a kill, and a disk that fills up in the meantime. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
 import { put, putMany, sequencesOf } from "../../../../tests/support/store_messages.ts";
@@ -13,12 +13,12 @@ function isFull(error: unknown): boolean {
 /** Only what was synced survives. */
 const nothingUnsynced = () => 0;
 
-/** As long as the file store takes to do what it began. */
+/** Waits for the file store's background work. */
 async function begunWork(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve();
 }
 
-Deno.test("before the lag is over flushing asks nothing of the disk; messages are read from memory", async () => {
+Deno.test("within the lag a flush does no disk I/O; messages are read from memory", async () => {
   const place = new Place();
   const { foo } = await place.withChannel(lagging);
   const calls = await place.callsOf(async () => {
@@ -32,7 +32,7 @@ Deno.test("before the lag is over flushing asks nothing of the disk; messages ar
   assert.equal((await sequencesOf(foo.messages)).length, 40);
 });
 
-Deno.test("a flush after the lag brings everything to the disk, and nobody waits for it", async () => {
+Deno.test("a flush after the lag writes everything in the background", async () => {
   const place = new Place();
   const { foo } = await place.withChannel(lagging);
   putMany(foo.messages, "foo", 1, 1);
@@ -48,7 +48,7 @@ Deno.test("a flush after the lag brings everything to the disk, and nobody waits
   assert.deepEqual(await sequencesOf(after.foo.messages), [1, 2, 3, 4]);
 });
 
-Deno.test("where much is in memory a flush begins before the lag is over", async () => {
+Deno.test("a large backlog starts a flush before the lag has passed", async () => {
   const place = new Place();
   const { foo } = await place.withChannel(lagging);
   const calls = await place.callsOf(async () => {
@@ -59,7 +59,7 @@ Deno.test("where much is in memory a flush begins before the lag is over", async
   assert.ok(calls.includes("sync foo/msgs.1.dat.new"), calls.join());
 });
 
-Deno.test("messages that no further flush follows are brought to the disk by maintenance", async () => {
+Deno.test("maintenance writes deferred messages if no further flush follows", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel(lagging);
   putMany(foo.messages, "foo", 1, 3);
@@ -70,7 +70,7 @@ Deno.test("messages that no further flush follows are brought to the disk by mai
   assert.deepEqual(await sequencesOf(after.foo.messages), [1, 2, 3]);
 });
 
-Deno.test("settling leaves nothing behind", async () => {
+Deno.test("settle() makes everything durable", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel(lagging);
   putMany(foo.messages, "foo", 1, 3);
@@ -80,7 +80,7 @@ Deno.test("settling leaves nothing behind", async () => {
   assert.deepEqual(await sequencesOf(after.foo.messages), [1, 2, 3]);
 });
 
-Deno.test("settling takes along what a run that was killed had written, and not synced", async () => {
+Deno.test("settle() also fsyncs the unsynced writes of a killed run", async () => {
   const place = new Place();
   const { store: killed, foo } = await place.withChannel(lagging);
   putMany(foo.messages, "foo", 1, 1);
@@ -125,7 +125,7 @@ Deno.test("a channel that is deleted while everything is being synced is gone, a
   assert.deepEqual(next.files.list("/data").filter(({ isDirectory }) => isDirectory), []);
 });
 
-Deno.test("with much in memory a flush is waited for", async () => {
+Deno.test("a flush waits if the backlog is too large", async () => {
   const place = new Place();
   const { foo } = await place.withChannel(lagging);
   for (let i = 1; i <= 5; i++) put(foo.messages, "foo", i, new Uint8Array(1024 * 1024));
@@ -134,7 +134,7 @@ Deno.test("with much in memory a flush is waited for", async () => {
   assert.equal((await sequencesOf(after.foo.messages)).length, 5);
 });
 
-Deno.test("a full disk gives up nothing: the next flush says so, and one with room brings all to the disk", async () => {
+Deno.test("a full disk loses nothing: the next flush fails, and a later one writes everything", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel(lagging);
   putMany(foo.messages, "foo", 1, 2);

@@ -1,32 +1,32 @@
 /**
- * What was made, renamed or removed in directories, on its way to the disk: one sync of a directory serves all who ask for it before
- * it begins.
+ * Tracks directories with unsynced creations, renames or removals. One fsync of a directory serves all callers that
+ * requested it before it started.
  */
 import type { Files } from "../../../ports/files.ts";
 import type { WriteSteps } from "./disk_writer.ts";
 
-/** So many directories are synced side by side: each takes an open file. */
+/** The maximum number of concurrent directory fsyncs. Each needs a file descriptor. */
 const AT_ONCE = 32;
 
-/** Something that can be brought to the disk. */
+/** A file or directory that can be fsynced. */
 export interface Syncable {
-  /** Blocks until what was changed is on the disk. Throws FileFailed. */
+  /** Blocks until the changes are durable. Throws FileFailed. */
   syncNow(): void;
   /** As {@link syncNow}, without blocking. */
   sync(): Promise<void>;
 }
 
 class Directory implements Syncable {
-  /** Something in it has changed since the last sync began. */
+  /** The directory has changed since the last fsync started. */
   isChanged = false;
-  /** The sync that is under way, and the one that follows on it. */
+  /** The fsync in flight, and the one queued after it. */
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   readonly #path: string;
   readonly #files: Files;
   readonly #settled: () => void;
 
-  /** `settled`: called when all that has changed is on the disk. */
+  /** `settled` is called when all changes are durable. */
   constructor(path: string, files: Files, settled: () => void) {
     this.#path = path;
     this.#files = files;
@@ -64,16 +64,16 @@ class Directory implements Syncable {
 export class Directories {
   readonly #files: Files;
   readonly #sync: boolean;
-  /** Those that may have changes which are not on the disk. */
+  /** Directories that may have unsynced changes. */
   readonly #changed = new Map<string, Directory>();
 
-  /** `sync`: what changes is brought to the disk at once. */
+  /** `sync`: whether {@link keep} fsyncs immediately. */
   constructor(files: Files, sync: boolean) {
     this.#files = files;
     this.#sync = sync;
   }
 
-  /** Notes that something in it has changed: on the disk after a sync of what is answered, or after {@link syncSteps}. */
+  /** Marks a directory as changed. The change is durable after an fsync of the result, or after {@link syncSteps}. */
   changed(path: string): Syncable {
     let directory = this.#changed.get(path);
     if (directory === undefined) {
@@ -84,13 +84,13 @@ export class Directories {
     return directory;
   }
 
-  /** As {@link changed}, and with sync on the disk when this returns. Throws FileFailed. */
+  /** Like {@link changed}, but also fsyncs the directory if syncing is enabled. Throws FileFailed. */
   keep(path: string): void {
     const directory = this.changed(path);
     if (this.#sync) directory.syncNow();
   }
 
-  /** The steps of syncing all that have changed. */
+  /** Yields all changed directories for fsync. */
   *syncSteps(): WriteSteps {
     const changed = [...this.#changed];
     while (changed.length > 0) {

@@ -1,19 +1,21 @@
-/** What a failure of the disk means for the store, and what helps. */
+/** Maps file errors to store errors, with advice for the operator. */
 import { FileFailed, type FileFailure } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 
 /**
- * What may go better later, and does no harm to other files, with what operators can do about it: whoever writes there is refused
- * until then.
+ * Recoverable errors that do not affect other files, each with its remedy. Writes to the affected file are refused
+ * until the cause is fixed.
  */
-const PASSING: ReadonlyMap<FileFailure, string> = new Map([
+const RECOVERABLE: ReadonlyMap<FileFailure, string> = new Map([
   ["full", ""],
   ["too-many-open", ": raise the limit of open files of this process"],
   ["denied", ": let the user of this server write there"],
   ["not-found", ": it was removed while the server runs. Put it back, or start the server again"],
 ]);
 
-/** A file that its disk has failed for, while others can be written: nothing more is put there before the next start. */
+/**
+ * An I/O error on one file while the disk still accepts other writes. The file is not written again until a restart.
+ */
 export class FileLost extends StoreFailed {
   constructor(error: FileFailed) {
     super("full", `${error.message}: nothing more is written there before this server is started again`, {
@@ -22,10 +24,10 @@ export class FileLost extends StoreFailed {
   }
 }
 
-/** The store's failure for one of a file: `full` where others can go on, else `io`. Anything else is answered as it is. */
+/** Converts FileFailed to StoreFailed: `full` if it is recoverable, otherwise `io`. Returns other errors unchanged. */
 export function diskFailure(error: unknown): unknown {
   if (!(error instanceof FileFailed)) return error;
-  const remedy = PASSING.get(error.code);
+  const remedy = RECOVERABLE.get(error.code);
   if (remedy === undefined) return new StoreFailed("io", error.message, { cause: error });
   return new StoreFailed("full", error.message + remedy, { cause: error });
 }

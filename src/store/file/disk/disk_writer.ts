@@ -1,7 +1,7 @@
 /**
- * How writes reach the disk: blocking while the disk is quick, since a thread hop costs more than such a sync; else beside the
- * other work.
- * A writer gives its work as steps, each ending with the file that must be on the disk before the next step begins.
+ * Schedules writes and fsyncs. On a fast disk fsync blocks, because handing it to another thread would cost more;
+ * otherwise it is asynchronous. A write is a series of steps, each ending with the files that must be durable before
+ * the next step starts.
  */
 import { FileFailed } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
@@ -12,30 +12,30 @@ import { diskFailure, FileLost } from "./disk_failure.ts";
 import { Pace } from "./pace.ts";
 import { Slots } from "./slots.ts";
 
-/** Writes, and yields what must be synced, side by side, before it goes on. Left early it cleans up behind itself. */
+/** Writes, and yields the files to fsync concurrently before it resumes. It cleans up if it is terminated early. */
 export type WriteSteps = Generator<readonly Syncable[], void, void>;
 
-/** Up to this average, waiting is cheaper than being told later. */
+/** Below this average latency a blocking fsync is cheaper than an asynchronous one. */
 const QUICK_SYNC: Millis = 0.5;
 /** Weight of the latest sync in the average. */
 const LATEST_WEIGHT = 0.1;
-/** While syncs are not waited for, one in so many is, to see how quick the disk is now: being told later takes time of its own. */
+/** In asynchronous mode, one flush in this many blocks to measure the disk: asynchronous timings include overhead. */
 const PROBE_INTERVAL = 50;
 
-/** Channels or slices whose files are made side by side: each takes some open ones. */
+/** The maximum number of channels or slices being created concurrently. Each needs several file descriptors. */
 const MAKING_AT_ONCE = 32;
-/** Logs that are flushed side by side: each takes two open files. */
+/** The maximum number of concurrent flushes. Each needs two file descriptors. */
 const FLUSHED_AT_ONCE = 64;
 
-/** What is flushed together: the messages of a turn, or the subscriptions. */
+/** The kinds of logs that are flushed as a group. */
 export type FlushKind = "messages" | "subscriptions";
 
 export class DiskWriter {
-  /** How many logs have something to flush: with several of a kind, they sync side by side. */
+  /** The number of dirty logs of each kind. If there are several, they fsync concurrently. */
   readonly dirty: Record<FlushKind, number> = { messages: 0, subscriptions: 0 };
-  /** What ended this store, if something did. */
+  /** The fatal error of the store, if there was one. */
   failure: StoreFailed | undefined;
-  /** Of syncs that were waited for. */
+  /** The moving average of the latency of blocking fsyncs. */
   #average: Millis = 0;
   #sinceProbe = 0;
   readonly #clock: Clock;
@@ -46,8 +46,8 @@ export class DiskWriter {
   readonly #probe: (() => void) | undefined;
 
   /**
-   * `probe`: writes something else to the disk, and throws FileFailed if it cannot. Where it can, a failure concerns one file.
-   * Absent where any ends the store, as on a cluster's node, which others stand in for.
+   * `probe` writes a test file and throws FileFailed if it cannot. If it succeeds, an I/O error is confined to one
+   * file. Without a probe every I/O error is fatal, as on a cluster node, whose peers take over.
    */
   constructor(readonly enabled: boolean, clock: Clock, probe?: () => void) {
     this.#clock = clock;
@@ -60,7 +60,10 @@ export class DiskWriter {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** Performs the steps, made for one of the two ways; without blocking if `beside`. Throws or rejects with StoreFailed; a disk that failed ends the store, a single file its log. */
+  /**
+   * Runs the steps, which are built for blocking or asynchronous mode; `beside` forces asynchronous fsyncs. Throws or
+   * rejects with StoreFailed. A disk failure is fatal for the store, a failure of one file only for its log.
+   */
   run(steps: (beside: boolean) => WriteSteps, what: FlushKind, beside: boolean): Awaitable<void> {
     if (!this.enabled) return this.#pace.run(() => this.runBlocking(steps(false)));
     if (!beside && this.dirty[what] <= 1 && this.#shouldWait()) return this.runBlocking(steps(false));
@@ -73,7 +76,7 @@ export class DiskWriter {
     return this.#sinceProbe === 0;
   }
 
-  /** As {@link run}, for steps that make files. */
+  /** Like {@link run}, for steps that create files. */
   make(steps: WriteSteps): Awaitable<void> {
     return this.enabled
       ? this.#making.run(() => this.#perform(steps, (error) => this.#fileFailed(error)))
@@ -81,8 +84,8 @@ export class DiskWriter {
   }
 
   /**
-   * Performs the steps with syncing, whatever the options say, without blocking. What was written earlier is concerned, too: a sync
-   * that fails ends the store.
+   * Runs the steps with asynchronous fsyncs, even if syncing is disabled. A failed fsync is fatal for the store,
+   * because it also covers earlier writes.
    */
   runBeside(steps: WriteSteps): Promise<void> {
     return this.#perform(steps, (error) => this.syncFailed(error));
@@ -105,7 +108,7 @@ export class DiskWriter {
     }
   }
 
-  /** As {@link run}, and blocks. */
+  /** The blocking form of {@link run}. */
   runBlocking(steps: WriteSteps): void {
     try {
       for (;;) {
@@ -125,7 +128,7 @@ export class DiskWriter {
     } catch (error) {
       throw this.#fileFailed(error);
     }
-    this.#note(this.#clock.now() - began);
+    this.#recordLatency(this.#clock.now() - began);
   }
 
   #step(steps: WriteSteps): IteratorResult<readonly Syncable[], void> {
@@ -137,12 +140,14 @@ export class DiskWriter {
     }
   }
 
-  #note(took: Millis): void {
+  #recordLatency(took: Millis): void {
     const weight = this.#average < QUICK_SYNC ? LATEST_WEIGHT : 0.5;
     this.#average += (took - this.#average) * weight;
   }
 
-  /** A write failed: what may go better later does not concern other files; all else ends the store. */
+  /**
+   * Classifies a write error. A recoverable one affects no other file; any other is fatal for the file or the store.
+   */
   writeFailed(error: unknown): unknown {
     const failure = diskFailure(error);
     return failure instanceof StoreFailed && failure !== error && failure.code === "io"
@@ -152,7 +157,7 @@ export class DiskWriter {
 
   #fileFailed(error: unknown): unknown {
     if (!(error instanceof FileFailed) || this.failure !== undefined) return this.failure ?? error;
-    // It was not even opened.
+    // The file could not even be opened.
     if (error.code !== "full" && error.code !== "other") return diskFailure(error);
     return this.#isDiskAlive() ? new FileLost(error) : this.#end(error);
   }
@@ -168,7 +173,7 @@ export class DiskWriter {
     }
   }
 
-  /** A sync failed: what it was to save may be lost, and asking again would not tell. */
+  /** A failed fsync is fatal: the data may be lost, and a retry would not reveal that. */
   syncFailed(error: unknown): unknown {
     return error instanceof FileFailed ? this.#end(error) : error;
   }
@@ -178,7 +183,7 @@ export class DiskWriter {
   }
 }
 
-/** Rejects when all have ended and one has failed. */
+/** Waits for all fsyncs, then rejects if any failed. */
 async function syncTogether(changed: readonly Syncable[]): Promise<void> {
   if (changed.length === 1) return await changed[0]!.sync();
   const results = await Promise.allSettled(changed.map((each) => each.sync()));

@@ -1,30 +1,30 @@
-/** The flushes of one log: one at a time, the next one collecting meanwhile; and what a failed write means for the log. */
+/** Serializes the flushes of one log, batching requests into the next flush, and handles write failures. */
 import { StoreFailed } from "../../../ports/store.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { FileLost } from "./disk_failure.ts";
 import type { DiskWriter, FlushKind, WriteSteps } from "./disk_writer.ts";
 
-/** What is flushed. */
+/** A log that can be flushed. */
 export interface Flushable {
   /** Whether there is anything to flush. */
   readonly dirty: boolean;
-  /** Whether files have to be made for that: it takes too many syncs for others to wait meanwhile. */
+  /** Whether the flush must create files. That takes too many fsyncs to block on. */
   readonly makesFiles: boolean;
   /**
-   * Begins a flush: the steps write what is there now. May be asked again for the same flush after {@link makeRoom}. `beside`: other
-   * work goes on meanwhile.
+   * Starts a flush of the current contents. May be called again for the same flush after {@link makeRoom}. `beside`:
+   * the fsyncs are asynchronous.
    */
   writeSteps(beside: boolean): WriteSteps;
-  /** The steps are done. */
+  /** Called after the steps have completed. */
   flushed(): void;
   /**
-   * Gives up everything since the last flush, in memory, because of `failure`. Answers whether that includes what came after the
-   * present one began.
+   * Rolls the in-memory state back to the last flush. Returns whether that discards data appended after the current
+   * flush started.
    */
   rollBack(failure: StoreFailed): boolean;
-  /** Takes what was given up out of the files, too. Throws FileFailed; called again then before anything else is written. */
+  /** Truncates rolled-back data from the files. Throws FileFailed, and is then retried before any other write. */
   cut(): void;
-  /** Frees room on a full disk; `false` if there is nothing to free. */
+  /** Frees space on a full disk. Returns `false` if there is nothing to free. */
   makeRoom(): boolean;
 }
 
@@ -33,17 +33,17 @@ export class FlushQueue {
   readonly #log: Flushable;
   readonly #what: FlushKind;
   readonly #beside: boolean;
-  /** The flush that is under way, and the one that waits for it. */
+  /** The flush in flight, and the one queued after it. */
   #running: Promise<void> | undefined;
   #queued: Promise<void> | undefined;
-  /** Something was given up that no caller has been told about. */
+  /** The cause of a rollback that has not been reported to a caller yet. */
   #lost: StoreFailed | undefined;
   /** The log's file cannot be trusted any more. */
   #end: FileLost | undefined;
-  /** What was given up may still be in the files. */
+  /** Rolled-back data may still be in the files. */
   #isUncut = false;
 
-  /** `beside`: syncing never blocks. */
+  /** `beside`: always fsync asynchronously. */
   constructor(writer: DiskWriter, log: Flushable, what: FlushKind, beside = false) {
     this.#beside = beside;
     this.#writer = writer;
@@ -55,7 +55,7 @@ export class FlushQueue {
     return this.#running !== undefined;
   }
 
-  /** Throws if the disk has failed, or what was appended before was given up meanwhile. To be called before anything is appended. */
+  /** Throws if the disk has failed or earlier appends were rolled back. Must be called before every append. */
   check(): void {
     const isAsUsual = this.#writer.failure === undefined && this.#lost === undefined && !this.#isUncut;
     if (!isAsUsual || this.#end !== undefined) this.#checkAll();
@@ -91,12 +91,12 @@ export class FlushQueue {
     };
     let result: Awaitable<void>;
     try {
-      result = this.#withRoom(write);
+      result = this.#retryIfFull(write);
     } catch (error) {
       throw this.#failed(error);
     }
     if (!isLater(result)) return this.#log.flushed();
-    return this.#running = this.#finish(result.catch((error) => this.#withRoom(write, error)));
+    return this.#running = this.#finish(result.catch((error) => this.#retryIfFull(write, error)));
   }
 
   async #finish(writing: Promise<void>): Promise<void> {
@@ -116,17 +116,17 @@ export class FlushQueue {
     await this.flush();
   }
 
-  /** Writes something now that is not to be durable yet; not while a flush is under way. Throws StoreFailed. */
+  /** Writes without fsync. Must not be called while a flush is in flight. Throws StoreFailed. */
   writeNow(write: () => void): void {
     try {
-      this.#withRoom(write);
+      this.#retryIfFull(write);
     } catch (error) {
       throw this.#failed(error);
     }
   }
 
-  /** Tries again after a full disk if the log can make room. `failure`: the first attempt's. */
-  #withRoom<T>(write: () => T, failure?: unknown): T {
+  /** Retries after a full disk if the log can free space. `failure` is the error of a first attempt already made. */
+  #retryIfFull<T>(write: () => T, failure?: unknown): T {
     try {
       if (failure !== undefined) throw failure;
       return write();
@@ -138,7 +138,7 @@ export class FlushQueue {
     }
   }
 
-  /** After a failed write: with a full disk, the log goes back to the last flush. */
+  /** Handles a failed write. On a full disk the log rolls back to the last flush. */
   #failed(failure: unknown): unknown {
     const error = this.#writer.writeFailed(failure);
     if (!(error instanceof StoreFailed) || error.code !== "full") return error;
@@ -153,7 +153,7 @@ export class FlushQueue {
     return error;
   }
 
-  /** Waits for what is under way. */
+  /** Waits until no flush is in flight. */
   async settle(): Promise<void> {
     while (this.#running !== undefined) await this.#running.catch(() => {});
   }

@@ -1,5 +1,5 @@
 /**
- * How the files get to the disk: which are open, when a write is synced, which flush waits for which.
+ * Disk I/O of the file store: the cache of open files, fsync scheduling and flush ordering.
  * Knows the Files port, and that every file begins with its version.
  * Must not know messages or subscriptions.
  */

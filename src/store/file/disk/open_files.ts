@@ -1,4 +1,4 @@
-/** The files of a store that are open: opened when needed, closed when idle or when there are too many. */
+/** The file descriptor cache: files are opened on demand, and closed when idle or over the limit. */
 import { FileFailed, type Files, type OpenFile } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -7,22 +7,22 @@ import type { Syncable } from "./directories.ts";
 
 /** A file is closed after this long without use. */
 const IDLE_TIME: Millis = 1000;
-/** How many files make room when the operating system allows no more. */
-const CLOSED_FOR_ROOM = 16;
-/** What follows on the name of a file that is being made. */
+/** The number of files to close when the process runs out of file descriptors. */
+const CLOSED_WHEN_EXHAUSTED = 16;
+/** The suffix of a file that is still being created. */
 const UNFINISHED = ".new";
 
-/** A file of the store, open or not. Use {@link file} anew for every operation: it may have been closed meanwhile. */
+/** A store file, open or not. Read {@link file} for every operation, because the file may have been closed. */
 export class FileHandle implements Syncable {
   /** Written to since the last sync. */
   unsynced = false;
-  /** Closed when idle; files that are written to all the time are not. */
+  /** False for files that are written continuously. */
   closeWhenIdle = true;
-  /** @internal Not to be closed while above 0. */
+  /** @internal The file must not be closed while this is above 0. */
   pins = 0;
   /** @internal */
   opened: OpenFile | undefined;
-  /** @internal Grows with every use. */
+  /** @internal The value of the use counter at the last use, for LRU eviction. */
   lastUse = 0;
   /** @internal */
   idleSince: Millis = -Infinity;
@@ -33,14 +33,14 @@ export class FileHandle implements Syncable {
     this.#all = all;
   }
 
-  /** @internal Where it is now. */
+  /** @internal The current path, which is temporary until {@link finish}. */
   get place(): string {
     return this.#isUnfinished ? this.path + UNFINISHED : this.path;
   }
 
   /**
-   * Makes the file anew, with its version, beside its place: it is never seen half written, and gets its name by {@link finish}. Goes
-   * on with what was begun. Throws FileFailed.
+   * Creates the file, with its version header, under a temporary name, so that it is never seen half written.
+   * {@link finish} renames it. Does nothing if creation has already begun. Throws FileFailed.
    */
   begin(): void {
     if (this.#isUnfinished) return;
@@ -55,7 +55,7 @@ export class FileHandle implements Syncable {
     this.unsynced = true;
   }
 
-  /** The file is whole and takes its place, and that of any that was there. Throws FileFailed. */
+  /** Renames the completed file to its final path, replacing any existing file. Throws FileFailed. */
   finish(): void {
     if (!this.#isUnfinished) return;
     this.close();
@@ -76,7 +76,10 @@ export class FileHandle implements Syncable {
     return this.#all.use(this);
   }
 
-  /** Blocks until what was written is on the disk. Throws FileFailed; then the file is closed and not to be synced again. */
+  /**
+   * Blocks until the written data is durable. Throws FileFailed; the file is then closed, and fsync must not be
+   * retried.
+   */
   syncNow(): void {
     const file = this.#all.use(this);
     try {
@@ -104,7 +107,6 @@ export class FileHandle implements Syncable {
     }
   }
 
-  /** Closes it if it is open. */
   close(): void {
     this.#all.closed(this);
   }
@@ -115,7 +117,7 @@ export class OpenFiles {
   readonly #limit: number;
   readonly #open = new Set<FileHandle>();
   #uses = 0;
-  /** As of the last {@link maintain}. */
+  /** The value of `#uses` at the last {@link maintain}. */
   #usesBefore = 0;
   #now: Millis = 0;
 
@@ -125,7 +127,7 @@ export class OpenFiles {
     this.#limit = limit;
   }
 
-  /** How many are open. */
+  /** The number of open files. */
   get count(): number {
     return this.#open.size;
   }
@@ -136,11 +138,11 @@ export class OpenFiles {
 
   /** @internal Called by the handle. */
   use(handle: FileHandle): OpenFile {
-    // What is written to a file that was removed meanwhile is lost: it is looked for after each pause, and once a second.
+    // Writes to an unlinked file are lost, so its existence is checked after each idle period and once per second.
     if (handle.lastUse <= this.#usesBefore) this.#closeRemoved(handle);
     handle.lastUse = ++this.#uses;
     if (handle.opened !== undefined) return handle.opened;
-    const file = this.#withRoom(() => this.#files.open(handle.place, { mode: "existing" }));
+    const file = this.#openWithinLimit(() => this.#files.open(handle.place, { mode: "existing" }));
     try {
       checkVersion(file);
     } catch (error) {
@@ -150,9 +152,9 @@ export class OpenFiles {
     return this.#opened(handle, file);
   }
 
-  /** @internal Called by the handle: the file that is where the handle says, empty but for its version. */
+  /** @internal Called by the handle. Creates its file with only the version header. */
   make(handle: FileHandle): void {
-    const file = this.#withRoom(() => this.#files.open(handle.place, { mode: "empty" }));
+    const file = this.#openWithinLimit(() => this.#files.open(handle.place, { mode: "empty" }));
     this.#opened(handle, file).writeAt(versionBytes(), 0);
   }
 
@@ -181,13 +183,15 @@ export class OpenFiles {
     this.#open.delete(handle);
   }
 
-  /** Closes others where as many are open as may be, and tries again with fewer if the system allows no more. */
-  #withRoom(open: () => OpenFile): OpenFile {
+  /** Closes other files if the limit is reached, and retries once if the process runs out of file descriptors. */
+  #openWithinLimit(open: () => OpenFile): OpenFile {
     if (this.#limit > 0 && this.#open.size >= this.#limit) this.#closeOldest(this.#open.size - this.#limit + 1);
     try {
       return open();
     } catch (error) {
-      if (!(error instanceof FileFailed && error.code === "too-many-open") || !this.#closeOldest(CLOSED_FOR_ROOM)) {
+      if (
+        !(error instanceof FileFailed && error.code === "too-many-open") || !this.#closeOldest(CLOSED_WHEN_EXHAUSTED)
+      ) {
         throw error;
       }
       return open();
@@ -195,8 +199,8 @@ export class OpenFiles {
   }
 
   /**
-   * Makes a file that holds its version and `content`, replacing any, in one step. With `sync` its bytes are on the disk; the
-   * directory is left to the caller. Throws FileFailed.
+   * Atomically creates or replaces a file with the version header and `content`. With `sync` the file is fsynced; the
+   * caller fsyncs the directory. Throws FileFailed.
    */
   create(path: string, sync: boolean, content?: Uint8Array): void {
     const handle = this.handle(path);
@@ -210,14 +214,14 @@ export class OpenFiles {
     }
   }
 
-  /** Tries whether a file can still be written in a directory. Throws FileFailed. */
+  /** Tests whether a file can be written in `directory`. Throws FileFailed. */
   probe(directory: string): void {
     const path = `${directory}/.probe`;
     this.create(path, true);
     this.#files.remove(path);
   }
 
-  /** Closes up to `count` of those that were used longest ago; `false` if none could be. */
+  /** Closes up to `count` least recently used files. Returns `false` if none could be closed. */
   #closeOldest(count: number): boolean {
     const candidates = [...this.#open].filter((handle) => handle.pins === 0);
     candidates.sort((a, b) => a.lastUse - b.lastUse);
@@ -225,13 +229,13 @@ export class OpenFiles {
     return candidates.length > 0;
   }
 
-  /** Closes a file; what was written to it is synced first, since a later sync through another descriptor may not see its errors. */
+  /** Closes a file after an fsync of its writes: a later fsync through another descriptor may miss their errors. */
   #retire(handle: FileHandle): void {
     if (handle.unsynced) handle.syncNow();
     handle.close();
   }
 
-  /** Closes what has been idle. Called about once a second. */
+  /** Closes idle files. Called about once per second. */
   maintain(now: Millis): void {
     this.#now = now;
     for (const handle of this.#open) {
@@ -243,7 +247,7 @@ export class OpenFiles {
     this.#usesBefore = this.#uses;
   }
 
-  /** A file that is not in its place any more is to be missed by whoever uses it next. */
+  /** Closes a file that was unlinked, so that its next use fails. */
   #closeRemoved(handle: FileHandle): void {
     if (handle.opened !== undefined && handle.pins === 0 && !this.#files.exists(handle.place)) handle.close();
   }

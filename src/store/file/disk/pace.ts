@@ -1,23 +1,23 @@
 /**
- * Lets other work go on while files are made, written or removed by the thousand: each call to the disk blocks the thread for a
- * moment, and together they would for seconds.
+ * Yields to the event loop while thousands of files are created, written or removed. Each system call blocks the thread
+ * briefly, and together they would block it for seconds.
  */
 import { type Clock, Pauses } from "../../../ports/clock.ts";
 import type { Awaitable, Millis } from "../../../protocol/units.ts";
 
-/** After so much of it in a row, work on files waits for the next turn. */
+/** After this much file work, further work waits for the next event loop turn. */
 const TURN_TIME: Millis = 5;
-/** Work that comes later after the last turn is not the same any more: others had their turn. */
+/** Work that arrives more than this long after the last turn starts a new burst: other tasks have run since. */
 const SAME_WORK: Millis = 20;
 
 export class Pace {
   readonly #clock: Clock;
   #pauses: Pauses;
-  /** When the last turn of this work ended. */
+  /** When the last turn of this burst ended. */
   #ended: Millis = -Infinity;
-  /** Since the last turn that was waited for. */
+  /** Time spent since the last yield. */
   #spent: Millis = 0;
-  /** In order; `#next` comes first. */
+  /** A FIFO queue whose head is at `#next`. */
   #waiting: (() => void)[] = [];
   #next = 0;
 
@@ -26,7 +26,7 @@ export class Pace {
     this.#pauses = new Pauses(clock);
   }
 
-  /** Does the work at once, unless much was done just now: then in its turn, after what waits already. */
+  /** Runs `work` immediately if the turn's time budget allows it, otherwise queues it for a later turn. */
   run<T>(work: () => T): Awaitable<T> {
     if (this.#waiting.length === 0 && this.#spent < TURN_TIME) return this.#timed(work);
     if (this.#waiting.length === 0) {

@@ -1,9 +1,9 @@
-/** How long others wait while files are made by the thousand, on a clock that each piece of work moves on. */
+/** Event loop latency while thousands of files are created, on a clock that each piece of work advances. */
 import assert from "node:assert/strict";
 import type { Clock } from "../../../ports/clock.ts";
 import { Pace } from "./pace.ts";
 
-/** Notes at what time input was looked for: where the runtime had nothing else to do. */
+/** Records the times at which the event loop was free to poll for input. */
 class BusyClock implements Clock {
   time = 0;
   readonly looked: number[] = [];
@@ -20,7 +20,7 @@ class BusyClock implements Clock {
   };
 }
 
-Deno.test("who waits for input amid long work on files has its turn, whether all of that waits or comes by and by", async () => {
+Deno.test("input is polled during long file work, whether queued at once or gradually", async () => {
   for (const atOnce of [1, 32, 1_000]) {
     const clock = new BusyClock();
     const pace = new Pace(clock);
@@ -42,7 +42,7 @@ Deno.test("who waits for input amid long work on files has its turn, whether all
   }
 });
 
-Deno.test("little work now and then is never put off for longer than the turn", async () => {
+Deno.test("occasional small work is never deferred beyond the current turn", async () => {
   const clock = new BusyClock();
   const pace = new Pace(clock);
   for (let i = 0; i < 1_000; i++) {

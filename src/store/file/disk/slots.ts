@@ -1,4 +1,4 @@
-/** Lets only so many jobs go on at once; the others wait in order. */
+/** A semaphore that limits concurrent jobs. Waiting jobs start in FIFO order. */
 export class Slots {
   #free: number;
   readonly #waiting: (() => void)[] = [];

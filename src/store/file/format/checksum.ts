@@ -1,4 +1,4 @@
-/** CRC-32 with any polynomial, as every file of the store carries it. */
+/** CRC-32 with a configurable polynomial, used by the files of the store. */
 import { crc32 } from "node:zlib";
 import { crcByTables, crcTables } from "../../../protocol/crc_tables.ts";
 import type { Offset } from "../../../protocol/units.ts";
@@ -26,7 +26,7 @@ export class Checksum {
     return crcByTables(this.#tables, bytes, start, end);
   }
 
-  /** The checksum of seven little-endian 32-bit words from `at`: what an index entry carries. */
+  /** Returns the checksum of an index entry: seven little-endian 32-bit words from `at`. */
   ofEntry(words: Uint32Array, at: number): number {
     return entryChecksum(this.#tables, words, at);
   }
@@ -50,7 +50,7 @@ function entryChecksum(t: Uint32Array, words: Uint32Array, at: number): number {
   return ~crc >>> 0;
 }
 
-/** Two words a step: the eight lookups do not wait for one another. */
+/** Slicing-by-8: the eight table lookups are independent of each other. */
 function twoWords(t: Uint32Array, crc: number, next: number): number {
   return t[1792 + (crc & 0xff)]! ^ t[1536 + ((crc >>> 8) & 0xff)]! ^ t[1280 + ((crc >>> 16) & 0xff)]! ^
     t[1024 + (crc >>> 24)]! ^ t[768 + (next & 0xff)]! ^ t[512 + ((next >>> 8) & 0xff)]! ^

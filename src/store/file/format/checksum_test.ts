@@ -1,4 +1,4 @@
-/** Checksums against known values, and the fast ways against the plain one. */
+/** Checks checksums against known values, and the optimized implementations against the naive one. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { Checksum, IEEE } from "./checksum.ts";

@@ -26,12 +26,12 @@ export function entryOffset(words: Uint32Array, at: number): Offset {
   return fromHalves(words[at + OFFSET]!, words[at + OFFSET + 1]!);
 }
 
-/** Where the record ends that an entry is about. */
+/** Returns the end offset of the entry's record. */
 export function entryEnd(words: Uint32Array, at: number): Offset {
   return entryOffset(words, at) + HEADER_SIZE + words[at + SIZE]!;
 }
 
-/** Fills an entry, but for its time and its checksum. */
+/** Fills an entry, except for its time and its checksum. */
 export function placeEntry(words: Uint32Array, at: number, sequence: Sequence, offset: Offset, size: number): void {
   words[at] = sequence;
   words[at + 1] = sequence / HIGH;
@@ -46,12 +46,12 @@ export function isZeroEntry(words: Uint32Array, at: number): boolean {
   return true;
 }
 
-/** Sets the checksum of an entry whose other words are there. */
+/** Sets the checksum of an otherwise complete entry. */
 export function sealEntry(words: Uint32Array, at: number, checksum: Checksum): void {
   words[at + CRC] = checksum.ofEntry(words, at);
 }
 
-/** The bytes of `count` entries from word `at`, as they stand in the file; a view. */
+/** Returns a view of `count` entries from word `at`, in their on-disk form. */
 export function entryBytes(words: Uint32Array, at: number, count: number): Uint8Array {
   return new Uint8Array(words.buffer, words.byteOffset + at * 4, count * ENTRY_SIZE);
 }

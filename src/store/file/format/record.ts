@@ -17,7 +17,7 @@ export const VERSION_SIZE = 4;
 export const HEADER_SIZE = 8;
 /** The largest payload a typed record can have. */
 export const MAX_TYPED_PAYLOAD = 0xffffff;
-/** No payload is larger: what claims to be is damage. Bounds the memory that a damaged size can ask for. */
+/** A larger size means corruption. This bounds the memory that a corrupt size field can make a reader allocate. */
 export const MAX_PAYLOAD = 128 * 1024 * 1024;
 
 /** The first bytes of every file. */
@@ -25,7 +25,7 @@ export function versionBytes(): Uint8Array {
   return Uint8Array.of(1, 0, 0, 0);
 }
 
-/** What is wrong with a file's version, `undefined` if nothing: the text of the error. */
+/** Returns the error text for an invalid version header, or `undefined`. */
 export function versionProblem(bytes: Uint8Array, length: number): string | undefined {
   if (length < VERSION_SIZE) return `unable to verify file version: ${length === 0 ? "EOF" : "unexpected EOF"}`;
   const version = readU32(bytes, 0);
@@ -43,13 +43,13 @@ export function writeU32(into: Uint8Array, at: Offset, value: number): void {
   into[at + 3] = value >>> 24;
 }
 
-/** Writes a record's header; the payload of `size` bytes stands behind it already. `type` 0: untyped. */
+/** Writes the header of a record whose payload of `size` bytes is already in place. `type` 0: untyped. */
 export function writeHeader(into: Uint8Array, at: Offset, type: number, size: number, checksum: Checksum): void {
   writeU32(into, at, type === 0 ? size : type * 0x1000000 + size);
   writeU32(into, at + 4, checksum.of(into, at + HEADER_SIZE, at + HEADER_SIZE + size));
 }
 
-/** A whole record in bytes of its own. `type` 0: untyped. */
+/** Encodes a record into a new buffer. `type` 0: untyped. */
 export function encodeRecord(type: number, payload: Uint8Array, checksum: Checksum): Uint8Array {
   if (type !== 0 && payload.length > MAX_TYPED_PAYLOAD) throw new RangeError(`record of ${payload.length} bytes`);
   const record = new Uint8Array(HEADER_SIZE + payload.length);
@@ -92,9 +92,9 @@ export class RecordScanner {
   /** The payload is `bytes[start, start + present)`. Valid until the next call. */
   bytes: Uint8Array;
   start = 0;
-  /** Bytes of the payload that there are: less than `size` when torn. */
+  /** The number of payload bytes available: less than `size` if the record is torn. */
   present = 0;
-  /** Bytes of the header that there are, after `torn` and `end`. */
+  /** The number of header bytes available, after `torn` and `end`. */
   headerPresent = 0;
 
   readonly #file: OpenFile;
@@ -106,7 +106,7 @@ export class RecordScanner {
   #filled = 0;
   #next: Offset;
 
-  /** `checksum` undefined: payloads are not checked. Begins at `from`, by default behind the version. */
+  /** Without `checksum`, payloads are not verified. Scanning starts at `from`, by default after the version header. */
   constructor(file: OpenFile, typed: boolean, checksum: Checksum | undefined, from: Offset = VERSION_SIZE) {
     this.#file = file;
     this.#typed = typed;

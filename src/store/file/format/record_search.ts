@@ -1,17 +1,17 @@
-/** Finding whole records behind damaged bytes, where nothing tells any more how long the damaged ones are. */
+/** Resynchronizes on the next valid record after a corrupt region of unknown length. */
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { Checksum } from "./checksum.ts";
 import { HEADER_SIZE, MAX_PAYLOAD, MAX_TYPED_PAYLOAD, readU32, type RecordScanner } from "./record.ts";
 
-/** So much is looked at in one go; each part twice, so that no record of half that size is cut in two both times. */
+/** The size of the search window. Windows overlap by half, so a record of up to half this size fits entirely in one. */
 const WINDOW = 4 * 1024 * 1024;
 /** The highest type of a record. */
 const MAX_TYPE = 5;
 /** The first byte of a stored message. */
 const SEQUENCE_TAG = 0x08;
 
-/** Where the next whole record begins, from `from` on and before `until`; `undefined` if there is none nearby. */
+/** Returns the offset of the first valid record in `[from, until)`, or `undefined` if there is none nearby. */
 export function nextRecord(
   file: OpenFile,
   from: Offset,
@@ -41,7 +41,7 @@ function firstRecord(bytes: Uint8Array, length: number, typed: boolean, checksum
   return undefined;
 }
 
-/** The payload of a record whose size alone is damaged: with `end` for its end, its checksum is right. */
+/** Returns the payload of a record of which only the size field is corrupt: one whose checksum matches up to `end`. */
 export function payloadUntil(
   file: OpenFile,
   { at, crc }: RecordScanner,

@@ -173,8 +173,8 @@ function append(merged: Slice, block: SliceBlock, isKept: (sequence: Sequence) =
 }
 
 /**
- * Gives the files of `merged` the names of those of `replaced`. The old index goes first, so that no crash pairs an index with
- * the other slice's data: recovery rebuilds a missing index. Throws FileFailed.
+ * Gives the files of `merged` the names of those of `replaced`. The old index goes first, so that no crash pairs an
+ * index with the other slice's data: recovery rebuilds a missing index. Throws FileFailed.
  */
 export function install(merged: Slice, replaced: Slice, { ports: { files } }: FileContext): void {
   replaced.close();

@@ -1,4 +1,4 @@
-/** Bytes that change under a store while it runs: damaged messages are named one by one, and an index mends itself. */
+/** Corruption under a running store: corrupt messages are reported individually, and indexes are repaired. */
 import assert from "node:assert/strict";
 import { MessagesUnreadable } from "../../../ports/store.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
@@ -20,7 +20,7 @@ const DATA = "/data/foo/msgs.1.dat";
 const INDEX = "/data/foo/msgs.1.idx";
 const COUNT = 50;
 
-/** A store that has just started on messages 1 to 50, and nothing of them in memory. */
+/** A freshly recovered store with messages 1 to 50, none of them in memory. */
 async function started(): Promise<{ place: Place; log: RecordingLog; messages: MessageLog }> {
   const place = new Place();
   const { store, foo } = await place.withChannel();
@@ -36,7 +36,7 @@ function flip(place: Place, path: string, at: number, bit = 1): void {
   writeFile(place.files, path, bytes.with(at, bytes[at]! ^ bit));
 }
 
-/** What is given out, and what is said to be unreadable. */
+/** The messages that can be read, and those reported as unreadable. */
 async function readAll(messages: MessageLog): Promise<{ given: number[]; unreadable: number[] }> {
   const given: number[] = [];
   const unreadable: number[] = [];
@@ -52,7 +52,7 @@ async function readAll(messages: MessageLog): Promise<{ given: number[]; unreada
   return { given, unreadable };
 }
 
-Deno.test("several damaged messages in a row are named together", async () => {
+Deno.test("consecutive corrupt messages are reported as one range", async () => {
   const { place, messages } = await started();
   const text = new TextDecoder("latin1").decode(readFile(place.files, DATA));
   for (const sequence of [7, 8, 9, 20]) flip(place, DATA, text.indexOf(`message ${sequence}`));
@@ -62,7 +62,7 @@ Deno.test("several damaged messages in a row are named together", async () => {
   assert.equal(given.length, COUNT - 4);
 });
 
-Deno.test("a damaged message that comes again is stored in its old place, and that is said", async () => {
+Deno.test("a corrupt message is repaired in place, and the repair is logged", async () => {
   const { place, log, messages } = await started();
   const sound = readFile(place.files, DATA);
   flip(place, DATA, new TextDecoder("latin1").decode(sound).indexOf("message 7"));
@@ -75,7 +75,7 @@ Deno.test("a damaged message that comes again is stored in its old place, and th
   assert.equal(log.count(/WRN File ".*msgs\.1\.dat" was damaged at offset \d+: message 7 is stored again/), 1);
 });
 
-Deno.test("an index that is damaged under a running store is made anew where it is damaged, and costs nothing", async () => {
+Deno.test("index entries corrupted under a running store are rebuilt without loss", async () => {
   const random = new SeededRandom(5);
   for (let round = 0; round < 40; round++) {
     const { place, log, messages } = await started();
@@ -98,7 +98,7 @@ Deno.test("an index that is damaged under a running store is made anew where it 
   }
 });
 
-Deno.test("an index that lost all its entries while the store runs is made anew", async () => {
+Deno.test("an index that lost all its entries while the store runs is rebuilt", async () => {
   const { place, messages } = await started();
   const before = readFile(place.files, INDEX);
   writeFile(place.files, INDEX, before.slice(0, 4));
@@ -106,7 +106,7 @@ Deno.test("an index that lost all its entries while the store runs is made anew"
   assert.deepEqual(readFile(place.files, INDEX), before);
 });
 
-Deno.test("a message that is damaged together with its entry, or its neighbours', costs no other", async () => {
+Deno.test("a message corrupted together with its own or neighbouring entries affects no other", async () => {
   const random = new SeededRandom(6);
   for (let round = 0; round < 60; round++) {
     const { place, messages } = await started();
@@ -119,7 +119,7 @@ Deno.test("a message that is damaged together with its entry, or its neighbours'
       flip(place, INDEX, 4 + 32 * Math.min(COUNT - 1, Math.max(0, entry - 1)) + random.below(32));
     }
     const { given, unreadable } = await readAll(messages);
-    // Where the length that stands before a message is damaged, nothing is lost.
+    // A corrupt size field loses nothing.
     assert.ok(unreadable.length === 0 || (unreadable.length === 1 && unreadable[0] === sequence), `round ${round}`);
     assert.equal(given.length, COUNT - unreadable.length);
   }

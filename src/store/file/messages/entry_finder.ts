@@ -1,4 +1,4 @@
-/** Finding a channel's index entries, by sequence and by time, wherever they are: in memory or in a slice's index. */
+/** Looks up a channel's index entries by sequence or time, in memory or in a slice's index file. */
 import type { MessageLog } from "../../../ports/store.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
 import { entryTime } from "../../memory/mod.ts";
@@ -43,12 +43,12 @@ export class EntryFinder {
     return entryTime(this.words, this.at);
   }
 
-  /** Where its record begins in the data file. */
+  /** The offset of the found record in the data file. */
   get offset(): Offset {
     return entryOffset(this.words, this.at);
   }
 
-  /** As `MessageLog.sequenceAt`, of a log with these slices. */
+  /** Implements `MessageLog.sequenceAt` over `slices`. */
   sequenceAt(
     { first, last, count, lastTimestamp }: Pick<MessageLog, "first" | "last" | "count" | "lastTimestamp">,
     slices: readonly Slice[],
@@ -69,7 +69,7 @@ export class EntryFinder {
     return isAhead ? this.#afterOlder(slices, first, timestamp) : found;
   }
 
-  /** What follows on the last message that is older than `timestamp`. */
+  /** Returns the sequence after the last message that is older than `timestamp`. */
   #afterOlder(slices: readonly Slice[], first: Sequence, timestamp: Nanos): Sequence {
     for (const slice of slices.toReversed()) {
       if (slice.liveCount === 0) continue;

@@ -1,4 +1,4 @@
-/** Index entries that are damaged, made anew from the messages that they are about. */
+/** Rebuilds corrupt index entries from the data file. */
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import {
   type Checksum,
@@ -19,8 +19,8 @@ import { MessageHead } from "./message_head.ts";
 import type { Slice } from "./slice.ts";
 
 /**
- * The entry of `record`, whose own is damaged; it is written into its place, and so are damaged ones before it. Where the message
- * is damaged, too, its entry tells the bytes between its neighbours. Throws FileFailed.
+ * Rebuilds, writes and returns the corrupt entry of `record`, and repairs the corrupt entries directly before it. If
+ * the message is corrupt too, its entry covers the bytes between its neighbours. Throws FileFailed.
  */
 export function repairEntry(slice: Slice, record: number, checksum: Checksum): Uint32Array {
   const entry = new Uint32Array(ENTRY_WORDS);
@@ -34,7 +34,7 @@ export function repairEntry(slice: Slice, record: number, checksum: Checksum): U
     const until = readSound(slice, at + 1, next, checksum) ? entryOffset(next, 0) : slice.flushed.end;
     const begin = find(slice, from, until, last + 1, message, checksum);
     if (begin < until && (message.sequence === last + 1 || !slice.contiguous)) message.describe(entry, 0, begin);
-    // One that cannot be read keeps the time of the entry before.
+    // An unreadable message keeps the timestamp of the previous entry.
     else placeEntry(entry, 0, last + 1, from, Math.max(0, begin - from - HEADER_SIZE));
     sealEntry(entry, 0, checksum);
     slice.replaceEntry(at, entry);
@@ -44,7 +44,7 @@ export function repairEntry(slice: Slice, record: number, checksum: Checksum): U
   return entry;
 }
 
-/** Where the next whole message begins of those from `wanted` on, which `message` tells of then; `until`: there is none. */
+/** Returns the offset of the next valid message at or above `wanted` and parses it into `message`; `until` if none. */
 function find(
   { data: { file } }: Slice,
   from: Offset,
@@ -63,7 +63,7 @@ function find(
   return until;
 }
 
-/** Reads one entry; `false` if it is damaged or not there. */
+/** Reads one entry; `false` if it is corrupt or not there. */
 function readSound(slice: Slice, record: number, into: Uint32Array, checksum: Checksum): boolean {
   if (record >= slice.flushed.records) return false;
   const read = slice.index.file.readAt(new Uint8Array(into.buffer), VERSION_SIZE + record * ENTRY_SIZE);

@@ -1,7 +1,7 @@
 /**
- * Notes beside a channel's messages where they begin, because the files do not tell: evicted messages stay in the first
- * slice, and a slice that was removed looks like one that is lost. Only where nodes of a cluster hold the same, and where
- * an operator had messages removed: these would come back with a restart.
+ * Persists a channel's first sequence, which the slices do not reveal: evicted messages stay in the first slice, and a
+ * removed slice looks like a lost one. Only written on cluster nodes, and after an admin command removed messages,
+ * which would otherwise reappear after a restart.
  *
  *     .first: 0 u32 version   4 u64 the first sequence that is not evicted   12 u32 CRC of the eight bytes before
  */
@@ -19,8 +19,8 @@ export class FirstNote {
   readonly #handle: FileHandle;
   readonly #directory: string;
   readonly #context: FileContext;
-  /** What the note says; `undefined` when there is none. */
-  #noted: Sequence | undefined;
+  /** The sequence in the file; `undefined` if there is none. */
+  #persisted: Sequence | undefined;
   #isKept: boolean;
 
   constructor(directory: string, context: FileContext) {
@@ -30,12 +30,12 @@ export class FirstNote {
     this.#isKept = context.options.replicated;
   }
 
-  /** The channel's folder was looked into, and has these files: a note that is there counts. */
+  /** `names`: the files in the channel's directory. An existing `.first` is honoured and kept up to date. */
   found(names: ReadonlySet<string>): void {
     this.#isKept ||= names.has(NAME);
   }
 
-  /** What was noted last; `undefined` when that is not known. Throws FileFailed when it cannot be read. */
+  /** Returns the persisted first sequence, or `undefined` if it is unknown. Throws FileFailed. */
   read(): Sequence | undefined {
     const { ports: { files }, checksum } = this.#context;
     if (!this.#isKept || !files.exists(this.#handle.path)) return undefined;
@@ -50,19 +50,22 @@ export class FirstNote {
     }
     const view = new DataView(bytes.buffer);
     const isSound = view.getUint32(8, true) === checksum.of(bytes, 0, 8);
-    return this.#noted = isSound ? Number(view.getBigUint64(0, true)) : undefined;
+    return this.#persisted = isSound ? Number(view.getBigUint64(0, true)) : undefined;
   }
 
-  /** Messages begin at `first` from now on, 0: there were none yet. A note that cannot be written is behind: then a start keeps a little more. */
+  /**
+   * Records a new first sequence; 0 means no messages yet. Write errors are ignored: a stale value only makes recovery
+   * keep a few more messages.
+   */
   moved(first: Sequence): void {
-    if (!this.#context.options.replicated || first === 0 || first === this.#noted) return;
+    if (!this.#context.options.replicated || first === 0 || first === this.#persisted) return;
     this.#attempt(first, false);
   }
 
-  /** As {@link moved}, by an order that nothing else would tell the next start of: on the disk when this returns. */
+  /** Like {@link moved}, but with an fsync, for an explicit purge that recovery could not otherwise reproduce. */
   ordered(first: Sequence): void {
-    // Nodes of a cluster have it from their log.
-    if (this.#context.options.replicated || first === this.#noted) return;
+    // Cluster nodes replay the purge from the Raft log.
+    if (this.#context.options.replicated || first === this.#persisted) return;
     this.#isKept = true;
     this.#attempt(first, true);
     this.#context.directories.keep(this.#directory);
@@ -72,28 +75,28 @@ export class FirstNote {
     try {
       this.#write(first, durably);
     } catch (error) {
-      if (!isOfFiles(error)) throw error;
+      if (!isFileError(error)) throw error;
     }
   }
 
-  /** What is before `first` is about to be removed: that is known on the disk when this returns. Throws FileFailed. */
+  /** Persists `first` before the slices below it are removed; durably if syncing is enabled. Throws FileFailed. */
   settle(first: Sequence): void {
     const { options: { sync } } = this.#context;
-    if (!this.#isKept || this.#noted === undefined) return;
+    if (!this.#isKept || this.#persisted === undefined) return;
     try {
-      this.#write(Math.max(first, this.#noted), sync);
+      this.#write(Math.max(first, this.#persisted), sync);
     } catch (error) {
-      if (!isOfFiles(error)) throw error;
-      // Without a note nothing is taken for lost.
+      if (!isFileError(error)) throw error;
+      // Without the file, recovery does not report the removed slices as lost.
       this.forget();
     }
   }
 
-  /** Where messages begin is not known any more. Throws FileFailed. */
+  /** Removes the file, so that the first sequence is unknown. Throws FileFailed. */
   forget(): void {
     if (!this.#isKept) return;
     this.close();
-    this.#noted = undefined;
+    this.#persisted = undefined;
     this.#context.ports.files.remove(this.#handle.path);
   }
 
@@ -106,16 +109,16 @@ export class FirstNote {
     const view = new DataView(bytes.buffer);
     view.setBigUint64(0, BigInt(first), true);
     view.setUint32(8, this.#context.checksum.of(bytes, 0, 8), true);
-    if (this.#noted === undefined) this.#context.openFiles.create(this.#handle.path, durably, bytes);
+    if (this.#persisted === undefined) this.#context.openFiles.create(this.#handle.path, durably, bytes);
     else {
       this.#handle.file.writeAt(bytes, VERSION_SIZE);
       if (durably) this.#handle.syncNow();
     }
-    this.#noted = first;
+    this.#persisted = first;
   }
 }
 
-/** The file is not what it was, or its disk does not do what it should. */
-function isOfFiles(error: unknown): boolean {
+/** Whether the error is an I/O failure or a corrupt file. */
+function isFileError(error: unknown): boolean {
   return error instanceof FileFailed || error instanceof StoreFailed;
 }

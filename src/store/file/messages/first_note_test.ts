@@ -1,4 +1,4 @@
-/** Where messages begin, noted beside them for nodes of a cluster: what was evicted stays so, whatever limits come. */
+/** The `.first` file: evicted messages stay evicted after a restart, whatever the new limits. */
 import assert from "node:assert/strict";
 import { committedLimits } from "../../limits.ts";
 import { UNLIMITED } from "../../../protocol/limits.ts";
@@ -33,7 +33,7 @@ Deno.test("what was evicted stays evicted over a kill, without any limits", asyn
   assert.deepEqual(await recovered(await evicted({ flushLag: 0, sync: false })), [8, 9, 10]);
 });
 
-Deno.test("what is evicted by order stays so; all of it, too, and numbers go on", async () => {
+Deno.test("explicit evictions persist, even of all messages, and sequences continue", async () => {
   const place = new Place((await evicted()).files.afterKill());
   const { foo } = await place.again(replicated);
   foo.messages.evictBefore(11);
@@ -51,7 +51,7 @@ Deno.test("a limit that is set applies from the next message on, at a recovered 
   assert.deepEqual(await sequencesOf(foo.messages), [10, 11]);
 });
 
-Deno.test("a note that is torn or gone is none: what the slices still hold is kept", async () => {
+Deno.test("without a valid .first, all messages in the slices are kept", async () => {
   for (const change of [(bytes: Uint8Array) => bytes.fill(7, 8, 9), (bytes: Uint8Array) => bytes.slice(0, 9)]) {
     const place = await evicted();
     writeFile(place.files, NOTE, change(readFile(place.files, NOTE)));
@@ -62,7 +62,7 @@ Deno.test("a note that is torn or gone is none: what the slices still hold is ke
   assert.equal((await recovered(place)).length, 10);
 });
 
-Deno.test("a slice is removed only when the note is on the disk that says so", async () => {
+Deno.test("a slice is removed only after .first is durable", async () => {
   const place = new Place();
   const { foo } = await place.withChannel({ ...replicated, sliceMaxMessages: 2 });
   foo.messages.setLimits({ ...UNLIMITED, maxMessages: 3 });
@@ -74,7 +74,7 @@ Deno.test("a slice is removed only when the note is on the disk that says so", a
   assert.ok(noted >= 0 && noted < calls.indexOf("remove foo/msgs.1.dat"), calls.join("\n"));
 });
 
-Deno.test("a store of one server alone takes no notes", async () => {
+Deno.test("a standalone store does not write .first for evictions by limits", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel();
   putMany(foo.messages, "foo", 1, 3);
@@ -82,7 +82,7 @@ Deno.test("a store of one server alone takes no notes", async () => {
   assert.ok(!place.files.exists(NOTE));
 });
 
-Deno.test("a log that is emptied begins anew", async () => {
+Deno.test("an emptied log starts over", async () => {
   const place = await evicted();
   const { store, foo } = await new Place(place.files.afterKill()).again(replicated);
   await foo.messages.empty();
@@ -92,7 +92,7 @@ Deno.test("a log that is emptied begins anew", async () => {
   await store.close();
 });
 
-Deno.test("alone, only what an operator had removed is noted: it does not come back, and what is new stays", async () => {
+Deno.test("a standalone store persists only explicit purges: purged messages stay removed, new ones stay", async () => {
   for (const sync of [false, true]) {
     const place = new Place();
     const { foo } = await place.withChannel({ sync });
@@ -113,7 +113,7 @@ Deno.test("alone, only what an operator had removed is noted: it does not come b
   }
 });
 
-Deno.test("messages that get the numbers of removed ones, lost with the power, stay", async () => {
+Deno.test("messages that reuse purged sequences after a power loss are kept", async () => {
   const place = new Place();
   const { foo } = await place.withChannel({});
   putMany(foo.messages, "foo", 1, 5);

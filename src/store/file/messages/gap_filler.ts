@@ -1,4 +1,4 @@
-/** What a message holds that fills a gap in a channel's sequences: nothing but MsgProto's field 2, the channel. */
+/** The content of a placeholder message that fills a sequence gap: only MsgProto field 2, the channel name. */
 import { writeVarint } from "../../../protocol/varint.ts";
 
 const SUBJECT_TAG = 0x12;

@@ -1,7 +1,7 @@
 /**
- * Notes beside a channel's messages which of them are lost for good: no node has them any more, while those before and
- * behind are there. Without it, a gap between two slices looks like files that are lost here and that other nodes have.
- * One gap is noted at a time: what is before it goes when there is another. Only where nodes of a cluster hold the same.
+ * Persists a range of messages that every node has lost, while earlier and later ones remain. Without it, a gap between
+ * two slices looks like a local loss that peers could repair. Only one gap is recorded: a new gap evicts the messages
+ * before the old one. Only written on cluster nodes.
  *
  *     .gap: 0 u32 version   4 u64 first lost sequence   12 u64 last lost sequence   20 u32 CRC of the 16 bytes before
  */
@@ -31,12 +31,12 @@ export class GapNote {
     this.#context = context;
   }
 
-  /** What is noted, once it was read or written. */
+  /** The gap that was last read or written. */
   get gap(): Gap | undefined {
     return this.#gap;
   }
 
-  /** Reads the note; one that makes no sense is none. Throws FileFailed. */
+  /** Reads the file. An invalid one counts as absent. Throws FileFailed. */
   read(): Gap | undefined {
     const { options: { replicated }, ports: { files }, checksum, openFiles } = this.#context;
     if (!replicated || !files.exists(this.#path)) return undefined;
@@ -55,13 +55,13 @@ export class GapNote {
     return this.#gap = { from: Number(view.getBigUint64(0, true)), to: Number(view.getBigUint64(8, true)) };
   }
 
-  /** How far the numbering has come where `last` is the last message: to the end of a gap that follows on it. */
+  /** Returns the highest assigned sequence, given the last stored one: the end of a gap that directly follows it. */
   endAfter(last: Sequence): Sequence {
     const gap = this.read();
     return gap !== undefined && gap.from <= last + 1 ? Math.max(last, gap.to) : last;
   }
 
-  /** Notes a gap in place of the one that was noted; it is on the disk when this returns. Throws FileFailed. */
+  /** Replaces the recorded gap. Durable on return. Throws FileFailed. */
   write(gap: Gap): void {
     const { options: { replicated }, ports: { files }, checksum, openFiles } = this.#context;
     this.#gap = gap;
@@ -75,7 +75,7 @@ export class GapNote {
     files.syncDirectory(this.#directory);
   }
 
-  /** There are no messages above `last` any more. Throws FileFailed. */
+  /** Trims the gap after the log was truncated to `last`. Throws FileFailed. */
   cut(last: Sequence): void {
     if (this.#gap === undefined || this.#gap.to <= last) return;
     if (this.#gap.from <= last) return this.write({ from: this.#gap.from, to: last });

@@ -1,4 +1,4 @@
-/** Messages that are lost for all, noted beside those that are there: a start does not take them for files that are lost here. */
+/** The `.gap` file: recovery does not mistake messages lost on all nodes for a local loss. */
 import assert from "node:assert/strict";
 import { committedLimits } from "../../limits.ts";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
@@ -28,19 +28,19 @@ async function recovered(place: Place) {
   return { messages, sequences, first, last, damages: (damages ?? []).map(({ text }) => text) };
 }
 
-Deno.test("a gap is no damage at the next start, and messages on both sides are there", async () => {
+Deno.test("a recorded gap is not corruption at the next start, and messages on both sides are there", async () => {
   const { sequences, first, last, damages } = await recovered(await withGap(2));
   assert.deepEqual([sequences, first, last, damages], [[1, 2, 3, 7, 8], 1, 8, []]);
 });
 
-Deno.test("a gap at the end is remembered: the numbering goes on behind it", async () => {
+Deno.test("a gap at the end is persisted, and sequences continue after it", async () => {
   const { messages, sequences, first, last, damages } = await recovered(await withGap(0));
   assert.deepEqual([sequences, first, last, damages], [[1, 2, 3], 1, 6, []]);
   putMany(messages, "foo", 7, 8);
   assert.deepEqual(await sequencesOf(messages), [1, 2, 3, 7, 8]);
 });
 
-Deno.test("any other gap is damage, and so is this one without its note", async () => {
+Deno.test("any gap that .gap does not record is corruption", async () => {
   for (const spoil of ["remove", "rot"]) {
     const place = await withGap(2);
     if (spoil === "remove") place.files.remove(NOTE);
@@ -54,7 +54,7 @@ Deno.test("any other gap is damage, and so is this one without its note", async 
   }
 });
 
-Deno.test("of two gaps the later one is noted, and what is before the earlier one goes", async () => {
+Deno.test("a second gap replaces the first, and evicts the messages before the first", async () => {
   const place = await withGap(2);
   const { foo } = await new Place(place.files.afterKill()).again(replicated);
   foo.messages.skipTo(11);
@@ -63,7 +63,7 @@ Deno.test("of two gaps the later one is noted, and what is before the earlier on
   assert.deepEqual(await sequencesOf(foo.messages), [7, 8, 11, 12]);
 });
 
-Deno.test("what is emptied, or cut before the gap, has none", async () => {
+Deno.test("emptying the log, or truncating it before the gap, removes the gap", async () => {
   for (const cut of [0, 2]) {
     const place = new Place((await withGap(2)).files.afterKill());
     const { foo } = await place.again(replicated);

@@ -1,4 +1,4 @@
-/** Which messages a channel holds: its slices in ascending order, what is evicted from them, and how far numbers are given out. */
+/** The in-memory state of a channel's log: its slices, what is evicted from them, and the highest assigned sequence. */
 import type { ChannelLimits } from "../../../ports/store.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { exceeds } from "../../retention.ts";
@@ -15,13 +15,13 @@ export class HeldMessages {
   lastTimestamp: Nanos = 0n;
   /** Ascending. All but the first hold only messages that are not evicted. */
   slices: Slice[] = [];
-  /** Slices all of whose messages are evicted; their files go when what pushed them out is safe. */
+  /** Fully evicted slices. Their files are removed after the appends that evicted them are flushed. */
   evicted: Slice[] = [];
-  /** So far numbers are given out at least: where there is no slice, or a gap after the last one. */
+  /** A lower bound for `last`. It matters when there is no slice, or a gap after the last one. */
   numbered: Sequence = 0;
-  /** Evicted at the last flush, or by order: below stays evicted even if what came after is given up. */
+  /** Sequences below this were evicted at the last flush or explicitly, and stay evicted after a rollback. */
   floor: Sequence = 0;
-  /** Slices, or parts of some, that are gone with their files. */
+  /** Slices, or tails of slices, whose files are missing. */
   #missing: readonly KnownSlice[] = [];
   readonly #entries: EntryFinder;
 
@@ -29,15 +29,15 @@ export class HeldMessages {
     this.#entries = entries;
   }
 
-  /** Takes over what recovery found; `numbered`: how far the numbers go. To be {@link recount}ed. */
+  /** Installs the recovered slices. `numbered` is the highest assigned sequence. Call {@link recount} afterwards. */
   adopt(slices: readonly Slice[], missing: readonly KnownSlice[], numbered: Sequence): void {
     this.slices = [...slices];
     this.#missing = missing;
-    // The numbers of what is missing are not given to others: it may be put back.
+    // The sequences of missing slices are not reused, because the operator may restore the files.
     this.numbered = missing.reduce((last, each) => Math.max(last, each.last), numbered);
   }
 
-  /** What there is in files, and what is still missed. */
+  /** The slices on disk and the missing ones, for the inventory. */
   get contents(): readonly KnownSlice[] {
     const held = this.slices.filter(({ created }) => created).map(
       ({ number, first, flushed: { last, bytes, latest } }) => {
@@ -69,13 +69,13 @@ export class HeldMessages {
     this.evictBefore(first);
   }
 
-  /** What comes next goes into `slice`. */
+  /** Makes `slice` the target of appends. */
   begin(slice: Slice): void {
     this.slices.push(slice);
     if (this.slices.length > 1 && this.slices[0]!.liveCount === 0) this.evicted.push(this.slices.shift()!);
   }
 
-  /** A message is in the newest slice. `size`: its payload. */
+  /** Accounts for a message that was appended to the newest slice. `size` is its payload size. */
   add(sequence: Sequence, time: Nanos, size: number): void {
     if (this.count === 0) this.first = sequence;
     this.last = sequence;
@@ -132,7 +132,7 @@ export class HeldMessages {
     this.first = at;
   }
 
-  /** Goes back to what was flushed; answers the slices of which nothing was. To be {@link recount}ed. */
+  /** Rolls back to the last flush and returns the slices that were never flushed. Call {@link recount} afterwards. */
   rollBack(): Slice[] {
     const slices = [...this.evicted, ...this.slices];
     this.evicted = [];

@@ -1,4 +1,6 @@
-/** Reading the index of a slice. Damage in it is made good by the way: it says nothing that the messages do not say. */
+/**
+ * Reads the index of a slice. Corrupt entries are repaired on the fly, since they can be derived from the data file.
+ */
 import type { Sequence } from "../../../protocol/units.ts";
 import { type Checksum, ENTRY_SIZE, ENTRY_WORDS, entrySequence, VERSION_SIZE } from "../format/mod.ts";
 import { repairEntry } from "./entry_repair.ts";

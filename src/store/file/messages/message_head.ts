@@ -1,4 +1,4 @@
-/** What an index says of a message, as the message itself says it. */
+/** Parses the fields of a stored message that its index entry contains. */
 import { Malformed, VarintReader } from "../../../protocol/varint.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { placeEntry, TIME_HIGH, TIME_LOW } from "../format/mod.ts";
@@ -30,7 +30,7 @@ export class MessageHead {
     this.#time = time;
   }
 
-  /** As {@link read}; `false`, and nothing changes, where that makes no sense. */
+  /** Like {@link read}, but returns `false` and changes nothing if the message is malformed. */
   tryRead(bytes: Uint8Array, start: Offset, end: Offset): boolean {
     try {
       this.read(bytes, start, end);
@@ -41,7 +41,7 @@ export class MessageHead {
     }
   }
 
-  /** Fills its index entry, but for the checksum. */
+  /** Fills its index entry, except for the checksum. */
   describe(words: Uint32Array, at: number, offset: Offset): void {
     placeEntry(words, at, this.sequence, offset, this.size);
     words[at + TIME_LOW] = Number(BigInt.asUintN(32, this.#time));

@@ -37,11 +37,11 @@ import { type SliceLimits, sliceLimits } from "./slice_limits.ts";
 import { SummaryFile } from "./summary_file.ts";
 import { SYNCED_AT_ONCE, Tail } from "./tail.ts";
 
-/** No gap in sequences above this is filled: it would be a mistake, and fill the disk. */
+/** The largest sequence gap that is filled. A larger one indicates a bug and would fill the disk. */
 const MAX_GAP = 1_000_000;
-/** Slices whose files are removed in one go: others wait meanwhile. The rest follows with the next flush, or a second later. */
+/** The most slices removed in one blocking step. The rest follow with the next flush or maintenance run. */
 const REMOVED_AT_ONCE = 16;
-/** Smaller steps back come with stores of other servers, and too often for a slice each. */
+/** A clock step back of this size starts a new slice. Smaller steps are too frequent in other servers' stores. */
 const CLOCK_SET_BACK: Nanos = 60_000_000_000n;
 
 export class FileMessageLog implements MessageLog, Flushable {
@@ -57,14 +57,14 @@ export class FileMessageLog implements MessageLog, Flushable {
   #dirty = false;
   readonly #flushes: FlushQueue;
   readonly #delayed: DelayedFlush | undefined;
-  /** Messages above were appended after that flush began. */
+  /** The last sequence that the current flush covers. */
   #flushTarget: Sequence = 0;
   #warned = false;
   readonly #compactor: LogCompactor;
   /** The messages before this sequence were removed: it follows the last record without filler. */
   #resumesAt: Sequence = 0;
-  /** New slices that were rolled back, whose files may be there. */
-  #givenUp: readonly Slice[] = [];
+  /** New slices that were rolled back and whose files may still exist. */
+  #rolledBack: readonly Slice[] = [];
 
   readonly #entries: EntryFinder;
   readonly firstNote: FirstNote;
@@ -127,7 +127,10 @@ export class FileMessageLog implements MessageLog, Flushable {
     return this.#held.lastTimestamp;
   }
 
-  /** Takes over what recovery found, in ascending order, and what it found `missing`; evicts what was evicted, and what limits and age at `now` do not allow. */
+  /**
+   * Installs the recovered slices (ascending) and the `missing` ones. Then reapplies earlier evictions, and the limits
+   * as of `now`.
+   */
   adopt(slices: readonly Slice[], now: Nanos, missing: readonly KnownSlice[] = []): void {
     this.#held.adopt(slices, missing, this.gapNote.endAfter(slices.at(-1)?.last ?? 0));
     this.#recount(0);
@@ -136,7 +139,8 @@ export class FileMessageLog implements MessageLog, Flushable {
     if (maxAge > 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, now - maxAge) ?? this.last + 1);
     const noted = this.firstNote.read() ?? 0;
     this.evictBefore(noted);
-    // What comes next may get numbers that were lost with the last messages before a power cut.
+    // A power loss dropped the last messages, so their sequences are reused. The new messages must not count as
+    // evicted.
     if (noted > this.first) this.firstNote.ordered(this.first);
     this.#held.floor = this.first;
     this.#removeEvicted();
@@ -181,8 +185,8 @@ export class FileMessageLog implements MessageLog, Flushable {
   }
 
   /**
-   * The slice that a message of that time belongs to: a new one if the present one has reached its limits, and where a wrong clock
-   * was set back, so that times are found quickly in both.
+   * Returns the slice to append to. Starts a new one if the current one is full, or if the clock was set back, so that
+   * timestamps stay sorted for binary search in both.
    */
   #writeSlice(time: Nanos): Slice {
     const newest = this.#held.slices.at(-1);
@@ -232,13 +236,13 @@ export class FileMessageLog implements MessageLog, Flushable {
     return this.#delayed === undefined ? this.#flushes.flush() : this.#delayed.flushNow();
   }
 
-  /** The slices that belong on the disk: for an archive script also those that were evicted before they got there. */
+  /** The slices to write. With an archive script, these include slices that were evicted before their first flush. */
   #kept(): readonly Slice[] {
     const { evicted, slices } = this.#held;
     return this.context.options.sliceArchiveScript === "" ? slices : [...evicted, ...slices];
   }
 
-  /** Writes slice by slice what is not in the files. */
+  /** Writes the unflushed data, slice by slice. */
   *writeSteps(beside: boolean): WriteSteps {
     this.#flushTarget = this.last;
     this.#flushedFirst = this.first;
@@ -252,7 +256,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     for (const slice of this.#full.splice(0)) if (this.#kept().includes(slice)) this.#cleanup.trim(slice);
   }
 
-  /** Evicted slices can make room, but the last slice that is on disk must stay. */
+  /** Frees space by removing evicted slices, unless that would leave no flushed slice on disk. */
   makeRoom(): boolean {
     if (!this.#held.slices.some((slice) => slice.flushed.records > 0)) return false;
     const freed = this.#held.evicted.some((slice) => slice.created);
@@ -261,7 +265,7 @@ export class FileMessageLog implements MessageLog, Flushable {
   }
 
   flushed(): void {
-    // Of a store that is only looked at nothing is noted.
+    // A store that is only read must not write `.first`.
     if (this.#dirty) this.firstNote.moved(this.#flushedFirst);
     this.#setDirty();
     if (!this.#dirty) {
@@ -288,14 +292,14 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#setDirty();
   }
 
-  /** What lags is kept somewhere else too, and is tried again. */
+  /** With deferred flushes nothing is rolled back: the Raft log has the messages, and the write is retried. */
   rollBack(failure: StoreFailed): boolean {
     if (this.#delayed !== undefined) return false;
     const before = this.last;
-    this.#givenUp = this.#held.rollBack();
+    this.#rolledBack = this.#held.rollBack();
     const newest = this.#held.slices.at(-1);
     if (newest !== undefined) newest.closeWhenIdle = false;
-    this.#tail.dropSlices(this.#givenUp);
+    this.#tail.dropSlices(this.#rolledBack);
     this.#tail.cut(newest?.last ?? 0);
     this.#recount(this.#held.floor);
     this.#setDirty();
@@ -307,12 +311,12 @@ export class FileMessageLog implements MessageLog, Flushable {
   }
 
   cut(): void {
-    for (const slice of this.#givenUp) slice.remove(this.channel);
-    this.#givenUp = [];
+    for (const slice of this.#rolledBack) slice.remove(this.channel);
+    this.#rolledBack = [];
     for (const slice of this.#held.slices) slice.cut();
   }
 
-  /** After other slices took the place of those there were; evicts below `floor`. */
+  /** Recomputes the counters after the slices have changed, and evicts below `floor`. */
   #recount(floor: Sequence): void {
     this.#held.recount();
     if (floor > this.first) this.evictBefore(floor);
@@ -422,18 +426,18 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#recount(0);
   }
 
-  /** What there is in files, and what is still missed. */
+  /** The slices on disk and the missing ones, for the inventory. */
   get contents(): readonly KnownSlice[] {
     return this.#held.contents;
   }
 
-  /** Leaves the files as the reference would: without room for more. Throws FileFailed. */
+  /** Leaves the files as the Go server would: without evicted slices or preallocated space. Throws FileFailed. */
   finish(): void {
     this.#removeEvicted(Infinity);
     for (const slice of this.#held.slices) slice.trim();
   }
 
-  /** Closes files and forgets what is in memory, flushed or not. */
+  /** Closes the files and drops all in-memory state, including unflushed messages. */
   release(): void {
     this.#compactor.abort();
     this.#resumesAt = 0;
@@ -447,14 +451,14 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#setDirty();
   }
 
-  /** Frees what has not been used lately. */
+  /** Frees idle caches and removes evicted slices. */
   maintain(now: Millis): void {
     this.#cache.maintain(now);
     if (!this.#dirty && !this.#flushes.running) this.#removeEvicted();
     this.#tail.maintain(now, this.#flushes.running);
   }
 
-  /** Waits for what is under way. */
+  /** Waits until no flush is in flight. */
   settle(): Promise<void> {
     return this.#flushes.settle();
   }
@@ -471,12 +475,12 @@ export class FileMessageLog implements MessageLog, Flushable {
   get unflushed(): Offset {
     return unflushedBytes(this.#held.slices);
   }
-  /** Whether something was written, or waits to be, that is not on the disk. */
+  /** Whether any data is unflushed, or written but not fsynced. */
   get unsynced(): boolean {
     return this.#dirty || this.#held.slices.some((slice) => slice.unsynced);
   }
 
-  /** The steps of syncing what was written without. */
+  /** Yields the files that need an fsync. */
   *syncSteps(): WriteSteps {
     for (const slice of this.#held.slices) yield* slice.syncSteps();
   }

@@ -10,8 +10,8 @@ import { SparseBlock } from "./sparse_block.ts";
 import type { Tail } from "./tail.ts";
 
 /**
- * Goes on with `cursor` until it is done. A message that cannot be read ends it before that message; if it is the first one,
- * MessagesUnreadable is thrown.
+ * Advances `cursor` until it is done. The read stops before an unreadable message, or throws MessagesUnreadable if that
+ * is the first message.
  */
 export function readMessages(
   cursor: ReadCursor,
@@ -46,7 +46,10 @@ export function readMessages(
   }
 }
 
-/** What the disk does not give back cannot be read, whatever the reason; writing may still be possible. `last`: of what is in files alone. */
+/**
+ * Maps any read failure to MessagesUnreadable, since writes may still work. `last` is the last sequence of the slice
+ * that is not also in memory.
+ */
 function unreadable(error: unknown, next: Sequence, last: Sequence): unknown {
   if (error instanceof MessagesUnreadable) {
     return error.to <= last ? error : new MessagesUnreadable(error.from, last, error.message);

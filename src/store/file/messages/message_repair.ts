@@ -1,4 +1,4 @@
-/** Writing a message again over its own bytes: because it cannot be read any more, or to keep nothing of what it says. */
+/** Overwrites a message in place, to repair it or to erase its content. */
 import { FileFailed } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { eraseContent } from "../../../protocol/erased_message.ts";
@@ -9,7 +9,7 @@ import { HEADER_SIZE, SIZE, writeHeader } from "../format/mod.ts";
 import type { EntryFinder } from "./entry_finder.ts";
 import type { Slice } from "./slice.ts";
 
-/** `false` where the slice lists no such message, or one of another length, or the disk fails: then it is as damaged as before. */
+/** Returns `false` if the slice has no such message, its length differs, or the write fails. It then stays corrupt. */
 export function rewriteMessage(
   slice: Slice,
   entries: EntryFinder,
@@ -36,7 +36,7 @@ export function rewriteMessage(
   return true;
 }
 
-/** Leaves an empty message of the same length, on the disk if `sync`. Answers why its content stays, if it does. */
+/** Overwrites a message with an empty one of the same length, durably if `sync`. Returns the error if that fails. */
 export function eraseMessage(slice: Slice, entries: EntryFinder, sequence: Sequence, sync: boolean): Error | undefined {
   const { data } = slice;
   try {

@@ -1,4 +1,4 @@
-/** What a channel has lately read from its files, with a read-ahead that grows while reading goes on in sequence. */
+/** A channel's read cache, with a read-ahead that grows while reads are sequential. */
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Checksum, ENTRY_WORDS } from "../format/mod.ts";
 import type { ReadCacheBudget } from "../read_cache_budget.ts";
@@ -8,18 +8,18 @@ import { readRun } from "./slice_reader.ts";
 
 /** Reading ahead begins with this many bytes. */
 const FIRST_AHEAD = 64 * 1024;
-/** Readers at this many places in a channel each find their block again. */
+/** This many readers at different positions in a channel can each keep a cached block. */
 const MAX_BLOCKS = 4;
 /** Entries without their messages (for evictions and times) are read in runs of this many. */
 const ENTRIES_PER_READ = 1024;
-/** Unused for this long, it is forgotten. */
+/** The cache is cleared after this long without use. */
 const IDLE_TIME: Millis = 1000;
 
 export class ReadCache {
   readonly #budget: ReadCacheBudget;
   readonly #checksum: Checksum | undefined;
   readonly #limit: number;
-  /** Latest use first. */
+  /** Most recently used first. */
   #blocks: SliceBlock[] = [];
   #ahead = FIRST_AHEAD;
   #used = false;
@@ -38,8 +38,8 @@ export class ReadCache {
   }
 
   /**
-   * The run of messages that begins at `sequence`, or at the next one there is in the slice's files; `undefined` if there is none.
-   * The first message of what it answers is `sequence` or later. Throws MessagesUnreadable, or what the ports throw, if that one cannot be read.
+   * Returns a block with the message `sequence`, or with the next one in the slice's files; `undefined` if there is
+   * none. Throws MessagesUnreadable or a port's error if that message cannot be read.
    */
   find(slice: Slice, sequence: Sequence, to: Sequence, room: number): SliceBlock | undefined {
     this.#used = true;
@@ -86,8 +86,8 @@ export class ReadCache {
   }
 
   /**
-   * Looks up the entry of the first record at or above `sequence` in a slice's files: it is left in {@link words} at word
-   * {@link at}. `false` if there is none. Throws FileFailed.
+   * Looks up the entry of the first record at or above `sequence` in a slice's files: it is left in {@link words} at
+   * word {@link at}. `false` if there is none. Throws FileFailed.
    */
   findEntry(slice: Slice, sequence: Sequence): boolean {
     const record = this.#cachedRecordOf(slice, sequence) ?? recordOf(slice, sequence, this.#checksum);
@@ -108,7 +108,7 @@ export class ReadCache {
     return true;
   }
 
-  /** Spares a slice with gaps the search in its index file, when the entries read last have the answer. */
+  /** Avoids searching the index file of a slice with gaps if the cached entries cover `sequence`. */
   #cachedRecordOf(slice: Slice, sequence: Sequence): number | undefined {
     if (this.#entriesOf !== slice || slice.contiguous) return undefined;
     const { words, count, record } = this.#entries!;
@@ -116,7 +116,7 @@ export class ReadCache {
     return found > 0 && found < count ? record + found : undefined;
   }
 
-  /** Forgets what it has of a slice, or everything. */
+  /** Drops the cached data of one slice, or of all slices. */
   clear(slice?: Slice): void {
     if (slice === undefined || this.#entriesOf === slice) this.#entries = this.#entriesOf = undefined;
     for (const block of this.#blocks) {

@@ -21,9 +21,9 @@ export interface Extent {
   readonly ordered: boolean;
 }
 
-/** How many bytes an index file grows ahead of its entries; a data file at least as many as it has, up to the filling. */
+/** Preallocation doubles a file, by at least MIN_AHEAD. The most is MAX_AHEAD for an index, FILLING for a data file. */
 const MIN_AHEAD = 4096, MAX_AHEAD = 64 * 1024;
-/** Larger writes are not worth growing a data file ahead. */
+/** Larger writes do not benefit from preallocating the data file. */
 const SMALL_WRITE = 32 * 1024;
 const FILLING = new Uint8Array(256 * 1024).fill(0xff);
 
@@ -37,7 +37,7 @@ const EMPTY_EXTENT: Extent = {
   ordered: true,
 };
 
-/** A block of messages of one slice, on its way to the files or just read from them. */
+/** A block of one slice's messages that is waiting to be written or was read from the files. */
 export class SliceBlock extends MessageBlock {
   /** Bytes of `data` and entries that are in the files. */
   writtenData = 0;
@@ -61,7 +61,7 @@ export class Slice implements Extent {
   readonly index: FileHandle;
   /** Whether its files exist. */
   created = false;
-  /** Whether its data file has its name, where its index may not have it yet. */
+  /** The data file has its final name, although the index may not have its own yet. */
   #hasData = false;
   /** Sequence and time of the first record, evicted or not; 0 when there is none. */
   first: Sequence = 0;
@@ -79,9 +79,9 @@ export class Slice implements Extent {
   /** Records that are not evicted, and their accounting size. */
   liveCount = 0;
   liveBytes = 0;
-  /** What is in the files, as durable as a flush makes it. */
+  /** The extent as of the last completed flush. */
   flushed: Extent = EMPTY_EXTENT;
-  /** Length of the data file where that is beyond {@link end}: the rest is dead and is cut before the first append. */
+  /** The length of the data file. Bytes beyond {@link end} are dead, and are truncated before the first append. */
   physicalEnd: Offset = VERSION_SIZE;
 
   /** In a slice with gaps: the sequences of some flushed records, by their numbers. */
@@ -89,7 +89,7 @@ export class Slice implements Extent {
   /** Its index was rebuilt from a data file in which corrupt records could not be attributed to sequences. */
   hasUnknownLoss = false;
 
-  /** Length of the index file where that is beyond its entries, and of the data file where it was filled. */
+  /** The preallocated lengths of the index file and of the data file. */
   #allocated: Offset = 0;
   #dataAhead: Offset = 0;
   #isUncut = false;
@@ -115,7 +115,7 @@ export class Slice implements Extent {
     return this.records !== this.flushed.records;
   }
 
-  /** Whether something was written that is not on the disk. */
+  /** Whether any written data has not been fsynced. */
   get unsynced(): boolean {
     return this.data.unsynced || this.index.unsynced;
   }
@@ -130,7 +130,7 @@ export class Slice implements Extent {
     return { last, records, bytes, end, latest, lastTime, ordered };
   }
 
-  /** Notes a record that was put at {@link end}. `size`: its payload. */
+  /** Accounts for a record appended at {@link end}. `size` is its payload size. */
   note(sequence: Sequence, time: Nanos, size: number): void {
     if (this.records === 0) {
       this.first = sequence;
@@ -146,7 +146,7 @@ export class Slice implements Extent {
     this.end += HEADER_SIZE + size;
   }
 
-  /** Goes back to holding nothing. */
+  /** Resets the slice to empty. */
   forget(): void {
     Object.assign(this, EMPTY_EXTENT);
     this.first = this.liveCount = this.liveBytes = 0;
@@ -154,7 +154,7 @@ export class Slice implements Extent {
     this.probes.clear();
   }
 
-  /** What it holds now is in its files. */
+  /** Marks the current contents as flushed. */
   recovered(): void {
     this.created = true;
     this.flushed = this.extent;
@@ -162,13 +162,13 @@ export class Slice implements Extent {
     this.liveBytes = this.bytes;
   }
 
-  /** Notes the eviction of one record. */
+  /** Accounts for the eviction of one record. */
   evict(size: number): void {
     this.liveCount--;
     this.liveBytes -= size + OVERHEAD;
   }
 
-  /** Begins both files, if that was not done. Throws FileFailed. */
+  /** Creates both files under temporary names, unless they exist. Throws FileFailed. */
   begin(): void {
     if (this.created) return;
     this.index.begin();
@@ -176,11 +176,11 @@ export class Slice implements Extent {
   }
 
   /**
-   * Both files are whole: they replace what a broken slice left under their names. Answers what has to be synced then. Throws
-   * FileFailed; may be called again then.
+   * Renames both files to their final names, replacing any leftovers. Returns the directory to fsync. Throws
+   * FileFailed, and may then be retried.
    */
   finish(): Syncable {
-    // An index without messages would look like some that are lost.
+    // The data file goes first, because recovery reports an index without one as data loss.
     this.data.finish();
     this.#hasData = true;
     this.index.finish();
@@ -188,7 +188,7 @@ export class Slice implements Extent {
     return this.#context.directories.changed(this.directory);
   }
 
-  /** Writes what `block` holds up to `end` in the data file and is not there yet. */
+  /** Writes the unwritten part of `block`, up to offset `end` of the data file. */
   writeData(block: SliceBlock, end: Offset): void {
     const until = Math.min(block.end, end - block.base);
     if (until <= block.writtenData) return;
@@ -197,7 +197,7 @@ export class Slice implements Extent {
     if (this.physicalEnd > at && this.physicalEnd !== this.#dataAhead) {
       this.data.file.truncate(at);
       this.physicalEnd = at;
-      // What was there must not come back in the place of what is written now.
+      // The truncated bytes must not reappear in place of the new ones after a power loss.
       if (this.#context.options.sync) this.data.syncNow();
     }
     this.data.unsynced = true;
@@ -208,8 +208,8 @@ export class Slice implements Extent {
   }
 
   /**
-   * Fills the data file beyond `end`, where messages come in small batches: syncing it is cheaper while it does not grow. The
-   * filling reads as a record that is cut short.
+   * Preallocates the data file beyond `end` for small batches: fsync is cheaper if the file size does not change. The
+   * padding reads as a torn record.
    */
   #growData(end: Offset): void {
     if (end < this.#dataAhead) return;
@@ -221,7 +221,7 @@ export class Slice implements Extent {
     return this.#context.checksum;
   }
 
-  /** Puts an entry in the place of a damaged one; where the disk does not take it the next reader makes it anew. */
+  /** Overwrites a corrupt entry. If the write fails, the next reader rebuilds the entry again. */
   replaceEntry(record: number, entry: Uint32Array): void {
     const sequence = entrySequence(entry, 0);
     const at = VERSION_SIZE + record * ENTRY_SIZE;
@@ -235,7 +235,7 @@ export class Slice implements Extent {
     }
   }
 
-  /** Writes a record over the bytes in which it cannot be read any more. Throws FileFailed. */
+  /** Overwrites a corrupt record. Throws FileFailed. */
   replaceRecord(sequence: Sequence, at: Offset, record: Uint8Array): void {
     const { path, file } = this.data;
     this.#context.ports.log.warn(`File "${path}" was damaged at offset ${at}: message ${sequence} is stored again`);
@@ -255,19 +255,19 @@ export class Slice implements Extent {
   }
 
   /**
-   * Fills the index file with zeros from `at` to beyond `end`: syncing it is cheaper while it does not grow. Recovery, the reference's too, cuts
-   * them off.
+   * Preallocates the index file with zeros from `at` to beyond `end`: fsync is cheaper if the file size does not
+   * change. Recovery truncates the zeros, also in the Go server.
    */
   #allocate(at: Offset, end: Offset): void {
     if (end <= this.#allocated) return;
     const ahead = Math.min(Math.max(end, MIN_AHEAD), MAX_AHEAD) / ENTRY_SIZE | 0;
-    // What stands before `at` are entries: of a recovered slice they were not allocated here.
+    // The bytes before `at` are entries. In a recovered slice they lie beyond `#allocated`.
     const from = Math.max(this.#allocated, at);
     const until = end + ahead * ENTRY_SIZE;
     if (fill(this.index.file, new Uint8Array(until - from), from)) this.#allocated = until;
   }
 
-  /** Cuts off what was filled beyond messages and entries: nothing more is going to be appended. Throws FileFailed. */
+  /** Truncates the preallocated space after the last append. Throws FileFailed. */
   trim(): void {
     if (!this.created || this.dirty) return;
     const end = VERSION_SIZE + this.records * ENTRY_SIZE;
@@ -276,7 +276,7 @@ export class Slice implements Extent {
     this.#allocated = this.#dataAhead = 0;
   }
 
-  /** Goes back to what was flushed. The files are to be {@link cut} before anything is written to them. */
+  /** Rolls back to the last flush. {@link cut} must be called before the next write. */
   rollBack(): void {
     const { last, records, bytes, end, latest, lastTime, ordered } = this.flushed;
     Object.assign(this, { last, records, bytes, end, latest, lastTime, ordered });
@@ -285,7 +285,7 @@ export class Slice implements Extent {
     this.#isUncut = this.created;
   }
 
-  /** Cuts off the files what was rolled back. Throws FileFailed. */
+  /** Truncates rolled-back data from the files. Throws FileFailed. */
   cut(): void {
     if (!this.#isUncut) return;
     const { records, end } = this;
@@ -301,13 +301,16 @@ export class Slice implements Extent {
     this.#isUncut = false;
   }
 
-  /** Closes the files and removes them, or hands them to the archive script. Throws FileFailed; may be called again then. */
+  /**
+   * Closes the files and removes them, or hands them to the archive script. Throws FileFailed; may be called again
+   * then.
+   */
   remove(channel: string): void {
     this.data.discard();
     this.index.discard();
     if (!this.created && !this.#hasData) return;
     if (this.#context.options.sliceArchiveScript === "" || !this.#archive(channel)) {
-      // An index that is left alone would tell of messages that are missing.
+      // The index goes first, because recovery reports an orphaned index as data loss.
       this.#context.ports.files.remove(this.index.path);
       this.#context.ports.files.remove(this.data.path);
     }
@@ -342,7 +345,7 @@ export class Slice implements Extent {
   }
 }
 
-/** Lets a file grow; `false` if the disk has no room for what is only to make syncing cheaper. Throws FileFailed for other reasons. */
+/** Writes padding. Returns `false` on a full disk, since preallocation is optional. Throws FileFailed otherwise. */
 function fill(file: OpenFile, bytes: Uint8Array, at: Offset): boolean {
   try {
     file.writeAt(bytes, at);
@@ -354,7 +357,7 @@ function fill(file: OpenFile, bytes: Uint8Array, at: Offset): boolean {
   }
 }
 
-/** Bytes of messages that the last slices hold and their files do not. */
+/** Returns the number of unflushed bytes in the newest slices. */
 export function unflushedBytes(slices: readonly Slice[]): Offset {
   let bytes = 0;
   for (let i = slices.length - 1; i >= 0 && slices[i]!.dirty; i--) {

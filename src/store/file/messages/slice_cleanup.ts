@@ -1,4 +1,4 @@
-/** What messages can be stored without: the files of evicted slices go, and full ones give back their room. */
+/** Best-effort cleanup that must not fail appends: removes evicted slices and trims the preallocation of full ones. */
 import { StoreFailed } from "../../../ports/store.ts";
 import type { FileContext } from "../context.ts";
 import { diskFailure } from "../disk/mod.ts";
@@ -7,15 +7,15 @@ import type { Slice } from "./slice.ts";
 export class SliceCleanup {
   readonly #channel: string;
   readonly #context: FileContext;
-  /** The disk holds more than it has to, as it is full. */
-  #isBehind = false;
+  /** A cleanup has failed and was logged. Further failures are not logged until a removal succeeds. */
+  #hasLoggedFailure = false;
 
   constructor(channel: string, context: FileContext) {
     this.#channel = channel;
     this.#context = context;
   }
 
-  /** Answers which slices are gone; the others stay until the next attempt. `prepare` comes first. */
+  /** Calls `prepare`, then removes the slices. Returns those removed; the others stay until the next attempt. */
   remove(slices: readonly Slice[], prepare: () => void): Slice[] {
     const removed: Slice[] = [];
     this.#attempt(() => {
@@ -24,7 +24,7 @@ export class SliceCleanup {
         slice.remove(this.#channel);
         removed.push(slice);
       }
-      this.#isBehind = false;
+      this.#hasLoggedFailure = false;
     });
     return removed;
   }
@@ -39,10 +39,10 @@ export class SliceCleanup {
     } catch (error) {
       const failure = diskFailure(error);
       if (!(failure instanceof StoreFailed) || failure.code !== "full") throw error;
-      if (!this.#isBehind) {
+      if (!this.#hasLoggedFailure) {
         this.#context.ports.log.error(`Channel ${this.#channel}: old files stay as they are: ${failure.message}`);
       }
-      this.#isBehind = true;
+      this.#hasLoggedFailure = true;
     }
   }
 }

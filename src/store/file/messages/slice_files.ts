@@ -1,19 +1,17 @@
-/**
- * The files of a channel's slices, whatever state they are in: removed, or renamed so that they are not taken for messages.
- */
+/** Removes or quarantines the files of a channel's slices, whatever their state. */
 import { DAMAGED_FOLDER, removeFolderNow } from "../channel_folder.ts";
 import { type FileContext, join } from "../context.ts";
 
-/** Removes all of them, archived ones included; durably with sync. Throws FileFailed. */
+/** Removes all slice files, including archived ones; durably if syncing is enabled. Throws FileFailed. */
 export function removeSliceFiles(directory: string, { ports: { files }, options }: FileContext): void {
-  // The indexes first: one that is left alone would tell of messages that are missing.
+  // Indexes go first, because recovery reports an orphaned index as data loss.
   for (const name of namesIn(directory, files).toReversed()) files.remove(join(directory, name));
   if (options.sync) files.syncDirectory(directory);
 }
 
 /**
- * Moves what cannot be used into a folder of its own, the newest such files only; durable when it returns. Answers which
- * folder that is. `names`: files of the channel's folder. Throws FileFailed.
+ * Durably moves the channel's files `names` into a quarantine directory, replacing its earlier contents. Returns that
+ * directory. Throws FileFailed.
  */
 export function setFilesAside(directory: string, names: readonly string[], { ports: { files } }: FileContext): string {
   const aside = join(directory, DAMAGED_FOLDER);

@@ -3,7 +3,7 @@ import type { ChannelLimits } from "../../../ports/store.ts";
 import { type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import type { FileStoreOptions } from "../file_store_options.ts";
 
-/** What is looked at in a slice; evicted messages count. */
+/** The slice properties that limits apply to. Evicted messages count. */
 interface Filling {
   readonly records: number;
   readonly bytes: number;
@@ -20,7 +20,7 @@ export interface SliceLimits {
 
 const SECOND = 1_000_000_000n;
 
-/** As the options say; with none of the three set, a quarter of the channel's limits. */
+/** Returns the configured slice limits or, if none of the three is set, a quarter of the channel's limits. */
 export function sliceLimits(
   options: Pick<FileStoreOptions, "sliceMaxMessages" | "sliceMaxBytes" | "sliceMaxAge">,
   channel: ChannelLimits,

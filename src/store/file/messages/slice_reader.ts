@@ -1,4 +1,4 @@
-/** Reading messages back from a slice's data file, every byte checked. */
+/** Reads and verifies messages from a slice's data file. */
 import { MessagesUnreadable } from "../../../ports/store.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { WORDS } from "../../memory/mod.ts";
@@ -21,7 +21,8 @@ import { SparseBlock } from "./sparse_block.ts";
 
 /**
  * Reads a run of messages that begins with the entry of record `entries.record`, as many as are adjacent in the file
- * and fit in `room` bytes, but at least one. Ends early before a damaged one; throws MessagesUnreadable if that is the first.
+ * and fit in `room` bytes, but at least one. Ends early before a corrupt one; throws MessagesUnreadable if that is the
+ * first.
  */
 export function readRun(slice: Slice, entries: Entries, room: number, checksum: Checksum | undefined): SliceBlock {
   const { words } = entries;
@@ -89,18 +90,18 @@ function recordProblem(
   }
   const expected = readU32(bytes, start + 4);
   const computed = checksum.of(bytes, start + HEADER_SIZE, start + HEADER_SIZE + size);
-  // Where the message is sound its size alone is damaged, which its entry tells.
+  // If the checksum matches, a wrong size field is harmless: the index entry has the size.
   return expected === computed ? undefined : sizeProblem ?? crcProblem(expected, computed);
 }
 
-/** Unchecked bytes may be no message at all, which whoever gets them could not bear. */
+/** Without checksums the bytes may not be a message at all, and callers cannot handle malformed ones. */
 function contentProblem(bytes: Uint8Array, start: Offset, size: number, sequence: Sequence): string | undefined {
   const head = new MessageHead();
   if (!head.tryRead(bytes, start, start + size)) return "no message";
   return head.sequence === sequence ? undefined : `expected message ${sequence}, got ${head.sequence}`;
 }
 
-/** The message of the first entry, and those up to `to`, cannot be read; the reference's text comes first. */
+/** The error for the messages from the first entry up to `to`. Its text begins with the Go server's. */
 function unreadable(
   problem: string,
   slice: Slice,

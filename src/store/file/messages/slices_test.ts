@@ -1,4 +1,4 @@
-/** Slices: when one is full, when it goes, and what lies in which. */
+/** Slices: rotation, removal, and which messages each contains. */
 import assert from "node:assert/strict";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
 import { limitsWith, put, putMany, SECOND, sequencesOf, START } from "../../../../tests/support/store_messages.ts";
@@ -54,7 +54,7 @@ Deno.test("slices are ordered by number, and the highest is written to", async (
   assert.equal(filling(place)["msgs.200.idx"], 2);
 });
 
-Deno.test("slices go with their last message", async () => {
+Deno.test("a slice is removed when its last message is evicted", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 1, limits: limitsWith({ maxMessages: 3 }) });
   putMany(foo.messages, "foo", 1, 4);
@@ -70,7 +70,7 @@ Deno.test("slices go with their last message", async () => {
   await store.close();
 });
 
-Deno.test("evicted slices stay until what pushed them out is flushed", async () => {
+Deno.test("evicted slices stay until the appends that evicted them are flushed", async () => {
   const place = new Place();
   const { store, foo } = await place.withChannel({ sliceMaxMessages: 2, limits: limitsWith({ maxMessages: 2 }) });
   putMany(foo.messages, "foo", 1, 2);
@@ -82,7 +82,7 @@ Deno.test("evicted slices stay until what pushed them out is flushed", async () 
   await store.close();
 });
 
-Deno.test("the last slice stays with nothing in it, and goes with the next one", async () => {
+Deno.test("a fully evicted last slice stays until the next one is started", async () => {
   const place = new Place();
   const options = { sliceMaxAge: 1000 };
   const { store, foo } = await place.withChannel(options);
@@ -169,11 +169,11 @@ Deno.test("the archive script gets what limits evict before it is written, too",
   putMany(foo.messages, "foo", 2, 5);
   await foo.messages.flush();
   await store.close();
-  // Two messages each, and nothing behind them.
+  // Two messages each, without padding.
   assert.deepEqual(archived, [1, 2].map((n) => `/data/foo/msgs.${n}.dat.bak 76`));
 });
 
-Deno.test("limits are said to be reached once", async () => {
+Deno.test("reaching the limits is logged once", async () => {
   const place = new Place();
   const log = new RecordingLog();
   place.log = log;

@@ -1,6 +1,6 @@
 /**
- * The file `.sparse`, which says that a channel was compacted. Sequences that are missing inside one of its slices were then
- * removed, not lost, and a slice that overlaps a later one was left over by a compaction.
+ * The file `.sparse`, which says that a channel was compacted. Sequences that are missing inside one of its slices were
+ * then removed, not lost, and a slice that overlaps a later one was left over by a compaction.
  */
 import { type FileContext, join } from "../context.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The file of what somebody has told from a channel's messages. Its name is that of an index which belongs to no slice: so it goes
- * with the slices, whichever release removes them.
+ * The file with a summary derived from a channel's messages. It is named like an index without a slice, so that every
+ * release removes it together with the slices.
  *
  *     msgs.summary.idx: 0 u32 version   4 pieces, each: 0 u32 length   4 u32 CRC of the bytes   8 bytes
  */
@@ -17,7 +17,7 @@ export class SummaryFile implements MessageSummary {
   readonly #directory: string;
   readonly #path: string;
   readonly #context: FileContext;
-  /** `undefined`: it was not looked for. */
+  /** `undefined` until checked. */
   #isThere: boolean | undefined;
 
   constructor(directory: string, context: FileContext) {
@@ -42,7 +42,7 @@ export class SummaryFile implements MessageSummary {
       handle.finish();
       this.#isThere = true;
     } catch (error) {
-      if (!isOfFiles(error)) throw error;
+      if (!isFileError(error)) throw error;
       log.notice(`${this.#path} cannot be written, so that the next start takes longer: ${error.message}`);
       this.remove();
     } finally {
@@ -67,7 +67,7 @@ export class SummaryFile implements MessageSummary {
         at += length;
       }
     } catch (error) {
-      if (!isOfFiles(error)) throw error;
+      if (!isFileError(error)) throw error;
     } finally {
       handle.close();
     }
@@ -79,13 +79,13 @@ export class SummaryFile implements MessageSummary {
     if (this.#isThere === false) return;
     if (this.#isThere === undefined && !files.exists(this.#path)) return void (this.#isThere = false);
     files.remove(this.#path);
-    // It must not come back once the messages are others.
+    // A stale summary must not reappear after the messages have changed.
     if (options.sync) files.syncDirectory(this.#directory);
     this.#isThere = false;
   }
 }
 
-/** The file is not what it was, or its disk does not do what it should. */
-function isOfFiles(error: unknown): error is FileFailed | StoreFailed {
+/** Whether the error is an I/O failure or a corrupt file. */
+function isFileError(error: unknown): error is FileFailed | StoreFailed {
   return error instanceof FileFailed || error instanceof StoreFailed;
 }

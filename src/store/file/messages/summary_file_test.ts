@@ -1,4 +1,4 @@
-/** What was told from a channel's messages, beside them: there after a restart, and gone with what it told of. */
+/** The summary file survives a restart, and is removed when the messages that it describes change. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
 import { putMany } from "../../../../tests/support/store_messages.ts";
@@ -29,7 +29,7 @@ Deno.test("a summary is there after a kill, piece by piece, and whatever is appe
   assert.deepEqual([...foo.messages.summary!.read()], []);
 });
 
-Deno.test("a summary goes as soon as a message that it may tell of is changed or given to others", async () => {
+Deno.test("a summary is removed when a message that it may cover is changed or its sequence reused", async () => {
   const changes: readonly ((messages: MessageLog) => unknown)[] = [
     (messages) => messages.erase(3),
     (messages) => messages.forgetAfter(5),
@@ -43,7 +43,7 @@ Deno.test("a summary goes as soon as a message that it may tell of is changed or
   }
 });
 
-Deno.test("of a summary that is damaged only the pieces before the damage are told", async () => {
+Deno.test("a corrupt summary yields only the pieces before the corruption", async () => {
   const { place } = await summarised();
   const path = `/data/foo/${NAME}`;
   const whole = readFile(place.files, path);
@@ -58,7 +58,7 @@ Deno.test("of a summary that is damaged only the pieces before the damage are to
   assert.equal(await read(whole.with(0, 7)), 0);
 });
 
-Deno.test("a summary that cannot be written is none, and what there was is gone", async () => {
+Deno.test("a failed write of a summary removes the previous one", async () => {
   const { place, messages } = await summarised();
   place.files.onCall = ({ kind }) => kind === "write" ? { code: "full" } : undefined;
   messages.summary!.write(PIECES);

@@ -1,6 +1,6 @@
 /**
- * The newest messages of a log, in memory: those that are not in the files yet, and lately written ones that are kept for
- * readers. Sequences in it are consecutive, but for gaps between slices.
+ * The in-memory tail of a log: unwritten messages, and recently written ones that are kept for readers. Its sequences
+ * are consecutive, except for gaps between slices.
  */
 import type { Millis, Nanos, Offset, Sequence } from "../../../protocol/units.ts";
 import {
@@ -20,24 +20,24 @@ import type { DiskWriter, WriteSteps } from "../disk/mod.ts";
 /** Written messages are kept up to this many bytes. */
 const KEPT_BYTES = 4 * BLOCK_SIZE;
 /**
- * Batches of more bytes have their messages synced before their entries are written. So much of a slice is looked through for
- * entries without messages after a crash.
+ * A larger batch fsyncs its messages before writing its index entries. After a crash, recovery therefore checks this
+ * many bytes at the end of a slice for entries without messages.
  */
 export const SYNCED_AT_ONCE: Offset = 8 * 1024 * 1024;
 /** Without appends or reads for this long, written messages are no longer kept. */
 const IDLE_TIME: Millis = 1000;
-/** So many buffers wait to be used again. */
-const MAX_SPARE_BUFFERS = 4;
+/** The maximum number of pooled buffers. */
+const MAX_POOLED_BUFFERS = 4;
 
 export class Tail {
   readonly #blocks: SliceBlock[] = [];
   readonly #stamp = new MsgStamp();
   readonly #checksum: Checksum;
-  /** Buffers of blocks that were dropped. */
-  readonly #spare: Uint8Array[] = [];
+  /** Buffers of dropped blocks, for reuse. */
+  readonly #pool: Uint8Array[] = [];
   /** Bytes of records that are not in a data file. */
   unwritten = 0;
-  /** Somebody appended or read since the last {@link maintain}. */
+  /** There was an append or read since the last {@link maintain}. */
   isUsed = false;
   #idleSince: Millis = -Infinity;
 
@@ -50,7 +50,10 @@ export class Tail {
     return this.#blocks.length === 0 ? Number.MAX_SAFE_INTEGER : this.#blocks[0]!.first;
   }
 
-  /** Puts a message, whose sequence follows the last one here if there is one, at the end of `slice`. Returns its payload's size. */
+  /**
+   * Puts a message, whose sequence follows the last one here if there is one, at the end of `slice`. Returns its
+   * payload's size.
+   */
   put(slice: Slice, sequence: Sequence, time: Nanos, fields: Uint8Array, start: Offset, end: Offset): number {
     this.isUsed = true;
     const stamp = this.#stamp;
@@ -72,12 +75,12 @@ export class Tail {
     return size;
   }
 
-  /** A block behind a full one gets its size at once; other blocks grow. */
+  /** A block that follows a full one is allocated at full size; other blocks grow on demand. */
   #newBlock(slice: Slice, sequence: Sequence, before: SliceBlock | undefined): SliceBlock {
     if (before === undefined || before.data.length < BLOCK_SIZE) {
       return new SliceBlock(slice, slice.records, sequence, slice.end);
     }
-    const data = this.#spare.pop() ?? new Uint8Array(BLOCK_SIZE);
+    const data = this.#pool.pop() ?? new Uint8Array(BLOCK_SIZE);
     return new SliceBlock(slice, slice.records, sequence, slice.end, data, new Uint32Array(before.entries.length));
   }
 
@@ -92,8 +95,8 @@ export class Tail {
   }
 
   /**
-   * Writes messages, not entries, so that memory stays bounded. A slice is complete on disk before the next one is begun: what is
-   * in that one must not survive a crash that this one does not.
+   * Writes messages without their index entries, to bound memory. A slice is made durable before the next one is
+   * started, so that a crash cannot keep a later slice and lose part of an earlier one.
    */
   writeAhead(slices: readonly Slice[], writer: DiskWriter): void {
     for (const slice of slices.filter((each) => each.dirty)) {
@@ -108,8 +111,8 @@ export class Tail {
   }
 
   /**
-   * Messages and entries are synced at once: a busy disk takes as long for both as for one. After a power loss, entries may be there
-   * whose messages are not; a start looks for them at the end of the newest slice.
+   * Fsyncs the data and index files concurrently, which on a busy disk takes no longer than one fsync. A power loss may
+   * then leave entries without messages; recovery checks the end of the newest slice for them.
    */
   *stepsAtOnce(slice: Slice, extent: Extent): WriteSteps {
     this.writeData(slice, extent.end);
@@ -127,7 +130,7 @@ export class Tail {
     if (slice.index.unsynced) yield [slice.index];
   }
 
-  /** Visits what is here of the range read, which must have come to {@link first}. */
+  /** Visits the cursor's messages that are in the tail. The cursor must have reached {@link first}. */
   visit(cursor: ReadCursor): void {
     let index = firstBlockFrom(this.#blocks, cursor.next);
     if (index === this.#blocks.length) cursor.next = cursor.to + 1;
@@ -142,7 +145,7 @@ export class Tail {
     return index < 0 ? undefined : this.#blocks[index];
   }
 
-  /** Forgets the messages above `last`. */
+  /** Drops the messages above `last`. */
   cut(last: Sequence): void {
     const blocks = this.#blocks;
     while (blocks.length > 0 && blocks.at(-1)!.first > last) blocks.pop();
@@ -155,7 +158,7 @@ export class Tail {
     this.unwritten = blocks.reduce((sum, each) => sum + each.end - each.writtenData, 0);
   }
 
-  /** Forgets the blocks of slices that are gone. */
+  /** Drops the blocks of removed slices. */
   dropSlices(gone: readonly Slice[]): void {
     let kept = 0;
     for (const block of this.#blocks) {
@@ -165,7 +168,7 @@ export class Tail {
     this.#blocks.length = kept;
   }
 
-  /** Forgets old messages that are in the files: those beyond what is kept, or `all` of them. */
+  /** Drops the oldest flushed blocks: those beyond KEPT_BYTES, or `all` of them. */
   trim(all: boolean): void {
     const blocks = this.#blocks;
     let bytes = 0;
@@ -175,16 +178,16 @@ export class Tail {
       const block = blocks[dropped]!;
       if (block.last > block.slice.flushed.last || (!all && dropped === blocks.length - 1)) break;
       bytes -= block.data.length;
-      if (!all && block.data.length === BLOCK_SIZE && this.#spare.length < MAX_SPARE_BUFFERS) {
-        this.#spare.push(block.data);
+      if (!all && block.data.length === BLOCK_SIZE && this.#pool.length < MAX_POOLED_BUFFERS) {
+        this.#pool.push(block.data);
       }
       dropped++;
     }
-    if (all) this.#spare.length = 0;
+    if (all) this.#pool.length = 0;
     if (dropped > 0) blocks.splice(0, dropped);
   }
 
-  /** Forgets what has not been used lately; not while that is `busy` being written. */
+  /** Drops flushed blocks if the tail is idle and no flush is in flight (`busy`). */
   maintain(now: Millis, busy: boolean): void {
     if (this.isUsed) this.#idleSince = now;
     else if (now - this.#idleSince >= IDLE_TIME && !busy) this.trim(true);
@@ -192,7 +195,7 @@ export class Tail {
   }
 
   clear(): void {
-    this.#blocks.length = this.#spare.length = 0;
+    this.#blocks.length = this.#pool.length = 0;
     this.unwritten = 0;
   }
 }

@@ -1,4 +1,4 @@
-/** Cutting a channel's newest messages off its slices for good. */
+/** Permanently truncates the newest messages from a channel's slices. */
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import type { EntryFinder } from "./entry_finder.ts";
@@ -6,9 +6,9 @@ import { HEADER_SIZE, SIZE, VERSION_SIZE } from "../format/mod.ts";
 import { type Extent, OVERHEAD, type Slice } from "./slice.ts";
 
 /**
- * Cuts off what comes after `last`, which is in one of the slices or in a gap after one; all of them must be in their files.
- * Durable when it answers with the slices that are left. Killed before, the newest of what was to go may be gone. Throws FileFailed,
- * StoreFailed `corrupt`.
+ * Truncates the log after `last`, which lies in a slice or in a gap after one. All slices must be flushed. Returns the
+ * remaining slices, and is durable on return; a crash before that may leave the truncation partly done. Throws
+ * FileFailed or StoreFailed `corrupt`.
  */
 export function truncateSlices(
   slices: readonly Slice[],
@@ -22,7 +22,7 @@ export function truncateSlices(
   for (const slice of slices.slice(kept.length).reverse()) {
     slice.close();
     slice.created = false;
-    // Not for the archive: these were never a part of the channel.
+    // These messages were never part of the channel, so they are not archived.
     files.remove(slice.index.path);
     files.remove(slice.data.path);
   }

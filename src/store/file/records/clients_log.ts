@@ -13,10 +13,10 @@ const ADD = 1, REMOVE = 2;
 /** Applies records one after the other. */
 export class ClientReplay {
   readonly clients = new Map<string, ClientInfo>();
-  /** Records of removals. */
+  /** The number of removal records. */
   removals = 0;
 
-  /** Throws Malformed, or an Error with the reference's text for an unknown type. */
+  /** Throws Malformed, or an Error with the Go server's text for an unknown type. */
   apply(type: number, bytes: Uint8Array, start: Offset, end: Offset): void {
     if (type === ADD) {
       const client = ClientInfo.decode(bytes, start, end);
@@ -46,7 +46,7 @@ export class ClientsLog {
     return this.#clients.size;
   }
 
-  /** Takes over what recovery found; `end` is where the whole records end. */
+  /** Installs the recovered state. `end` is the offset after the last valid record. */
   adopt(replay: ClientReplay, end: Offset): void {
     this.#clients = replay.clients;
     this.#removals = replay.removals;
@@ -82,19 +82,19 @@ export class ClientsLog {
     }
   }
 
-  /** After a failed write: what is left of the record is cut off. */
+  /** Truncates the partial record after a failed write. */
   #failed(error: unknown): unknown {
     if (!(error instanceof StoreFailed) || error.code !== "full") return error;
     try {
       this.handle.file.truncate(this.#end);
     } catch (cause) {
-      // What is left is written over by the next record.
+      // The next record overwrites the partial one.
       this.#context.writer.writeFailed(cause);
     }
     return error;
   }
 
-  /** Rewrites the file once enough of it is removals. Called about once a second. */
+  /** Compacts the file once enough of its records are removals. Called about once per second. */
   compactIfDue(now: Millis): void {
     const { compact, compactMinSize, compactFragmentation, compactInterval } = this.#context.options;
     if (!compact || !this.#compactWanted) return;
@@ -106,7 +106,7 @@ export class ClientsLog {
     this.compact();
   }
 
-  /** Rewrites the file with the clients there are. On failure the old one stays, which is logged. */
+  /** Rewrites the file with the current clients. A failure is logged and leaves the old file in place. */
   compact(): void {
     try {
       this.#end = compactClients(this.#clients.values(), this.handle, ADD, this.#context);
@@ -118,7 +118,7 @@ export class ClientsLog {
     }
   }
 
-  /** The steps of syncing what was written without. */
+  /** Yields the file if it needs an fsync. */
   *syncSteps() {
     if (this.handle.unsynced) yield [this.handle];
   }

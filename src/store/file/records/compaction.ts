@@ -1,4 +1,4 @@
-/** Rewriting a file of records with what is alive. */
+/** Compacts record files by rewriting them with only their live records. */
 import { Pauses } from "../../../ports/clock.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { ClientInfo, SubscriptionState } from "../../../protocol/stored_records.ts";
@@ -8,23 +8,23 @@ import { RecordScanner, VERSION_SIZE, versionBytes } from "../format/mod.ts";
 import { RecordBuffer } from "./record_buffer.ts";
 import { NEW, PENDING, SubscriptionReplay } from "./subscription_records.ts";
 
-/** Records are read in steps of this many bytes, other work going on in between. */
+/** Records are read in steps of this many bytes, yielding to the event loop in between. */
 const READ_STEP = 256 * 1024;
 /** Live records are written in steps of this many bytes. */
 const WRITE_CHUNK = 64 * 1024;
 
-/** What compacting needs of the log whose file it rewrites. */
+/** The interface that compaction needs from a log. */
 export interface Compactable {
   readonly handle: FileHandle;
   /** Where the written records end. */
   readonly end: Offset;
-  /** Writes what is held back; nothing may be under way. */
+  /** Writes the buffered records. No flush may be in flight. */
   drain(): void;
-  /** Waits for what is under way. */
+  /** Waits until no flush is in flight. */
   settle(): Promise<void>;
 }
 
-/** Rewrites `subs.dat`. Answers what is alive and where the records end now. Throws or rejects what the ports throw; then the file is as it was. */
+/** Compacts `subs.dat`. Returns the live state and the new end offset. A port's error leaves the file unchanged. */
 export async function compactSubscriptions(
   log: Compactable,
   context: FileContext,
@@ -37,13 +37,13 @@ export async function compactSubscriptions(
     await pauses.pause();
   }
   await log.settle();
-  // From here to the rename nothing else can run: what was appended meanwhile is taken along.
+  // No await between here and the rename, so the new file includes all records appended in the meantime.
   log.drain();
   replayUntil(log, context, replay, at, log.end);
   return { replay, end: rewriteSubscriptions(replay, log.handle, context) };
 }
 
-/** Rewrites `subs.dat` with these subscriptions. Answers where the records end now. Throws what the ports throw. */
+/** Rewrites `subs.dat` with these subscriptions and returns the new end offset. Throws the ports' errors. */
 export function rewriteSubscriptions(
   { subscriptions }: Pick<SubscriptionReplay, "subscriptions">,
   handle: FileHandle,
@@ -83,7 +83,7 @@ function replayUntil(
   return at;
 }
 
-/** Rewrites `clients.dat`. Answers where the records end now. */
+/** Rewrites `clients.dat` and returns the new end offset. */
 export function compactClients(
   clients: Iterable<ClientInfo>,
   handle: FileHandle,
@@ -98,7 +98,7 @@ export function compactClients(
   });
 }
 
-/** Rewrites a channel's `.notes`, each note as a record of type `set`. Answers where the records end now. */
+/** Rewrites a channel's `.notes` with one record of type `set` per key, and returns the new end offset. */
 export function rewriteNotes<T>(
   notes: Iterable<T>,
   form: { size(note: T): number; encodeInto(note: T, into: Uint8Array, at: Offset): number },
@@ -114,7 +114,9 @@ export function rewriteNotes<T>(
   });
 }
 
-/** Writes a new file beside the others in the root and puts it in the place of the old one. `content` adds records and yields between them. */
+/**
+ * Writes a temporary file in the root and renames it over the old one. `content` adds records and yields between them.
+ */
 function rewrite(
   context: FileContext,
   handle: FileHandle,

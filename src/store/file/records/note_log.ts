@@ -1,4 +1,4 @@
-/** Short texts by key beside a channel's subscriptions, in `.notes`: a file that is made with the first of them. */
+/** A channel's key-value metadata records, in `.notes`. The file is created with the first record. */
 import { type NoteLog, StoreFailed } from "../../../ports/store.ts";
 import { type Message, message, string } from "../../../protocol/schema.ts";
 import type { Awaitable, Offset } from "../../../protocol/units.ts";
@@ -10,15 +10,15 @@ import { RecordLog } from "./record_log.ts";
 
 /** The types of records. */
 const SET = 1, DELETE = 2;
-/** A file below this is not rewritten, however much of it is dead. */
+/** A smaller file is never compacted. */
 const COMPACT_SIZE = 64 * 1024;
-/** It is rewritten when it is so many times as large as what is alive. */
+/** The file is compacted when it is this many times larger than its live records. */
 const COMPACT_RATIO = 4;
 
 const Note = message({ key: string(1), text: string(2) });
 type Note = Message<typeof Note>;
 
-/** Applies a record to the notes before it. Throws Malformed, or an Error for an unknown type. */
+/** Applies one record to `notes`. Throws Malformed, or an Error for an unknown type. */
 export function replayNote(
   notes: Map<string, string>,
   type: number,
@@ -35,24 +35,24 @@ export function replayNote(
 export class FileNoteLog extends RecordLog implements NoteLog {
   readonly #directory: string;
   #notes = new Map<string, string>();
-  /** What the records of {@link #notes} take. */
-  #living = 0;
+  /** The encoded size of the live records. */
+  #liveBytes = 0;
   #isMade = false;
-  /** A full disk has taken back what is in {@link #notes}. */
-  #isBehind = false;
+  /** A full disk rolled back writes, so the file lacks changes that are in {@link #notes}. */
+  #isFileStale = false;
 
   constructor(directory: string, context: FileContext) {
     super(join(directory, ".notes"), context);
     this.#directory = directory;
   }
 
-  /** Takes over what recovery found; `end` is where the whole records end. */
+  /** Installs the recovered state. `end` is the offset after the last valid record. */
   adopt(notes: ReadonlyMap<string, string>, end: Offset): void {
     this.standAt(end);
     this.#isMade = true;
     this.#notes = new Map(notes);
-    this.#living = 0;
-    for (const [key, text] of notes) this.#living += Note.size({ key, text });
+    this.#liveBytes = 0;
+    for (const [key, text] of notes) this.#liveBytes += Note.size({ key, text });
     this.handle.unsynced = this.context.unclean;
   }
 
@@ -64,7 +64,7 @@ export class FileNoteLog extends RecordLog implements NoteLog {
     this.#add(SET, note);
     this.#forget(key);
     this.#notes.set(key, text);
-    this.#living += size;
+    this.#liveBytes += size;
   }
 
   delete(key: string): void {
@@ -81,7 +81,7 @@ export class FileNoteLog extends RecordLog implements NoteLog {
 
   #forget(key: string): void {
     const text = this.#notes.get(key);
-    if (text !== undefined) this.#living -= Note.size({ key, text });
+    if (text !== undefined) this.#liveBytes -= Note.size({ key, text });
     this.#notes.delete(key);
   }
 
@@ -102,9 +102,9 @@ export class FileNoteLog extends RecordLog implements NoteLog {
     yield [this.context.directories.changed(this.#directory)];
   }
 
-  /** Records that a full disk took back are written before any later one: recovery relies on their order. */
+  /** Records rolled back on a full disk are written before any later one: recovery relies on their order. */
   override flush(): Awaitable<void> {
-    if (this.#isBehind && this.#isMade && !this.flushes.running) {
+    if (this.#isFileStale && this.#isMade && !this.flushes.running) {
       try {
         this.rewrite();
       } catch (error) {
@@ -115,11 +115,11 @@ export class FileNoteLog extends RecordLog implements NoteLog {
   }
 
   override get unsynced(): boolean {
-    return super.unsynced || (this.#isBehind && this.#isMade);
+    return super.unsynced || (this.#isFileStale && this.#isMade);
   }
 
   override rollBack(): boolean {
-    this.#isBehind = true;
+    this.#isFileStale = true;
     return super.rollBack();
   }
 
@@ -127,10 +127,10 @@ export class FileNoteLog extends RecordLog implements NoteLog {
     if (this.#isMade) super.cut();
   }
 
-  /** Rewrites the file once most of it is dead, or a full disk has kept it behind. Called about once a second. */
+  /** Rewrites the file if most of it is dead, or if it is stale after a full disk. Called about once per second. */
   compactIfDue(): void {
-    const isLarge = this.end > COMPACT_SIZE && this.end > COMPACT_RATIO * this.#living;
-    if (!this.#isMade || this.flushes.running || !(isLarge || this.#isBehind)) return;
+    const isLarge = this.end > COMPACT_SIZE && this.end > COMPACT_RATIO * this.#liveBytes;
+    if (!this.#isMade || this.flushes.running || !(isLarge || this.#isFileStale)) return;
     try {
       this.rewrite();
     } catch (error) {
@@ -139,12 +139,12 @@ export class FileNoteLog extends RecordLog implements NoteLog {
     }
   }
 
-  /** Writes the file anew with what is alive. Throws what the ports throw; the old one stays then. */
+  /** Rewrites the file with the live records. Throws the ports' errors, leaving the old file in place. */
   rewrite(): void {
     const notes = [...this.#notes].map(([key, text]) => ({ key, text }));
     const end = rewriteNotes(notes, Note, SET, this.handle, this.context);
     this.buffer.clear();
     this.standAt(end);
-    this.#isBehind = false;
+    this.#isFileStale = false;
   }
 }

@@ -1,10 +1,10 @@
-/** Typed records on their way to the end of a file. */
+/** A write buffer of typed records. */
 import type { Offset } from "../../../protocol/units.ts";
 import { varintLength, writeVarint } from "../../../protocol/varint.ts";
 import { type Checksum, HEADER_SIZE, writeHeader } from "../format/mod.ts";
 
 const FIRST_SIZE = 256;
-/** A buffer that grew beyond is given back when it is empty. */
+/** A buffer that grew beyond this size is freed when it is cleared. */
 const KEPT_SIZE = 64 * 1024;
 const FIELD_1 = 0x08, FIELD_2 = 0x10;
 
@@ -17,7 +17,7 @@ export class RecordBuffer {
     this.#checksum = checksum;
   }
 
-  /** The records, as they belong into the file; a view. */
+  /** A view of the records in their on-disk form. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.length);
   }
@@ -29,7 +29,7 @@ export class RecordBuffer {
     this.#seal(type, size);
   }
 
-  /** Adds a record of two numbers, fields 1 and 2: what notes deliveries and acknowledgements. */
+  /** Adds a record with two varints, fields 1 and 2: the form of deliveries and acks. */
   addPair(type: number, first: number, second: number): void {
     const size = (first > 0 ? 1 + varintLength(first) : 0) + (second > 0 ? 1 + varintLength(second) : 0);
     this.#reserve(HEADER_SIZE + size);

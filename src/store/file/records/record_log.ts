@@ -1,6 +1,6 @@
 /**
- * A channel's file of typed records, appended to: what is added waits in memory until it is flushed, and a full disk takes it back to
- * the last flush.
+ * A channel's append-only file of typed records. Records are buffered until a flush, and a full disk rolls the log back
+ * to the last flush.
  */
 import type { Awaitable, Offset } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
@@ -13,7 +13,7 @@ export abstract class RecordLog implements Flushable {
   protected readonly context: FileContext;
   protected readonly flushes: FlushQueue;
   #buffer: RecordBuffer;
-  /** What is being written while a flush is under way. */
+  /** The buffer of the flush in flight. */
   #writing: RecordBuffer;
   /** End of the records in the file, and how much of that is flushed. */
   #end: Offset = VERSION_SIZE;
@@ -28,12 +28,12 @@ export abstract class RecordLog implements Flushable {
     this.flushes = new FlushQueue(context.writer, this, "subscriptions");
   }
 
-  /** What was added and is not written yet. */
+  /** Records that have not been written yet. */
   protected get buffer(): RecordBuffer {
     return this.#buffer;
   }
 
-  /** The file holds whole records up to `end`, and nothing else is known. */
+  /** Resets the log to a clean state whose valid records end at `end`. */
   protected standAt(end: Offset): void {
     this.#end = this.#flushedEnd = end;
     this.#setDirty(false);
@@ -42,7 +42,7 @@ export abstract class RecordLog implements Flushable {
   /** To be called after each record. */
   protected added(): void {
     if (!this.#dirty) this.#setDirty(true);
-    // What is held back is written now and then, so that memory stays bounded.
+    // A full buffer is written without waiting for a flush, to bound memory.
     if (this.#buffer.length > this.context.options.bufferSize && !this.flushes.running && !this.makesFiles) {
       this.flushes.writeNow(() => this.write(this.#buffer));
     }
@@ -60,7 +60,7 @@ export abstract class RecordLog implements Flushable {
     return this.flushes.flush();
   }
 
-  /** The same: what is recorded here does not lag. */
+  /** The same as {@link flush}: record logs do not defer flushes. */
   flushNow(): Awaitable<void> {
     return this.flush();
   }
@@ -102,7 +102,7 @@ export abstract class RecordLog implements Flushable {
     return after;
   }
 
-  /** Cuts off what a failed write has left. Throws FileFailed. */
+  /** Truncates the remains of a failed write. Throws FileFailed. */
   cut(): void {
     const { file } = this.handle;
     if (file.size() > this.#end) file.truncate(this.#end);
@@ -113,7 +113,7 @@ export abstract class RecordLog implements Flushable {
     return this.#end;
   }
 
-  /** Writes what is held back; no flush may be under way. */
+  /** Writes the buffered records. No flush may be in flight. */
   drain(): void {
     this.write(this.#buffer);
   }
@@ -122,7 +122,7 @@ export abstract class RecordLog implements Flushable {
     return this.#dirty || this.handle.unsynced;
   }
 
-  /** The steps of syncing what was written without. */
+  /** Yields the file if it needs an fsync. */
   *syncSteps(): WriteSteps {
     if (this.handle.unsynced) yield [this.handle];
   }
@@ -131,7 +131,7 @@ export abstract class RecordLog implements Flushable {
     return this.flushes.settle();
   }
 
-  /** Closes the file and forgets what is not in it. */
+  /** Closes the file and drops the buffered records. */
   release(): void {
     this.#buffer.clear();
     this.#setDirty(false);

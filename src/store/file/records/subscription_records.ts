@@ -1,4 +1,4 @@
-/** What `subs.dat` says, record by record. */
+/** The records of `subs.dat`, and their replay. */
 import type { RecoveredSubscription } from "../../../ports/store.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { SubscriptionDelete, SubscriptionState } from "../../../protocol/stored_records.ts";
@@ -7,7 +7,7 @@ import { VarintReader } from "../../../protocol/varint.ts";
 /** The types of records. */
 export const NEW = 1, UPDATE = 2, DELETE = 3, ACK = 4, PENDING = 5;
 
-/** A subscription as the records before some point leave it. */
+/** A subscription's state after the records replayed so far. */
 export interface ReplayedSubscription {
   state: SubscriptionState;
   readonly pending: Set<Sequence>;
@@ -17,12 +17,12 @@ export interface ReplayedSubscription {
 export class SubscriptionReplay {
   readonly subscriptions = new Map<number, ReplayedSubscription>();
   highestId = 0;
-  /** For the decision to compact. */
+  /** Counts of all and of dead records, which decide when to compact. */
   records = 0;
   deleted = 0;
   readonly #reader = new VarintReader();
 
-  /** Throws Malformed, or an Error with the reference's text for an unknown type. */
+  /** Throws Malformed, or an Error with the Go server's text for an unknown type. */
   apply(type: number, bytes: Uint8Array, start: Offset, end: Offset): void {
     if (type === PENDING || type === ACK) this.#mark(type, bytes, start, end);
     else if (type === NEW || type === UPDATE) this.#set(type, SubscriptionState.decode(bytes, start, end));
@@ -72,7 +72,7 @@ export class SubscriptionReplay {
     if (sequence > known.state.lastSent) known.state.lastSent = sequence;
   }
 
-  /** What recovery answers: pending sequences ascending. */
+  /** Returns the recovery result, with pending sequences in ascending order. */
   recovered(): RecoveredSubscription[] {
     return [...this.subscriptions.values()].map(({ state, pending }) => ({
       state,

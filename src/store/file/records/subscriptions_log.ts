@@ -9,9 +9,9 @@ import { RecordLog } from "./record_log.ts";
 import { ACK, DELETE, NEW, PENDING, type SubscriptionReplay, UPDATE } from "./subscription_records.ts";
 
 export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
-  /** By id of a subscription that exists: how many of its records of pending messages are alive, roughly. */
+  /** The approximate number of live pending records, by subscription id. */
   readonly #pendings = new Map<number, number>();
-  /** Records that say something, and those that are dead. */
+  /** The number of state and pending records, and of those that are dead. */
   #records = 0;
   #deleted = 0;
   #compactWanted = false;
@@ -21,14 +21,14 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     super(join(directory, "subs.dat"), context);
   }
 
-  /** Takes over what recovery found; `end` is where the whole records end. */
+  /** Installs the recovered state. `end` is the offset after the last valid record. */
   adopt(replay: SubscriptionReplay, end: Offset): void {
     this.standAt(end);
     this.handle.unsynced = this.context.unclean;
     this.#count(replay);
   }
 
-  /** Writes the file anew with what recovery found; nothing was stored since. Throws what the ports throw. */
+  /** Rewrites the file from the recovered state. Must precede any append. Throws the ports' errors. */
   rewrite(replay: SubscriptionReplay): void {
     this.standAt(rewriteSubscriptions(replay, this.handle, this.context));
   }
@@ -114,7 +114,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     return this.compact();
   }
 
-  /** Rewrites the file with what is alive. On failure the old one stays, which is logged. */
+  /** Rewrites the file with the live records. A failure is logged and leaves the old file in place. */
   async compact(): Promise<void> {
     try {
       const { replay, end } = await compactSubscriptions(this, this.context);
@@ -139,7 +139,7 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     }
   }
 
-  /** How many subscriptions there are. */
+  /** The number of subscriptions. */
   get count(): number {
     return this.#pendings.size;
   }

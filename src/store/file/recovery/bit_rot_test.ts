@@ -1,4 +1,4 @@
-/** Damage to what was flushed long ago is not taken for the end of a crash: what is damaged is told, and nothing else is lost. */
+/** Bit rot in flushed data is not mistaken for a torn write: it is reported, and nothing else is lost. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
 import { MemoryFiles } from "../../../../tests/support/memory_files.ts";
@@ -45,7 +45,7 @@ function recordStarts(bytes: Uint8Array, sizeMask: number): number[] {
 }
 
 for (const path of ["clients.dat", "foo/subs.dat"]) {
-  Deno.test(`a bit that flips anywhere in ${path} costs one record at most, which is told`, async () => {
+  Deno.test(`a bit flip anywhere in ${path} loses at most one record, which is reported`, async () => {
     const files = await killed();
     const bytes = files.get(path)!;
     const starts = recordStarts(bytes, 0xffffff);
@@ -55,7 +55,7 @@ for (const path of ["clients.dat", "foo/subs.dat"]) {
       // Each byte once, and each bit at every place of a record.
       const bit = [1, 0x10, 0x80][at % 3]!;
       const flipped = bytes[at]! ^ bit;
-      // A last byte that becomes zero cannot be told from a write that was not finished.
+      // A last byte that becomes zero is indistinguishable from an incomplete write.
       if (starts.includes(at + 1) && flipped === 0) continue;
       const place = placeOf(new Map(files).set(path, bytes.with(at, flipped)));
       const store = place.open();
@@ -65,11 +65,11 @@ for (const path of ["clients.dat", "foo/subs.dat"]) {
       const where =
         `${at} ${bit}: ${clients.length} clients, ${subscriptions.length} subscriptions, ${pending} pending`;
       const lost = (8 - clients.length) + (4 - subscriptions.length);
-      // With a subscription goes what was pending for it.
+      // Losing a subscription also loses its pending messages.
       assert.ok(lost <= 1 && pending >= (subscriptions.length < 4 ? 18 : 23), where);
       assert.equal(losses.length, lost + (24 - pending) > 0 ? 1 : 0, where);
       await store.close();
-      // The file is sound again.
+      // The file is valid again.
       assert.deepEqual((await start(new Place(place.files.afterKill()).open())).losses, []);
     }
   });
@@ -87,7 +87,7 @@ Deno.test("a bit that flips anywhere in an index loses nothing after a crash", a
   }
 });
 
-Deno.test("a bit that flips anywhere in a data file costs one message at most, which is told", async () => {
+Deno.test("a bit flip anywhere in a data file loses at most one message, which is reported", async () => {
   const files = await killed();
   const bytes = files.get("foo/msgs.1.dat")!;
   const end = recordStarts(bytes, 0xffffffff).at(-1)!;
@@ -103,7 +103,7 @@ Deno.test("a bit that flips anywhere in a data file costs one message at most, w
       });
       if (found !== undefined) assert.equal(found.sequence, sequence);
     }
-    // The index, too, knows how long a message is.
+    // The index also has the message's size.
     const isSize = recordStarts(bytes, 0xffffffff).some((start) => at >= start && at < start + 4);
     assert.deepEqual([messages.count, failed], [12, isSize ? 0 : 1], `${at}`);
     await store.close();

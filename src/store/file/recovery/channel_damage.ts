@@ -1,6 +1,6 @@
 /**
- * What of a channel cannot be used where other nodes hold the same: which slices are sound from the beginning on, and how
- * the others are put aside when that has been decided.
+ * Handles corrupt or missing slices on a cluster node: finds the intact prefix of a channel, and quarantines the other
+ * slices when the caller decides to.
  */
 import type { Damage, StoreFailed } from "../../../ports/store.ts";
 import type { Sequence } from "../../../protocol/units.ts";
@@ -8,15 +8,15 @@ import type { FileContext } from "../context.ts";
 import { type FileMessageLog, setFilesAside, type Slice, sliceFiles } from "../messages/mod.ts";
 import { damageText } from "./recovery_failure.ts";
 
-/** A slice that could not be recovered; `number` Infinity: a file that is none. */
+/** A slice that could not be recovered. `number` is Infinity for a file with an invalid name. */
 export interface BadSlice {
   readonly number: number;
   readonly refusal: StoreFailed;
 }
 
 /**
- * Compares the slices that were recovered, ascending, with those that were not, with each other, and with `noted`, where
- * messages begin. Answers what is damaged or missing, and has `messages` take over what is left; `undefined` when all is well.
+ * Checks the recovered slices (ascending) against the unrecoverable ones, each other and the persisted first sequence,
+ * and installs the readable ones in `messages`. Returns what is corrupt or missing, or `undefined`.
  */
 export function channelDamage(
   messages: FileMessageLog,
@@ -39,7 +39,7 @@ export function channelDamage(
     text: `channel ${JSON.stringify(messages.channel)}: ${what}`,
     refusal: worst?.refusal,
     setAside() {
-      // Some may have been removed since, because all in them was evicted.
+      // Some slices may have been fully evicted and removed since.
       const kept = sound.filter(({ created }) => created);
       const names = sliceFiles(messages.directory, new Set(kept.map(({ number }) => number)), context);
       const aside = setFilesAside(messages.directory, names, context);
@@ -50,8 +50,10 @@ export function channelDamage(
   };
 }
 
-/** Slices before the first one with a gap in it, or before it: where nodes agree there are none but those known to be lost for all,
- * and those that compaction left inside a slice. */
+/**
+ * Returns the number of slices before the first unexpected gap. A replicated log only has the gap recorded in `.gap`,
+ * and gaps that compaction left inside a slice.
+ */
 function soundCount(slices: readonly Slice[], { gapNote, sparseMark }: FileMessageLog): number {
   const known = gapNote.read();
   const hasLoss = (slice: Slice) => sparseMark.isSet ? slice.hasUnknownLoss : !slice.contiguous;
@@ -63,7 +65,7 @@ function soundCount(slices: readonly Slice[], { gapNote, sparseMark }: FileMessa
   return gap < 0 ? slices.length : gap;
 }
 
-/** What is gone that was not evicted. */
+/** Describes the messages that are missing before the first slice although they were not evicted. */
 function lostBeginning(found: readonly Slice[], noted: Sequence | undefined): string | undefined {
   const first = found[0];
   if (first === undefined || noted === undefined || first.first <= noted) return undefined;

@@ -1,4 +1,4 @@
-/** The lines that tell an operator what is wrong with a file. */
+/** Log lines that describe a corrupt file to the operator. */
 import type { Log } from "../../../ports/log.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import { HEADER_SIZE, hex32, MAX_PAYLOAD, type RecordScanner, writeU32 } from "../format/mod.ts";
@@ -7,7 +7,7 @@ const BYTES_PER_LINE = 20;
 /** Of a large record only the beginning is shown. */
 const MAX_SHOWN_BYTES = 64 * BYTES_PER_LINE;
 
-/** The file ends inside a record. `cut`: it is going to be cut there. */
+/** Reports a torn last record. `cut`: the file will be truncated there. */
 export function reportTorn(
   log: Log,
   path: string,
@@ -28,13 +28,13 @@ export function reportTorn(
   } else log.error(`record payload expected to be ${found.size} bytes, only read ${found.present}`);
 }
 
-/** A file was cut. */
+/** Reports a truncation. */
 export function reportCut(log: Log, path: string, offset: Offset): void {
   log.notice(`File "${path}" has been truncated to offset: ${offset}`);
   log.notice("Recovery resumes...");
 }
 
-/** A record is not what its checksum says. */
+/** Reports a corrupt record. */
 export function reportCorrupt(log: Log, path: string, typed: boolean, found: RecordScanner, problem: string): void {
   log.error(`Corrupted record in file "${path}": ${problem}`);
   dump(log, typed, found);
@@ -73,7 +73,7 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 }
 
-/** A record claims a size that no record has. */
+/** The error text for a record size above MAX_PAYLOAD. */
 export function oversizedProblem(size: number): string {
   return `record of ${size} bytes, more than any can have (${MAX_PAYLOAD})`;
 }

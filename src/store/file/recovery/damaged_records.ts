@@ -1,4 +1,4 @@
-/** A file of records of which some cannot be read: the others are taken over, and it is written anew without the damage. */
+/** Collects the corrupt records of a file during recovery, then has the file rewritten with only the valid ones. */
 import type { Loss } from "../../../ports/store.ts";
 import type { Offset } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
@@ -6,13 +6,13 @@ import type { FileHandle } from "../disk/mod.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
 import { Unreadable } from "./record_recovery.ts";
 
-/** What is left of a damaged file: the name is nobody's. */
+/** The suffix of the saved copy of a corrupt file. */
 const DAMAGED_SUFFIX = ".damaged";
 
 export class DamagedRecords {
   readonly #handle: FileHandle;
   readonly #context: FileContext;
-  /** The first one, and how many there are. */
+  /** The first problem, and the number of problems. */
   #first = "";
   #count = 0;
 
@@ -21,7 +21,7 @@ export class DamagedRecords {
     this.#context = context;
   }
 
-  /** Throws Unreadable on a cluster's node, which needs nothing of the file and makes it anew. */
+  /** Throws Unreadable on a cluster node, which needs nothing from the file and recreates it. */
   readonly passOver = (from: Offset, _to: Offset, problem: string): void => {
     const place = `offset ${from}`;
     if (this.#context.options.replicated) {
@@ -30,7 +30,10 @@ export class DamagedRecords {
     if (this.#count++ === 0) this.#first = `${place}: ${problem}`;
   };
 
-  /** Where there are any: keeps a copy of the file, has it written anew, and answers what is lost. Throws what the ports throw. */
+  /**
+   * If any record was corrupt, saves a copy of the file, calls `rewrite` and returns the loss. Throws the ports'
+   * errors.
+   */
   settle(rewrite: () => void, what: string): readonly Loss[] {
     if (this.#count === 0) return [];
     const { options: { sync }, openFiles } = this.#context;

@@ -1,4 +1,4 @@
-/** What a data file holds where no index tells it: its messages one behind the other, over damaged ones. */
+/** Scans a data file for messages without using its index, skipping corrupt regions. */
 import type { OpenFile } from "../../../ports/files.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import {
@@ -14,7 +14,7 @@ import type { FileContext } from "../context.ts";
 import { MessageHead, type Slice } from "../messages/mod.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";
 
-/** Index entries as they come together. */
+/** A growable list of index entries. */
 export class EntryList {
   words = new Uint32Array(64 * ENTRY_WORDS);
   count = 0;
@@ -57,15 +57,15 @@ export interface FoundMessages {
   readonly unattributed: string | undefined;
 }
 
-/** One that an index lists and that cannot be read. */
+/** An indexed message that cannot be read. */
 export interface DamagedMessage {
   readonly sequence: Sequence;
   readonly problem: string;
 }
 
 /**
- * Reads all messages of the data file. One whose sequence was there before takes the place of that one and of all between: those were
- * written, but not indexed, by a process that was killed. Damaged messages get entries, too, where it is clear which they are.
+ * Reads all messages of the data file. A repeated sequence replaces the earlier message and all after it: a killed
+ * process wrote those without indexing them. Corrupt messages also get entries if their sequences can be inferred.
  * Throws Unreadable.
  */
 export function findMessages({ data: { file } }: Slice, context: FileContext): FoundMessages {
@@ -74,7 +74,7 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
   const damages: Damage[] = [];
   let damaged: DamagedMessage[] = [];
   let unattributed: string | undefined;
-  /** `next`: the sequence behind the damage, where a message was found there. */
+  /** `next`: the sequence of the first valid message after the corrupt region, if there is one. */
   const addDamaged = (next: Sequence | undefined) => {
     const pieces = damages.splice(0).flatMap((each) => recordsIn(file, each));
     const first = entries.count > 0 || next === undefined ? entries.last + 1 : next - pieces.length;
@@ -86,7 +86,7 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
       const sequence = first + i;
       damaged.push({ sequence, problem: `${problem} (file "${file.path}", offset ${from})` });
       entries.add((words, at) => {
-        // It counts as one of the same time as the last that was read.
+        // A corrupt message gets the timestamp of the last message read.
         message.describe(words, at, from);
         placeEntry(words, at, sequence, from, to - from - HEADER_SIZE);
       });
@@ -109,7 +109,7 @@ export function findMessages({ data: { file } }: Slice, context: FileContext): F
   return { entries, damaged, unattributed };
 }
 
-/** The records that damaged bytes are made of, as far as their headers tell. */
+/** Splits a corrupt region into records, if their headers are consistent with it. */
 function recordsIn(file: OpenFile, damage: Damage): Damage[] {
   const found: Damage[] = [];
   const header = new Uint8Array(HEADER_SIZE);

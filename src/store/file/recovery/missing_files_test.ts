@@ -1,4 +1,4 @@
-/** Files that are gone after an ordinary stop: what was in them is named, and everything else goes on. */
+/** Files removed after a clean shutdown: their contents are reported as lost, and everything else works. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "../../../../tests/support/store_fixtures.ts";
 import {
@@ -16,7 +16,7 @@ import type { OpenFileStoreOptions } from "../file_store.ts";
 
 const SLICED = { sliceMaxMessages: 10 };
 
-/** Messages 1 to 40 in slices of ten, a client and a durable; stopped in order. */
+/** Messages 1 to 40 in slices of ten, a client and a durable, after a clean shutdown. */
 async function filled(options: Partial<OpenFileStoreOptions> = SLICED): Promise<Place> {
   const place = new Place();
   const { store, foo } = await place.withChannel(options);
@@ -59,7 +59,7 @@ for (const ends of [["dat"], ["dat", "idx"]]) {
       assert.deepEqual(await sequencesOf(foo.messages), range(1, 45).filter((each) => each < last - 9 || each > last));
       await store.close();
       assert.deepEqual(await lossesOf(place), named, "as long as it is so");
-      // It is found again, and everything is there.
+      // Once the files are restored, nothing is missing.
       ["dat", "idx"].forEach((end, i) => writeFile(place.files, `/data/foo/msgs.${slice}.${end}`, before[i]!));
       assert.deepEqual(await lossesOf(place), []);
       const again = await place.again(SLICED);
@@ -69,7 +69,7 @@ for (const ends of [["dat"], ["dat", "idx"]]) {
   }
 }
 
-Deno.test("who starts once without what is missing hears of it no more, after a kill either", async () => {
+Deno.test("a loss that was accepted once is not reported again, even after a kill", async () => {
   const place = await filled();
   remove(place, 2, ["dat"]);
   assert.equal((await lossesOf(place)).length, 1);
@@ -92,7 +92,7 @@ Deno.test("a data file that ends at a message's end, and has no index any more, 
   assert.equal(foo.messages.last, 40);
 });
 
-Deno.test("what limits would have removed by now is not missed", async () => {
+Deno.test("messages that limits would have evicted are not reported as missing", async () => {
   const place = await filled();
   remove(place, 1);
   remove(place, 2);
@@ -109,7 +109,7 @@ Deno.test("what limits would have removed by now is not missed", async () => {
   assert.equal((await lossesOf(place)).length, 2);
 });
 
-Deno.test("files that all channels share, and a whole channel", async () => {
+Deno.test("missing shared files and missing channels are reported", async () => {
   const place = await filled({});
   place.files.remove("/data/clients.dat");
   assert.match((await lossesOf(place)).join(), /^there is no file "\/data\/clients\.dat" any more: clients that/);
@@ -124,14 +124,14 @@ Deno.test("files that all channels share, and a whole channel", async () => {
   assert.match((await lossesOf(place)).join(), channel);
 });
 
-Deno.test("a store that other servers have used since is not compared with what was noted before", async () => {
+Deno.test("the inventory is ignored if another server has used the store since", async () => {
   const place = await filled();
   const noted = readFile(place.files, "/data/.inventory");
   const { store } = await place.again(SLICED);
   await store.addClient(clientOf("other"));
   await store.deleteChannel("foo");
   await store.close();
-  // They know nothing of it, and leave it as it is.
+  // Other servers do not know the inventory and leave it unchanged.
   writeFile(place.files, "/data/.inventory", noted);
   const again = place.open(SLICED);
   await startWhole(again);

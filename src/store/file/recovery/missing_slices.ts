@@ -1,6 +1,6 @@
 /**
- * Which messages of a channel have gone since they were stored, with their files: told by what the last stop noted, by indexes without
- * data files, and by numbers that no file has. What limits remove from the beginning is not missed.
+ * Detects messages whose files are missing, from the inventory, orphaned indexes and gaps in slice numbers. Messages
+ * that limits would have evicted anyway are not reported.
  */
 import { type ChannelLimits, type Loss, StoreFailed } from "../../../ports/store.ts";
 import { type Nanos, nanosFromMillis, type Sequence } from "../../../protocol/units.ts";
@@ -13,13 +13,13 @@ import { type FileMessageLog, OVERHEAD, type Slice } from "../messages/mod.ts";
 
 /** Messages `first` to `last` of a slice that are not there any more. */
 export interface MissingPart extends KnownSlice {
-  /** The file is there, and ends before them. */
+  /** The data file exists, but ends before these messages. */
   readonly isPart: boolean;
 }
 
 /**
- * Compares what was recovered of a channel, ascending, with what should be there. Where the operator starts without what is damaged
- * nothing is missed any more. Throws FileFailed.
+ * Compares a channel's recovered slices (ascending) with the expected ones. With `truncateUnexpectedEof` the operator
+ * accepts data loss, so none is reported. Throws FileFailed.
  */
 export function findMissing(
   { channel, directory, firstNote }: Pick<FileMessageLog, "channel" | "directory" | "firstNote">,
@@ -50,7 +50,7 @@ export function findMissing(
   return withoutEvicted(missing, found, limits, firstNote.read() ?? 0, clock.wall());
 }
 
-/** Numbers that no file has, between two that are there: only whoever removes files leaves such a gap. */
+/** Returns the gaps in slice numbers that are also gaps in sequences. Only externally removed files leave those. */
 function numberGaps(found: readonly Slice[]): KnownSlice[] {
   return found.flatMap(({ number, first, firstTime }, i) => {
     const before = found[i - 1];
@@ -60,7 +60,7 @@ function numberGaps(found: readonly Slice[]): KnownSlice[] {
   });
 }
 
-/** What an index tells whose data file is gone. Throws FileFailed. */
+/** Reads the range of an index whose data file is missing. Throws FileFailed. */
 function readLeftIndex(directory: string, name: string, { openFiles, checksum }: FileContext): KnownSlice[] {
   const index = openFiles.handle(join(directory, name));
   try {
@@ -76,7 +76,7 @@ function readLeftIndex(directory: string, name: string, { openFiles, checksum }:
     const number = parseInt(name.slice("msgs.".length));
     return [{ number, first: entrySequence(words, 0), last: entrySequence(words, last), bytes, time }];
   } catch (error) {
-    // It tells nothing that could be missed.
+    // An invalid index is no evidence of lost messages.
     if (error instanceof StoreFailed) return [];
     throw error;
   } finally {
@@ -84,7 +84,9 @@ function readLeftIndex(directory: string, name: string, { openFiles, checksum }:
   }
 }
 
-/** Leaves out what would be removed by now if it were there: by limits, or as those before `noted` were. */
+/**
+ * Filters out the parts that would be evicted by now: by limits, or because they precede the first sequence `noted`.
+ */
 function withoutEvicted(
   missing: readonly MissingPart[],
   found: readonly Slice[],
@@ -103,7 +105,7 @@ function withoutEvicted(
   });
 }
 
-/** What an operator hears of a part that is missing. */
+/** Describes a missing part for the operator. */
 export function missingLoss(
   { channel, directory }: Pick<FileMessageLog, "channel" | "directory">,
   { number, first, last, isPart }: MissingPart,

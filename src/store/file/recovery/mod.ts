@@ -1,5 +1,5 @@
 /**
- * What a start makes of the files that the last run left: read back, repaired, refused, or told as damage.
+ * Recovery at startup: reads the files of the previous run, and repairs, rejects or reports the corrupt ones.
  * Knows what a crash can leave behind, and what only damage can.
  * Must not know how a running store goes on.
  */

@@ -1,4 +1,4 @@
-/** Reading a file of records back after a crash: what may be cut off and what must be refused. */
+/** Replays a record file at startup, and decides whether a bad record is truncated, skipped or fatal. */
 import type { OpenFile } from "../../../ports/files.ts";
 import { Malformed } from "../../../protocol/varint.ts";
 import type { Offset } from "../../../protocol/units.ts";
@@ -14,27 +14,27 @@ import {
 import type { FileContext } from "../context.ts";
 import { oversizedProblem, reportCorrupt, reportCut, reportTorn } from "./damage_report.ts";
 
-/** Something stored cannot be read back; the message is the reference's, without its prefix. */
+/** Stored data cannot be read. The message is the Go server's, without its prefix. */
 export class Unreadable extends Error {
   override readonly name = "Unreadable";
-  /** `remedy`: what helps against just this, as a sentence. */
+  /** `remedy`: a sentence of advice specific to this error. */
   constructor(message: string, options?: { cause: unknown }, readonly remedy?: string) {
     super(message, options);
   }
 }
 
-/** Against a file that ends inside a record. */
+/** The remedy for a torn last record. */
 const CUT_OFF = "Start once with -file_truncate_bad_eof to cut off what is behind its last whole record";
 
-/** Takes a record's payload: `bytes[start, end)`, whose record begins at `at` in the file. Throws Malformed or Error when it makes no sense. */
+/** Receives the payload `bytes[start, end)` of the record at file offset `at`. Throws Malformed or Error if invalid. */
 export type TakeRecord = (type: number, bytes: Uint8Array, start: Offset, end: Offset, at: Offset) => void;
 
-/** Is told of bytes `from` to `to`, which cannot be used: there was a record, or several. */
+/** Receives an unusable region `[from, to)`, which held one or more records. */
 export type PassOver = (from: Offset, to: Offset, problem: string) => void;
 
 /**
- * Reads every record of `file` and answers where they end. Zeros at the end are cut off; a torn end is cut off if that is allowed,
- * and so is what a crash left of the last writes. Other damage is passed over. Throws Unreadable.
+ * Replays every record of `file` and returns the end offset. Truncates trailing zeros, the partial last writes of a
+ * crash, and a torn last record if that is allowed. Skips other corruption. Throws Unreadable.
  */
 export function replayRecords(
   file: OpenFile,
@@ -65,14 +65,14 @@ export function replayRecords(
     const end = next ?? file.size();
     const payload = payloadUntil(file, scanner, end, checksum);
     const problem = payload === undefined
-      ? tellCorrupt(file, scanner, found, typed, context)
+      ? logCorrupt(file, scanner, found, typed, context)
       : tryTake(take, scanner.type, payload, 0, payload.length, scanner.at);
     if (problem !== undefined) passOver(scanner.at, end, problem);
     scanner = scan(end);
   }
 }
 
-/** What is wrong with a record's payload, if it makes no sense. */
+/** Returns the error text if `take` rejects the payload. */
 function tryTake(take: TakeRecord, ...record: Parameters<TakeRecord>): string | undefined {
   try {
     take(...record);
@@ -84,7 +84,7 @@ function tryTake(take: TakeRecord, ...record: Parameters<TakeRecord>): string | 
 
 type Bad = Exclude<Found, "record" | "end">;
 
-/** Whether the file ends before what was found; a whole record may be behind it, at `next`. */
+/** Whether the bad record marks the end of the log. `next` is the offset of the next valid record, if any. */
 function isEnd(
   file: OpenFile,
   scanner: RecordScanner,
@@ -92,8 +92,8 @@ function isEnd(
   next: Offset | undefined,
   { unclean, checksum }: FileContext,
 ): boolean {
-  // What was never synced is there in part, with zeros, or what data files are filled with, where the rest belongs; and later writes may
-  // be there behind it. A damaged record has bytes of its own there.
+  // An unsynced write may be partly on disk, ending in zeros or preallocation padding, and later writes may follow it.
+  // A record that was corrupted after its fsync ends in its own bytes.
   if (unclean && (found === "zeros" || endsUnsynced(file, next ?? scanner.at + HEADER_SIZE + scanner.size))) {
     return true;
   }
@@ -101,7 +101,7 @@ function isEnd(
   return found === "zeros" || (found === "torn" && payloadUntil(file, scanner, file.size(), checksum) === undefined);
 }
 
-/** Throws Unreadable where a torn end may not be cut off. */
+/** Truncates the file at the bad record. Throws Unreadable if it is torn and truncation is not allowed. */
 function cutAt(file: OpenFile, scanner: RecordScanner, found: Bad, typed: boolean, context: FileContext): Offset {
   const { ports: { log }, options, unclean } = context;
   const { at } = scanner;
@@ -113,8 +113,8 @@ function cutAt(file: OpenFile, scanner: RecordScanner, found: Bad, typed: boolea
   return at;
 }
 
-/** Answers what is wrong. */
-function tellCorrupt(file: OpenFile, scanner: RecordScanner, found: Bad, typed: boolean, context: FileContext): string {
+/** Logs the corrupt record and returns the error text. */
+function logCorrupt(file: OpenFile, scanner: RecordScanner, found: Bad, typed: boolean, context: FileContext): string {
   const problem = found === "crc"
     ? crcProblem(scanner.crc, scanner.computed)
     : found === "oversized"
@@ -124,7 +124,7 @@ function tellCorrupt(file: OpenFile, scanner: RecordScanner, found: Bad, typed: 
   return problem;
 }
 
-/** Whether what should end at `end` ends as what was never synced does: beyond the file, in zeros, or in what files are filled with. */
+/** Whether a record that should end at `end` looks unsynced: it ends beyond the file, in a zero, or in 0xFF padding. */
 export function endsUnsynced(file: OpenFile, end: Offset): boolean {
   if (end > file.size()) return true;
   const last = new Uint8Array(1);

@@ -1,4 +1,4 @@
-/** Rebuilding what a directory holds after a stop or a crash. */
+/** Recovers the clients and channels of a store directory after a shutdown or crash. */
 import type { Files } from "../../../ports/files.ts";
 import { type ChannelLimits, type Damage, type Loss, StoreFailed } from "../../../ports/store.ts";
 import { type BadSlice, channelDamage } from "./channel_damage.ts";
@@ -43,7 +43,7 @@ export function openClients(clients: ClientsLog, context: FileContext): void {
   openOrCreate(clients.handle, context, 'unable to recover client file "clients.dat"', CLIENTS_REMEDY);
 }
 
-/** Reads `clients.dat`; `losses` gets what is damaged. Throws StoreFailed. */
+/** Reads `clients.dat` and adds any corruption to `losses`. Throws StoreFailed. */
 export function recoverClients(clients: ClientsLog, context: FileContext, losses: Loss[]): ClientReplay {
   const replay = new ClientReplay();
   const damage = new DamagedRecords(clients.handle, context);
@@ -64,8 +64,8 @@ export function recoverClients(clients: ClientsLog, context: FileContext, losses
 }
 
 /**
- * Opens a file, made with its version if it is missing. Throws StoreFailed; `prefix`, `remedy`: as of {@link recoveryFailure};
- * `lags`: as of {@link remakeUnsynced}.
+ * Opens a file, creating it if it is missing. Throws StoreFailed. See {@link recoveryFailure} for `prefix` and
+ * `remedy`, and {@link remakeUnsynced} for `lags`.
  */
 export function openOrCreate(
   handle: FileHandle,
@@ -84,8 +84,8 @@ export function openOrCreate(
 }
 
 /**
- * Makes a file anew that begins with nothing: a power loss leaves that of one that had just been made and not synced. `lags`: it is
- * synced later even with syncing, as a cluster's log has all that is in it. Throws FileFailed.
+ * Recreates a file whose header is empty or zeroed, as a power loss leaves a new file that was never fsynced. `lags`:
+ * the file's fsync is deferred even with syncing enabled, because the Raft log covers it. Throws FileFailed.
  */
 function remakeUnsynced(path: string, context: FileContext, lags = false): void {
   const { unclean, options, ports: { files, log }, openFiles } = context;
@@ -129,7 +129,7 @@ export function recoverChannel(
   // The last run may have ended between renaming a file and syncing its folder.
   if (context.unclean) context.directories.changed(directory);
   try {
-    // What they say decides which messages stay.
+    // The metadata records come first, because they can set the channel's limits.
     const texts = recoverNotes(notes, name, context, losses);
     const limits = limitsWith(texts);
     const messages = new FileMessageLog(name, directory, limits, context);
@@ -151,8 +151,8 @@ export function recoverChannel(
 }
 
 /**
- * What cannot be used of a file that a cluster's node does not need: it is told as damage, and the file made anew when that
- * is set aside. `undefined`: so it is.
+ * Recovers a file that a cluster node does not need. If it is corrupt there, adds it to `damages` and returns
+ * `undefined`; `setAside` then recreates the file.
  */
 export function recoverTolerantly<T>(
   damages: Damage[],
@@ -178,7 +178,10 @@ export function recoverTolerantly<T>(
   }
 }
 
-/** Throws StoreFailed for what cannot be used; answers it where other nodes hold the same. `losses` gets single damaged messages. */
+/**
+ * Throws StoreFailed for an unusable slice; a cluster node returns it as Damage instead. Individual corrupt messages
+ * are added to `losses`.
+ */
 function recoverMessages(
   messages: FileMessageLog,
   slices: Slice[],
@@ -241,7 +244,7 @@ function recoverMessages(
   }
 }
 
-/** Whether the file begins as an index does; one that does not is made anew from the messages, like one that is missing. */
+/** Whether the index has a valid header. If not, it is rebuilt from the data file, like a missing one. */
 function isIndex(index: FileHandle, { ports: { log } }: FileContext): boolean {
   try {
     return index.file.size() >= VERSION_SIZE;
@@ -285,7 +288,7 @@ function finishCompaction(
   return kept;
 }
 
-/** Slices whose sequences do not follow on those before cannot be told apart from others: they are left out, and named. */
+/** Drops, and logs, each slice whose sequences overlap those of the previous slice. */
 function ascending(slices: Slice[], channel: string, context: FileContext): Slice[] {
   const kept: Slice[] = [];
   for (const slice of slices) {
@@ -300,7 +303,7 @@ function ascending(slices: Slice[], channel: string, context: FileContext): Slic
   return kept;
 }
 
-/** Each channel has a file of subscriptions from its beginning on. */
+/** Reports a missing `subs.dat`, which every channel has from its creation. */
 function missingSubscriptions({ channel, handle: { path } }: FileSubscriptionsLog, context: FileContext): Loss[] {
   const { ports: { files }, options: { replicated, truncateUnexpectedEof }, known, unclean } = context;
   const count = known?.get(channel)?.subscriptions;
@@ -340,7 +343,7 @@ function recoverSubscriptions(
   }
 }
 
-/** A cluster's node has them from its log. */
+/** Reads a channel's metadata records. A cluster node gets them from the Raft log instead. */
 function recoverNotes(
   notes: FileNoteLog,
   channel: string,

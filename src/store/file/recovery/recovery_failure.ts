@@ -1,18 +1,18 @@
-/** Why a store cannot be recovered, as the operator reads it: what, in which file, and what helps. */
+/** Recovery errors for the operator: the problem, the file and the remedy. */
 import { FileFailed } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { Unreadable } from "./record_recovery.ts";
 
 export class RecoveryFailed extends StoreFailed {
-  /** `problem`: the message without the remedy, which is for a server that is alone. */
+  /** `problem`: the message without the remedy, which only applies to a standalone server. */
   constructor(code: StoreFailed["code"], readonly problem: string, remedy: string, options: { cause: unknown }) {
     super(code, remedy === "" ? problem : `${problem}. ${remedy}`, options);
   }
 }
 
 /**
- * The error of a failed recovery: `corrupt` for what is stored, `io` for the disk. `remedy`: what helps against damage to this
- * file, as a sentence, unless the error knows better.
+ * Returns the error of a failed recovery: `corrupt` for bad data, `io` for a disk failure. `remedy` is a sentence of
+ * advice for corruption of this file, used unless the error has its own.
  */
 export function recoveryFailure(
   prefix: string | ((problem: string) => string),
@@ -26,7 +26,7 @@ export function recoveryFailure(
   return new RecoveryFailed("corrupt", text, better ?? remedy, { cause: error });
 }
 
-/** A refusal with file and offset, for a node that has others to get the same from. */
+/** Returns the error text with file and offset but no remedy, for a node that can fetch the data from its peers. */
 export function damageText(refusal: StoreFailed): string {
   return refusal instanceof RecoveryFailed ? refusal.problem : refusal.message + placeOf(refusal);
 }

@@ -1,4 +1,4 @@
-/** Starting on damaged directories. */
+/** Recovery of corrupt directories. */
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../../ports/store.ts";
 import { ServerInfo } from "../../../protocol/stored_records.ts";
@@ -27,7 +27,7 @@ import { encodeRecord } from "../format/record.ts";
 
 const checksum = new Checksum();
 
-/** Starting passes over this damage: everything else is there, and the file is sound from then on. */
+/** Asserts that recovery skips this corruption, keeps everything else and leaves a valid file. */
 async function passesOver(place: Place, text: RegExp): Promise<void> {
   const store = place.open();
   const { clients, channels, losses } = (await store.recover())!;
@@ -67,7 +67,7 @@ function cut(files: MemoryFiles, path: string, count: number): void {
   edit(files, path, (bytes) => bytes.slice(0, bytes.length - count));
 }
 
-/** Starting fails with this text; a second start on the same place too, or succeeds where the first one made that possible. */
+/** Asserts that recovery fails with this text. A second attempt fails too, unless the first one removed the cause. */
 async function refuses(
   place: Place,
   text: string | RegExp,
@@ -154,7 +154,7 @@ Deno.test("server.dat that is not exactly one record", async () => {
   }
 });
 
-Deno.test("server.dat with a flipped bit behind its version", async () => {
+Deno.test("server.dat with a flipped bit after its version", async () => {
   const size = readFile((await filled()).files, "/data/server.dat").length;
   for (let at = 4; at < size; at++) {
     const place = await filled();
@@ -282,7 +282,7 @@ Deno.test("a last record that is not as long as its entry says: the index is reb
   await store.close();
 });
 
-Deno.test("a damaged message in the middle is found when it is read; its neighbours are fine", async () => {
+Deno.test("a corrupt message in the middle is found when it is read; its neighbours are fine", async () => {
   const place = await filled({});
   const text = new TextDecoder("latin1").decode(readFile(place.files, "/data/foo/msgs.1.dat"));
   const at = text.indexOf("message 5") + "message ".length;
@@ -322,7 +322,7 @@ Deno.test("a slice that is not the last was torn and cut: everything can still e
 });
 
 for (const name of ["msgs.a.dat", "msgs.dat", "msgs.1.2.dat"]) {
-  Deno.test(`a name that is no slice's: ${name}`, async () => {
+  Deno.test(`an invalid slice name: ${name}`, async () => {
     const place = await filled();
     writeFile(place.files, `/data/foo/${name}`, Uint8Array.of(1, 0, 0, 0));
     await refuses(
@@ -347,7 +347,7 @@ Deno.test("an empty slice is forgotten, and its number used again", async () => 
   await again.store.close();
 });
 
-Deno.test("slices that hold the same sequences: the first is believed, the other named", async () => {
+Deno.test("of overlapping slices the first is used and the other is logged", async () => {
   const place = await filled();
   const log = new RecordingLog();
   place.log = log;
@@ -374,7 +374,7 @@ Deno.test("a stale index without data is not appended to", async () => {
   await again.store.close();
 });
 
-Deno.test("dead bytes behind the last entry are cut off before the first append, and only then", async () => {
+Deno.test("dead bytes after the last entry are cut off before the first append, and only then", async () => {
   const place = await filled({});
   append(place.files, "foo/msgs.1.dat", ...new Uint8Array(99).fill(7));
   const before = readFile(place.files, "/data/foo/msgs.1.dat").length;

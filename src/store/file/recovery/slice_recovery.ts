@@ -1,4 +1,4 @@
-/** Recovering one slice: its index is believed if its last entry is right, else rebuilt from the data. */
+/** Recovers one slice. Its index is trusted if it is valid and matches the last message, and is rebuilt otherwise. */
 import type { OpenFile } from "../../../ports/files.ts";
 import { Malformed } from "../../../protocol/varint.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
@@ -32,8 +32,8 @@ import { cutUnsynced } from "./unsynced_tail.ts";
 const ENTRIES_PER_READ = 8192;
 
 /**
- * Finds out what a slice holds; answers which messages in it were found damaged. `hadIndex`: its index was there before. `newest`: it
- * is the one that was written to. Throws Unreadable; then the index is removed, so that the next start rebuilds it.
+ * Recovers a slice and returns the corrupt messages found in it. `hadIndex`: its index file existed. `newest`: it was
+ * the append target. On Unreadable the index is removed, so that the next startup rebuilds it.
  */
 export function recoverSlice(
   slice: Slice,
@@ -66,7 +66,7 @@ export function recoverSlice(
   }
 }
 
-/** Reads the index. Answers what is wrong with it; where it is right and the last message is not, `damaged` gets that. */
+/** Reads the index and returns its problem, if any. If only the last message is corrupt, adds that to `damaged`. */
 function readIndex(
   slice: Slice,
   index: OpenFile,
@@ -113,7 +113,7 @@ function readIndex(
   return verifyLast(slice, summary, context, damaged);
 }
 
-/** Cuts entries off for good: they must not come back in the place of those written from now on. */
+/** Truncates the index durably, so that the old entries cannot reappear in place of new ones. */
 function cut(index: OpenFile, at: Offset): true {
   index.truncate(at);
   index.syncNow();
@@ -142,7 +142,7 @@ function extend(slice: Slice, index: OpenFile, context: FileContext): boolean {
   return true;
 }
 
-/** Whether a right entry comes after a wrong one at `at`: then that one was damaged, and not just never synced. */
+/** Whether a valid entry follows the invalid one at `at`, which is then corrupt rather than merely unsynced. */
 function entryFollows(index: OpenFile, at: Offset, checksum: Checksum): boolean {
   const words = new Uint32Array(ENTRIES_PER_READ * ENTRY_WORDS);
   const bytes = new Uint8Array(words.buffer);
@@ -160,7 +160,7 @@ function firstZero(words: Uint32Array, count: number): number {
   return count;
 }
 
-/** Gathers what the entries of a slice say together, without making a BigInt for each. */
+/** Aggregates the entries of a slice without allocating a BigInt for each. */
 class Summary {
   records = 0;
   bytes = 0;
@@ -169,7 +169,7 @@ class Summary {
   lastOffset: Offset = 0;
   lastSize = 0;
   ordered = true;
-  // Times in halves: the first record's, the last one's, the greatest.
+  // Timestamps as 32-bit halves: the first, the last and the greatest.
   #firstLow = 0;
   #firstHigh = 0;
   #low = 0;
@@ -177,7 +177,10 @@ class Summary {
   #latestLow = 0;
   #latestHigh = 0;
 
-  /** Takes `count` entries; answers how many have ascending sequences. Everything is local to the loop, which runs once for every message there is. */
+  /**
+   * Adds up to `count` entries while their sequences ascend, and returns how many. The loop uses only locals, because
+   * it runs once per stored message.
+   */
   add(words: Uint32Array, count: number): number {
     if (count === 0) return 0;
     if (this.records === 0) this.#begin(words);
@@ -289,7 +292,7 @@ function lastProblem(
   return undefined;
 }
 
-/** The last message is as long as its entry says, and damaged: in it, or in what stands before it of its length. */
+/** Verifies the last message using the size in its index entry. It is intact if only its own size field is corrupt. */
 function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { checksum }: FileContext): DamagedMessage[] {
   const { file } = slice.data;
   const record = new Uint8Array(HEADER_SIZE + lastSize);
@@ -300,7 +303,7 @@ function checkLast(slice: Slice, { last, lastOffset, lastSize }: Summary, { chec
   return [{ sequence: last, problem: `${crcProblem(stored, computed)} (file "${file.path}", offset ${lastOffset})` }];
 }
 
-/** Writes the index anew from the data file. Answers which messages in it cannot be read. Throws Unreadable. */
+/** Rebuilds the index from the data file and returns the unreadable messages. Throws Unreadable. */
 function rebuild(slice: Slice, context: FileContext): readonly DamagedMessage[] {
   const { entries: { words, count }, damaged, unattributed } = findMessages(slice, context);
   slice.hasUnknownLoss = unattributed !== undefined;

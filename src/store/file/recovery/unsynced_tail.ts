@@ -1,6 +1,6 @@
 /**
- * What a power loss can leave of the last flush. Messages and their entries may be synced at once, and then either may be there
- * without the other. Nobody was told that such messages are stored; entries without messages are found here, and cut off.
+ * Repairs a flush that a power loss interrupted. Messages and index entries may be fsynced concurrently, so either may
+ * be on disk without the other. Such messages were never acknowledged; entries without messages are truncated.
  */
 import { StoreFailed } from "../../../ports/store.ts";
 import type { FileContext } from "../context.ts";
@@ -8,11 +8,14 @@ import { ENTRY_SIZE, ENTRY_WORDS, entryOffset, HEADER_SIZE, SIZE, VERSION_SIZE }
 import { endsUnsynced } from "./record_recovery.ts";
 import { readEntries, readRun, type Slice, SYNCED_AT_ONCE } from "../messages/mod.ts";
 
-/** Entries, and bytes of messages, that are looked at in one go. */
+/** The number of entries, and of message bytes, per read. */
 const ENTRIES_PER_READ = 4096;
 const BYTES_PER_READ = 1024 * 1024;
 
-/** Cuts entries of the last flush off the index whose messages are not there; `true` if there were any. `slice.flushed` must be what its index lists. */
+/**
+ * Truncates the entries of the last flush whose messages are missing, and returns whether there were any.
+ * `slice.flushed` must match the index.
+ */
 export function cutUnsynced(slice: Slice, context: FileContext): boolean {
   for (let record = windowStart(slice); record < slice.flushed.records;) {
     const entries = readEntries(slice, record, ENTRIES_PER_READ, undefined);
@@ -22,7 +25,7 @@ export function cutUnsynced(slice: Slice, context: FileContext): boolean {
       if (!(error instanceof StoreFailed)) throw error;
       const end = entryOffset(entries.words, 0) + HEADER_SIZE + entries.words[SIZE]!;
       if (!endsUnsynced(slice.data.file, end)) {
-        // Damage of another kind: it is told when the message is read.
+        // Other corruption is reported when the message is read.
         record++;
         continue;
       }
