@@ -1,15 +1,12 @@
-/**
- * Removes what is left of a channel that is marked as deleted, in portions small enough that other requests do not wait
- * long.
- */
+/** Deletes the rows of a channel that is marked as deleted, in batches small enough not to delay other requests. */
 import { BACKGROUND_TIMEOUT, type SqlContext } from "./context.ts";
 import type { NoteTable } from "./note_log.ts";
 
 const ROWS_AT_ONCE = 5000;
 
 /**
- * Rejects with DatabaseFailed. What is left then, or when `isOver` after some portion, is removed by the next call: the
- * channel's own row goes last.
+ * Rejects with DatabaseFailed. After a failure, or if `isOver` stops it between batches, the next call deletes the
+ * rest: the channel's own row is deleted last.
  */
 export async function removeChannelRows(
   { database, dialect }: SqlContext,

@@ -1,10 +1,10 @@
-/** How the rows of deleted channels go. */
+/** Deleting the rows of deleted channels. */
 import assert from "node:assert/strict";
 import type { DatabaseRow, Statement } from "../../ports/database.ts";
 import { removeChannelRows } from "./channel_removal.ts";
 import { postgresDialect } from "./postgres_dialect.ts";
 
-Deno.test("a removal that is to stop leaves the rest, and the channel's own row, to the next start", async () => {
+Deno.test("an interrupted removal leaves the rest, and the channel's own row, to the next start", async () => {
   const deleted: string[] = [];
   let left = 5;
   const database = {

@@ -1,4 +1,4 @@
-/** Brings clients into the database, those of one moment in one go: many connect at once when a server comes back. */
+/** Writes client changes to the database in batches, because many clients connect at once after a restart. */
 import type { Database } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { ClientInfo } from "../../protocol/stored_records.ts";
@@ -11,7 +11,7 @@ const CLIENTS_AT_ONCE = 200;
 export class ClientWriter {
   readonly #database: Database;
   readonly #dialect: Dialect;
-  /** By id; `undefined`: it is gone. */
+  /** Unwritten changes by client id; `undefined` means deleted. */
   #changed = new Map<string, ClientInfo | undefined>();
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
@@ -22,8 +22,8 @@ export class ClientWriter {
   }
 
   /**
-   * Resolves when it is stored. Rejects with StoreFailed: `refused` where there is no room for such a client; otherwise it is
-   * tried again with the next change.
+   * Resolves when the client is stored. Rejects with StoreFailed: `refused` if it does not fit the columns; after other
+   * failures the write is retried with the next change.
    */
   async put(client: ClientInfo): Promise<void> {
     const obstacle = nameObstacle("client", client.id) ??

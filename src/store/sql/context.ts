@@ -1,4 +1,4 @@
-/** What the parts of one SQL store share. */
+/** State shared by the components of one SQL store. */
 import type { Clock } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed, type DatabaseRow, type Statement } from "../../ports/database.ts";
 import type { Log } from "../../ports/log.ts";
@@ -17,12 +17,12 @@ export interface SqlContext {
   readonly pages: PageBudget;
 }
 
-/** What clients wait for is given up after this time, well before they give up. */
+/** The timeout of statements that clients wait for. It is well below the clients' own. */
 export const ANSWER_TIMEOUT: Millis = 10_000;
-/** The rest may take longer, but not the quarter of an hour after which a connection to a machine that is gone breaks. */
+/** The timeout of other statements. It is well below the 15 minutes that TCP takes to detect a dead host. */
 export const BACKGROUND_TIMEOUT: Millis = 60_000;
 
-/** What a failure of the database means to the store: the request is refused, and may be made again. */
+/** Converts DatabaseFailed to a recoverable StoreFailed: the request is refused and may be retried. */
 export function storeFailure(error: unknown, what = "sql"): unknown {
   if (!(error instanceof DatabaseFailed)) return error;
   return new StoreFailed("full", `${what}: ${error.message}`, { cause: error });
@@ -30,12 +30,12 @@ export function storeFailure(error: unknown, what = "sql"): unknown {
 
 type Values = NonNullable<Statement["values"]>;
 
-/** Answers rows that clients wait for. Rejects with StoreFailed. */
+/** Runs a query that clients wait for. Rejects with StoreFailed. */
 export function ask(context: SqlContext, text: string, ...values: Values): Promise<readonly DatabaseRow[]> {
   return rowsOf(context, context.dialect.statement(text, ...values), ANSWER_TIMEOUT);
 }
 
-/** The same at a start, when no client waits yet, and a large table takes its time. */
+/** Runs a query without a timeout, for startup, when no client is waiting and tables may be large. */
 export function askPatiently(context: SqlContext, text: string, ...values: Values): Promise<readonly DatabaseRow[]> {
   return rowsOf(context, context.dialect.statement(text, ...values));
 }

@@ -5,7 +5,7 @@ import type { RowBatch } from "./row_batch.ts";
 const HEADER = [80, 71, 67, 79, 80, 89, 10, 255, 13, 10, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 const TRAILER_SIZE = 2;
 const COLUMNS = 5;
-/** Of a row beside its data: the number of columns, each one's length, and the numbers. */
+/** The bytes of a row besides its data: the column count, each column's length, and the numeric values. */
 const ROW_SIZE = 2 + COLUMNS * 4 + 4 + 8 + 8 + 4;
 
 export function copiedRows({ count, channels, sequences, times, sizes, offsets, data }: RowBatch): Uint8Array {

@@ -1,4 +1,4 @@
-/** What the statements of the two kinds of databases have in common, and what a store asks of them. */
+/** The interface that the PostgreSQL and MySQL dialects implement. */
 import type { Statement } from "../../ports/database.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { RowBatch } from "./row_batch.ts";
@@ -8,7 +8,7 @@ export interface SubscriptionRow {
   readonly channel: number;
   readonly id: number;
   readonly lastSent: Sequence;
-  /** SubState; `undefined` where only the number is kept, so that it is not given out again. */
+  /** The encoded SubState; `undefined` for a tombstone that only keeps the id from being reused. */
   readonly record: Uint8Array | undefined;
 }
 
@@ -21,13 +21,15 @@ export interface PendingRow {
 }
 
 export interface Dialect {
-  /** Those that make the tables, in order. */
+  /** The statements that create the tables, in order. */
   readonly tables: readonly string[];
-  /** The one that makes the table for notes, which the Go server does not know. */
+  /** The statement that creates the table of channel metadata records, which the Go server does not have. */
   readonly noteTable: string;
-  /** Parameters as `?` become what the database wants. */
+  /** Converts `?` placeholders to the database's syntax. */
   readonly statement: (text: string, ...values: NonNullable<Statement["values"]>) => Statement;
-  /** Lets others wait who want the store's lock, where a table without rows does not; `undefined` where it does. */
+  /**
+   * Locks the StoreLock table, for databases in which `FOR UPDATE` on an empty table blocks nobody; else `undefined`.
+   */
   readonly lockLockTable: Statement | undefined;
   /** Inserts messages, all or none; several statements where one would become too large for the server. */
   insertMessages(batch: RowBatch, packet: number): Statement[];
@@ -39,15 +41,15 @@ export interface Dialect {
   putSubscriptions(rows: readonly SubscriptionRow[]): Statement;
   putPending(rows: readonly PendingRow[]): Statement;
   deletePending(subscription: number, rows: readonly number[]): Statement;
-  /** Makes room for messages of any size in tables that others have made; `undefined` where there always is. */
+  /** Widens the data column of tables created by other servers; `undefined` if it never limits the message size. */
   readonly widenMessages: Statement | undefined;
-  /** An expression that lists the sizes of rows in one text, in their order, with commas. */
+  /** An aggregate expression that joins the rows' sizes with commas, in order. */
   readonly joinedSizes: string;
-  /** The column `row`, whose name is also a word of the language. */
+  /** The name of the column `row`, quoted if it is a reserved word. */
   readonly rowColumn: string;
 }
 
-/** Sequences as both servers write them. */
+/** Formats a list of sequences as the Go server does. */
 export function sequenceList(sequences: readonly Sequence[]): string {
   return `[${sequences.join()}]`;
 }

@@ -1,10 +1,10 @@
 /**
- * A database that is asked only while the store is this server's. One that stood still for long may have lost the store, and
- * has its clients' requests of that time before it: whatever it wrote would be over what the next server has written.
+ * Fences a database: statements run only while this server holds the store lock. A server that was paused may have lost
+ * the lock and still have queued requests, whose writes would overwrite its successor's.
  */
 import type { Database } from "../../ports/database.ts";
 
-/** `confirm`: throws or rejects when the store is another's. */
+/** `confirm` throws or rejects if another server holds the lock. */
 export function fenced(database: Database, confirm: () => Promise<void> | void): Database {
   return {
     async query(...question) {

@@ -1,4 +1,4 @@
-/** Bytes as they stand in the text of a statement. */
+/** Hex-encodes bytes for a SQL literal. */
 import { Buffer } from "node:buffer";
 
 export function hex(bytes: Uint8Array): string {

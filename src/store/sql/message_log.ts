@@ -15,10 +15,10 @@ import { type SizesMark, StoredSizes } from "./stored_sizes.ts";
 
 /** Rows read by one query at most. */
 const PAGE_ROWS = 4096;
-/** Rows that one statement deletes: more would keep others waiting. */
+/** The rows deleted per statement. More would delay other statements. */
 const DELETED_AT_ONCE = 5000;
 const LARGEST_INTEGER = 2 ** 31 - 1;
-/** A channel with large gaps must not cost a statement for each. */
+/** Bounds the number of DELETE statements for a channel with large sequence gaps. */
 const MOST_STEPS = 1000;
 
 /** What recovery found. */
@@ -28,7 +28,7 @@ export interface FoundMessages {
   readonly lastTimestamp: Nanos;
 }
 
-/** What the channel's row says. */
+/** The values in the channel's row. */
 export interface StoredChannel {
   readonly limits: ChannelLimits;
   readonly last: Sequence;
@@ -46,28 +46,28 @@ export class SqlMessageLog implements MessageLog {
   /** Up to here everything is in the database. */
   #written: Sequence = 0;
   #writtenTimestamp: Nanos = 0n;
-  /** What to go back to when the database does not take what was appended since. */
+  /** The rollback point for a failed write. */
   #mark: SizesMark = this.#sizes.mark();
-  /** What {@link first} was then. */
+  /** The value of {@link first} at `#mark`. */
   #markedFirst: Sequence = 0;
-  /** Evicted by order: below stays evicted even if what came after is given up. */
+  /** Sequences below this were evicted explicitly, and stay evicted after a rollback. */
   #floor: Sequence = 0;
-  /** Writes up to here were given up that may be done all the same, and even later than what is written next. */
+  /** Failed writes up to this sequence are in doubt: the database may still commit them, even after later writes. */
   #doubtfulUntil: Sequence = 0;
-  /** Messages that were appended during a write that failed are given up, too: who flushes next hears why. */
+  /** Messages appended during a failed write are rolled back too. The next flush throws this error. */
   #lost: StoreFailed | undefined;
   #flushing: Promise<void> | undefined;
   #deleting: Promise<void> | undefined;
   #isEnding = false;
   /** Rows below are deleted. */
   #deletedBefore: Sequence = 0;
-  /** What the channel's row says: the last sequence, where there are no messages that would tell. */
+  /** The `maxseq` of the channel's row, which preserves the last sequence when no messages remain. */
   #storedLast: Sequence = 0;
-  /** Counts what makes pages wrong that are being read. */
+  /** Incremented to invalidate page reads in flight. */
   #epoch = 0;
-  /** What the channel's row says about its limits. */
+  /** The limits in the channel's row. */
   #storedLimits: ChannelLimits;
-  /** The time of the message at {@link first}, once it was asked for. */
+  /** The cached timestamp of the message at {@link first}. */
   #firstTime: { readonly sequence: Sequence; readonly time: Nanos } | undefined;
   #loading: { readonly from: Sequence; readonly to: Sequence; readonly done: Promise<void> } | undefined;
   #used = false;
@@ -87,7 +87,7 @@ export class SqlMessageLog implements MessageLog {
     return this.#sizes.bytes;
   }
 
-  /** Takes over what is in the database, and evicts what limits do not allow, and what is below `expired`. */
+  /** Installs the recovered state, then evicts by limits and below `expired`. */
   adopt({ sizes, last, lastTimestamp }: FoundMessages, expired: Sequence, stored: StoredChannel): void {
     this.#sizes = sizes;
     this.#deletedBefore = sizes.first;
@@ -98,7 +98,7 @@ export class SqlMessageLog implements MessageLog {
     this.#setFirst();
     while (exceeds(this.count, this.bytes, this.#limits)) this.#evict(this.first + 1);
     this.evictBefore(expired);
-    this.#settle(this.#sizes.mark(), this.first);
+    this.#setRollbackPoint(this.#sizes.mark(), this.first);
   }
 
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
@@ -134,7 +134,7 @@ export class SqlMessageLog implements MessageLog {
     if (limit <= this.first) return;
     this.#evict(limit);
     this.#floor = limit;
-    // Whatever asked for it would not ask again after a restart. What fails is tried again by maintenance.
+    // An explicit purge is not repeated after a restart, so its rows are deleted now. Maintenance retries a failure.
     if (ordered) this.tidy().catch(() => {});
   }
 
@@ -166,11 +166,11 @@ export class SqlMessageLog implements MessageLog {
     }
     this.#written = last;
     this.#writtenTimestamp = lastTimestamp;
-    this.#settle(mark, first);
+    this.#setRollbackPoint(mark, first);
     if (this.#deletable - this.#deletedBefore > DELETED_AT_ONCE) this.tidy().catch(() => {});
   }
 
-  /** Everything that is in memory alone is given up, and what it pushed out is there again. */
+  /** Drops the unwritten messages and restores those that they evicted. */
   #rollBack(): void {
     this.#sizes.restore(this.#mark);
     this.#recent.forgetAfter(this.#written);
@@ -180,8 +180,8 @@ export class SqlMessageLog implements MessageLog {
     this.#setFirst();
   }
 
-  /** What was evicted before `mark`, when the first message was `first`, stays so. */
-  #settle(mark: SizesMark, first: Sequence): void {
+  /** Makes `mark`, taken when the first sequence was `first`, the rollback point. Earlier evictions become final. */
+  #setRollbackPoint(mark: SizesMark, first: Sequence): void {
     this.#mark = this.#sizes.release(mark);
     this.#markedFirst = first;
     this.#recent.trim(first, this.#written, false);
@@ -193,13 +193,14 @@ export class SqlMessageLog implements MessageLog {
   }
 
   /**
-   * Deletes what is evicted, and notes what would be forgotten with it. Rejects with StoreFailed; then there is more to do.
+   * Deletes evicted rows, and updates the limits and last sequence in the channel's row. Rejects with StoreFailed,
+   * leaving the rest to the next call.
    */
   tidy(): Promise<void> {
     return this.#deleting ??= this.#tidy().finally(() => this.#deleting = undefined);
   }
 
-  /** The same when no other request waits for the database: all at once, which is faster. */
+  /** Like {@link tidy}, for shutdown: no other request is waiting, so one faster statement deletes everything. */
   async finish(): Promise<void> {
     this.#isEnding = true;
     await this.#deleting?.catch(() => {});
@@ -245,7 +246,7 @@ export class SqlMessageLog implements MessageLog {
     }
   }
 
-  /** The database reads the next page while this one is sent. What fails is met again by the next read. */
+  /** Prefetches the next page while this one is sent. Errors are ignored, because the next read retries. */
   #loadNext(page: Page): void {
     const next = page.last + 1;
     if (this.#loading !== undefined || next > this.#written || next >= this.#recent.first) return;
@@ -314,7 +315,7 @@ export class SqlMessageLog implements MessageLog {
     return BigInt(String(row?.[0] ?? 0));
   }
 
-  /** What follows on the last message that is older than `time`. */
+  /** Returns the sequence after the last message that is older than `time`. */
   async #afterOlder(time: Nanos): Promise<Sequence> {
     const recent = this.#recent.lastBefore(this.first, time);
     if (recent !== undefined) return recent + 1;
@@ -384,7 +385,7 @@ export class SqlMessageLog implements MessageLog {
     this.#restart(last, 0n, last);
   }
 
-  /** The database has what is in memory, and ends with `last`. */
+  /** Resets the state after a truncation: the database matches memory and ends at `last`. */
   #restart(last: Sequence, time: Nanos, storedLast: Sequence): void {
     this.last = this.#written = last;
     this.lastTimestamp = this.#writtenTimestamp = time;
@@ -394,7 +395,7 @@ export class SqlMessageLog implements MessageLog {
     this.#ahead.clear();
     this.#firstTime = undefined;
     this.#setFirst();
-    this.#settle(this.#sizes.mark(), this.first);
+    this.#setRollbackPoint(this.#sizes.mark(), this.first);
   }
 
   async #apply(statements: readonly (readonly [string, ...(number | bigint)[]])[], timeout?: Millis): Promise<void> {
@@ -406,7 +407,7 @@ export class SqlMessageLog implements MessageLog {
     }
   }
 
-  /** Waits for what is under way; its failures have been told to the callers. */
+  /** Waits for the flushes and deletions in flight. Their own callers receive their errors. */
   async #quiet(): Promise<void> {
     while (this.#flushing !== undefined || this.#deleting !== undefined) {
       await this.#flushing?.catch(() => {});
@@ -414,13 +415,13 @@ export class SqlMessageLog implements MessageLog {
     }
   }
 
-  /** The channel is deleted: waits for what is under way, and keeps nothing. */
+  /** Called when the channel is deleted. Waits for the statements in flight and drops the cache. */
   async close(): Promise<void> {
     await this.#quiet();
     this.#ahead.clear();
   }
 
-  /** Frees what has not been used lately, and puts the database in order. */
+  /** Frees idle caches and deletes evicted rows. */
   async maintain(now: Millis): Promise<void> {
     this.#ahead.maintain(now);
     if (!this.#used) this.#recent.trim(this.first, this.#written, true);
@@ -429,7 +430,7 @@ export class SqlMessageLog implements MessageLog {
   }
 }
 
-/** A channel's limits as its row has them. */
+/** Converts a channel's limits to the values of its row. */
 export function limitColumns({ maxMessages, maxBytes, maxAge }: ChannelLimits): [number, number, Nanos] {
   return [Math.min(maxMessages, LARGEST_INTEGER), maxBytes, maxAge];
 }

@@ -1,6 +1,6 @@
 /**
- * Brings messages of all channels into the database: what is asked for while one statement is under way goes with the
- * next, so that a batch costs one round trip whatever number of channels it touches.
+ * Group commit for the messages of all channels: writes requested while a statement is in flight go into the next one,
+ * so a batch costs one round trip however many channels it touches.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed, type Statement } from "../../ports/database.ts";
@@ -17,8 +17,8 @@ export interface Part {
   readonly name: string;
   readonly rows: RowBatch;
   /**
-   * What is above may be there from a write whose end is not known, and is none of the channel's messages. `undefined`:
-   * there can be nothing.
+   * Rows above this sequence may remain from a write with an unknown outcome, and must be deleted; `undefined` if there
+   * can be none.
    */
   readonly doubtfulAfter: Sequence | undefined;
 }
@@ -36,7 +36,7 @@ export interface MessageWriterPorts {
   readonly log: Log;
 }
 
-/** A write that was given up may end just then, so that its rows are in the way once more. */
+/** An abandoned write may commit during the retry and cause another key conflict. */
 const TRIES = 3;
 
 export class MessageWriter {
@@ -44,13 +44,13 @@ export class MessageWriter {
   readonly #dialect: Dialect;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** Bytes that one statement may have. */
+  /** The maximum size of a statement in bytes. */
   packet = 4 * 1024 * 1024;
   #waiting: Waiting[] = [];
   #running = false;
-  /** Why the column for data cannot be widened, empty when it was; `undefined`: there was no need yet. */
+  /** Why widening the data column failed: "" if it succeeded, `undefined` if it was not attempted. */
   #obstacle: string | undefined;
-  /** Since when nothing could be written. */
+  /** When the current series of write failures began. */
   #failingSince: Millis | undefined;
 
   constructor({ database, dialect, clock, log }: MessageWriterPorts) {
@@ -66,7 +66,7 @@ export class MessageWriter {
       this.#waiting.push({ part, done, failed });
       if (this.#running) return;
       this.#running = true;
-      // Other channels of the same batch come in this turn.
+      // Defer the write, so that the other channels of this batch can join it.
       Promise.resolve().then(() => this.#run());
     });
   }
@@ -84,27 +84,27 @@ export class MessageWriter {
     try {
       await this.#insert(round.map(({ part }) => part));
     } catch (error) {
-      // One channel's message that the database does not want must not cost the others theirs.
+      // Retry per channel, so that one rejected message does not fail the other channels.
       if (round.length > 1 && error instanceof DatabaseFailed && error.code !== "away") {
         for (const each of round) await this.#writeRound([each]);
         return;
       }
-      this.#noteFailure(error);
+      this.#logFailure(error);
       for (const { part, failed } of round) failed(failureOf(error, part));
       return;
     }
-    this.#noteSuccess();
+    this.#logRecovery();
     for (const { done } of round) done();
   }
 
-  /** Each publisher is told; the log needs one line. */
-  #noteFailure(error: unknown): void {
+  /** Logs only the first failure of a series. Each publisher gets its own error. */
+  #logFailure(error: unknown): void {
     if (this.#failingSince !== undefined || !(error instanceof DatabaseFailed)) return;
     this.#failingSince = this.#clock.now();
     this.#log.error(`The database did not store messages: ${error.message}`);
   }
 
-  #noteSuccess(): void {
+  #logRecovery(): void {
     if (this.#failingSince === undefined) return;
     const seconds = Math.ceil((this.#clock.now() - this.#failingSince) / 1000);
     this.#log.notice(`The database stores messages again, after ${seconds} s`);
@@ -125,15 +125,15 @@ export class MessageWriter {
         else await this.#database.apply(statements, ANSWER_TIMEOUT);
         return;
       } catch (error) {
-        if (await this.#makeRoom(error)) continue;
+        if (await this.#widenIfNeeded(error)) continue;
         const isLate = error instanceof DatabaseFailed && error.code === "taken" && doubtful.length > 0;
         if (!isLate || tries === TRIES) throw error;
       }
     }
   }
 
-  /** Whether it is worth another try, because the column for data was widened: once is enough. */
-  async #makeRoom(error: unknown): Promise<boolean> {
+  /** Widens the data column, at most once, if `error` calls for it. Returns whether to retry the write. */
+  async #widenIfNeeded(error: unknown): Promise<boolean> {
     const { widenMessages } = this.#dialect;
     if (!(error instanceof DatabaseFailed) || error.code !== "long" || widenMessages === undefined) return false;
     if (this.#obstacle === undefined) {
@@ -145,7 +145,7 @@ export class MessageWriter {
     throw new DatabaseFailed("refused", error.message + remedy, { cause: error });
   }
 
-  /** Answers what was in the way. */
+  /** Returns the error text, or "" on success. */
   async #widen(statement: Statement): Promise<string> {
     try {
       await this.#database.query(statement);
@@ -164,7 +164,7 @@ function joined(parts: readonly Part[]): RowBatch {
   return all;
 }
 
-/** Rows of another hand mean that two servers count the same messages: whatever this one did next would be wrong. */
+/** A duplicate key means that another server is assigning the same sequences, which is fatal. */
 function failureOf(error: unknown, { name, rows }: Part): unknown {
   if (!(error instanceof DatabaseFailed) || error.code !== "taken") return storeFailure(error);
   const text = `message ${rows.sequences[0]} of channel ${JSON.stringify(name)} is in the database already: another ` +

@@ -1,5 +1,5 @@
 /**
- * What survives a restart, in a database: the tables of the Go server, which can go on with them and the other way round.
+ * The SQL store. It uses the Go server's tables, so either server can take over the other's database.
  * Knows the statements, what rows mean, and the forms in which a database is named.
  * Must not know the programs that talk to a database: they come as a port.
  */

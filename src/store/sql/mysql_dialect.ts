@@ -15,17 +15,17 @@ const tables = [
 ];
 
 const INSERT_MESSAGES = "INSERT INTO Messages (id, seq, timestamp, size, data) VALUES ";
-/** Characters of a row beside its data. */
+/** An upper bound for the characters of a row besides its data. */
 const ROW_TEXT = 100;
 /**
- * Bytes of messages that go as text, which takes one round trip. With values it takes two, and the database less time for
- * each byte.
+ * Batches up to this size are sent as literals, in one round trip. Bound parameters take two round trips, but less
+ * database time per byte.
  */
 const SMALL_BATCH = 64 * 1024;
-/** Of one statement: the database allows 65,535. */
+/** The most parameters per statement. The database allows 65,535. */
 const MOST_VALUES = 50_000;
 
-/** Numbers stand in the text: as parameters the driver would send them as fractions, and times would lose their last digits. */
+/** Numbers are inlined: the driver would bind them as floats, and timestamps would lose their last digits. */
 function statement(text: string, ...values: NonNullable<Statement["values"]>): Statement {
   let place = 0;
   const others = values.filter((value) => !isNumber(value));
@@ -74,7 +74,7 @@ export const mysqlDialect: Dialect = {
     statement("REPLACE INTO ServerInfo (uniquerow, id, proto, version) VALUES (1, ?, ?, 1)", id, record),
   putClient: (id, inbox, record) =>
     statement("REPLACE INTO Clients (id, hbinbox, proto) VALUES (?, ?, ?)", id, inbox, record),
-  // Another client's id may differ in case alone, which most databases take for the same.
+  // Client ids are case-sensitive, but most collations are not.
   deleteClient: (id) => statement("DELETE FROM Clients WHERE id = ? AND BINARY id = ?", id, id),
   putChannel: (id, name, limits) =>
     statement(

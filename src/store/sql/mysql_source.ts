@@ -1,11 +1,11 @@
-/** A source as Go's driver for MySQL takes it: `user:password@tcp(host:port)/database?key=value`. */
+/** Parses a DSN of Go's MySQL driver: `user:password@tcp(host:port)/database?key=value`. */
 import { StartFailed } from "../../protocol/errors.ts";
 import { type DatabaseSource, durationOf, portOf, type TlsSource } from "./source.ts";
 
 const LOCAL = "127.0.0.1";
 const PORT = 3306;
 
-/** Of the driver: everything else is a variable of the session. */
+/** The driver's own parameters. All others are session variables. */
 const OWN_KEYS = [
   "allowAllFiles",
   "allowCleartextPasswords",
@@ -72,7 +72,7 @@ function addressOf(text: string): Pick<DatabaseSource, "host" | "port" | "socket
   }
   const address = open < 0 ? "" : text.slice(open + 1, -1);
   if (network === "unix") return { socket: address === "" ? "/tmp/mysql.sock" : address };
-  // Without an "@" this is name and password.
+  // The error omits `network`: if the "@" is missing, it contains the user name and password.
   if (network !== "" && network !== "tcp") {
     throw new StartFailed("invalid DSN: unknown network; write user:password@tcp(host:port)/database");
   }

@@ -1,15 +1,15 @@
-/** Short texts by key beside a channel's subscriptions, in a table of their own: it is made with the first of them. */
+/** A channel's key-value metadata records, in a separate table that is created with the first record. */
 import { bytesOf, DatabaseFailed, type Statement } from "../../ports/database.ts";
 import type { NoteLog } from "../../ports/store.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { ANSWER_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 
-/** Keys and texts, with the number that each has in its channel. */
+/** Records by key. `place` is the record's row number within its channel. */
 type Notes = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
 
 const encoder = new TextEncoder();
 
-/** The table that the notes of all channels share. */
+/** The table that holds the metadata records of all channels. */
 export class NoteTable {
   readonly #context: SqlContext;
   #isMade = false;
@@ -18,7 +18,7 @@ export class NoteTable {
     this.#context = context;
   }
 
-  /** All notes by the number of their channel. Rejects with StoreFailed. */
+  /** Returns all records by channel id. Rejects with StoreFailed. */
   async read(): Promise<ReadonlyMap<number, Notes>> {
     const channels = new Map<number, Map<string, { place: number; text: string }>>();
     const decoder = new TextDecoder();
@@ -41,7 +41,7 @@ export class NoteTable {
     }
   }
 
-  /** Rejects with StoreFailed; then nothing was done. */
+  /** Applies the statements atomically. Rejects with StoreFailed. */
   async apply(statements: readonly Statement[]): Promise<void> {
     const { database, dialect } = this.#context;
     try {
@@ -53,7 +53,7 @@ export class NoteTable {
     }
   }
 
-  /** What a deleted channel had. Rejects with StoreFailed. */
+  /** Deletes the records of a deleted channel. Rejects with StoreFailed. */
   async remove(channel: number): Promise<void> {
     if (!this.#isMade) return;
     await this.apply([this.#context.dialect.statement("DELETE FROM ChannelNotes WHERE id = ?", channel)]);
@@ -66,9 +66,9 @@ export class SqlNoteLog implements NoteLog {
   readonly #context: SqlContext;
   readonly #places = new Map<string, number>();
   #highest = 0;
-  /** Whether the table may have notes of an earlier channel that had this number. */
+  /** Whether the table may still have records of an earlier channel with this id. */
   #isFresh: boolean;
-  /** Since the last flush: the text of a key, `undefined` where it has none any more. */
+  /** The changes since the last flush; `undefined` means deleted. */
   #changes = new Map<string, string | undefined>();
   #writing: Promise<void> | undefined;
 
@@ -91,7 +91,7 @@ export class SqlNoteLog implements NoteLog {
     this.#changes.set(key, undefined);
   }
 
-  /** Resolves when all that was noted before is written. Rejects with StoreFailed; the next flush tries it again. */
+  /** Resolves when all earlier changes are written. Rejects with StoreFailed; the next flush retries them. */
   flush(): Awaitable<void> {
     if (this.#changes.size === 0) return this.#writing;
     const before = this.#writing ?? Promise.resolve();
@@ -113,7 +113,7 @@ export class SqlNoteLog implements NoteLog {
       if (statements.length > 0) await this.#table.apply(statements);
       this.#isFresh = false;
     } catch (error) {
-      // What was noted since is newer.
+      // Changes made during the write take precedence.
       this.#changes = new Map([...changes, ...this.#changes]);
       throw error;
     }

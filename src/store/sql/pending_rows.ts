@@ -1,13 +1,13 @@
 /**
- * What a subscription has not acknowledged, as rows of the database. Each row lists some of it and is written anew when that
- * changes, so that rows mean the same in any order, and there are only as many as are needed.
+ * A subscription's unacknowledged sequences as database rows. Each row lists a subset and is rewritten when that
+ * changes, so the order of rows does not matter and empty rows are deleted.
  */
 import type { Sequence } from "../../protocol/units.ts";
 
-/** Sequences of one row: their text stays below what a BLOB holds. */
+/** The most sequences per row, so that their text fits a BLOB. */
 const ROW_SIZE = 1000;
 
-/** A row as it is found: `seq` above 0 is one pending message, otherwise the lists count. */
+/** A recovered row. A `sequence` above 0 is one pending message; otherwise the lists apply. */
 export interface FoundRow {
   readonly row: number;
   readonly sequence: Sequence;
@@ -26,11 +26,11 @@ export class PendingRows {
   readonly #rows = new Map<number, Set<Sequence>>();
   readonly #rowOf = new Map<Sequence, number>();
   #changed = new Set<number>();
-  /** The row that takes what comes next. */
+  /** The row that new sequences are added to. */
   #open: number | undefined;
   #highest = 0;
 
-  /** Takes over what another run, or another server, has left. */
+  /** Builds the state from the rows of an earlier run or another server. */
   static from(found: readonly FoundRow[]): PendingRows {
     const rows = new PendingRows();
     const sorted = [...found].sort((a, b) => a.row - b.row);
@@ -70,7 +70,7 @@ export class PendingRows {
     this.#rowOf.set(sequence, row);
   }
 
-  /** Answers whether it was pending. */
+  /** Returns whether it was pending. */
   acknowledge(sequence: Sequence): boolean {
     const row = this.#rowOf.get(sequence);
     if (row === undefined) return false;
@@ -80,7 +80,7 @@ export class PendingRows {
     return true;
   }
 
-  /** What has changed since the last call; when it cannot be written, it is to be given {@link again}. */
+  /** Returns the changes since the last call. If writing them fails, pass them to {@link again}. */
   takeChanges(): PendingChanges {
     const put = [];
     const remove = [];
@@ -102,7 +102,7 @@ export class PendingRows {
   }
 }
 
-/** An acknowledgement counts for what came before it: the same message may have been sent again later. */
+/** An ack only cancels earlier deliveries, because the message may have been redelivered later. */
 function pendingOf(sorted: readonly FoundRow[]): Set<Sequence> {
   const pending = new Set<Sequence>();
   for (const { sequence, pending: sent, acks } of sorted) {

@@ -20,7 +20,7 @@ class Table {
   }
 }
 
-Deno.test("rows say at any time what is pending, and none stays that says nothing", () => {
+Deno.test("the rows always match the pending set, and empty rows are deleted", () => {
   const table = new Table();
   const pending = new PendingRows();
   for (let sequence = 1; sequence <= 5000; sequence++) {
@@ -50,7 +50,7 @@ Deno.test("many pending messages are spread over rows, of which only those are w
   assert.deepEqual(pending.takeChanges(), { put: [], remove: [] });
 });
 
-Deno.test("what could not be written is written with what came since", () => {
+Deno.test("failed changes are retried together with later ones", () => {
   const table = new Table();
   const pending = new PendingRows();
   [1, 2].forEach((each) => pending.add(each));

@@ -1,8 +1,8 @@
-/** A source as Go's driver for Postgres takes it: `key=value key='other value'`, or a URL. */
+/** Parses a connection string of Go's Postgres driver: `key=value key='other value'`, or a URL. */
 import { StartFailed } from "../../protocol/errors.ts";
 import { type DatabaseSource, durationOf, portOf, type TlsSource } from "./source.ts";
 
-/** Everything else is a setting of the session. */
+/** The driver's own parameters. All others are session settings. */
 const OWN_KEYS = [
   "host",
   "port",
@@ -26,7 +26,7 @@ const OWN_KEYS = [
   "krbsrvname",
 ];
 
-/** `mode`: for TLS, where the source says nothing. Throws StartFailed with the Go driver's text where it has one. */
+/** `mode` is the default `sslmode`. Throws StartFailed, with the Go driver's text if it has one. */
 export function parsePostgresSource(text: string, mode = "require"): DatabaseSource {
   const isUrl = /^postgres(ql)?:\/\//.test(text);
   const values = isUrl ? urlValues(text) : keyValues(text);
@@ -44,7 +44,7 @@ export function parsePostgresSource(text: string, mode = "require"): DatabaseSou
     ...named("user", values.get("user")),
     ...named("password", values.get("password")),
     ...named("database", values.get("dbname")),
-    // Sockets need none.
+    // Unix sockets do not use TLS.
     ...(tls === undefined || host.startsWith("/") ? {} : { tls }),
     connectTimeout: Number(seconds) * 1000,
     readTimeout: Math.max(timeout("readtimeout"), timeout("writetimeout")),
@@ -87,7 +87,7 @@ function urlValues(text: string): Map<string, string> {
   try {
     url = new URL(text.replace(/^postgres(ql)?:/, "http:"));
   } catch {
-    // The text holds the password.
+    // The error omits the URL, which contains the password.
     throw new StartFailed(
       'sql_source is no URL: write postgres://user:password@host:port/database, with "%40" for "@"',
     );
@@ -95,7 +95,7 @@ function urlValues(text: string): Map<string, string> {
   const values = new Map<string, string>();
   const put = (key: string, value: string) => value === "" ? undefined : values.set(key, decode(value));
   put("host", url.hostname.replace(/^\[(.*)\]$/, "$1"));
-  // A URL of http does not tell its usual port.
+  // The URL parser drops port 80, the default of http.
   put("port", url.port === "" && /^[^/]*\/\/[^/?]*:80(?=[/?]|$)/.test(text) ? "80" : url.port);
   put("user", url.username);
   put("password", url.password);
@@ -112,13 +112,13 @@ function decode(text: string): string {
   }
 }
 
-/** Time-outs are known in any case. */
+/** The timeout keys are case-insensitive. */
 function ownKey(key: string): string {
   const lower = key.toLowerCase();
   return lower === "readtimeout" || lower === "writetimeout" ? lower : key;
 }
 
-/** Values may stand in `'…'`; a backslash takes the next character as it is. */
+/** Values may be quoted with `'…'`, and a backslash escapes the next character. */
 function keyValues(text: string): Map<string, string> {
   const values = new Map<string, string>();
   let at = 0;
@@ -149,10 +149,10 @@ function keyValues(text: string): Map<string, string> {
   return values;
 }
 
-/** What has no key may be a part of the password. */
-function missingEquals(key: string, isBehindPassword: boolean): string {
-  // Maybe a URL with something missing, and then with a password.
+/** After the password, a word without "=" may be part of it, so the error does not quote the word. */
+function missingEquals(key: string, isAfterPassword: boolean): string {
+  // This may be a malformed URL that contains a password.
   if (/[:@]/.test(key)) return "sql_source is neither postgres://user:password@host:port/database nor host=… dbname=…";
-  if (!isBehindPassword) return `missing "=" after ${JSON.stringify(key)} in connection info string"`;
+  if (!isAfterPassword) return `missing "=" after ${JSON.stringify(key)} in connection info string"`;
   return "missing \"=\" in connection info string, behind the password: a value with blanks stands in '…'";
 }

@@ -1,4 +1,4 @@
-/** What was lately read from the database: more than was asked for, because most readers go on. */
+/** A cache of pages read from the database. It reads ahead, because most readers are sequential. */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { ReadCursor } from "../memory/mod.ts";
 
@@ -10,14 +10,14 @@ export interface Page {
   readonly bytes: number;
 }
 
-/** Readers at half as many places in a channel each find their page again, and the next one. */
+/** Each reader needs its current and its next page, so this serves half as many positions in a channel. */
 const MAX_PAGES = 12;
 const FIRST_AHEAD = 64 * 1024;
 const MOST_AHEAD = 1024 * 1024;
-/** Unused for this long, a channel's pages are forgotten. */
+/** A channel's pages are dropped after this long without use. */
 const IDLE_TIME: Millis = 2000;
 
-/** Bytes that the pages of all channels take together, and how many they may. */
+/** The combined size of the pages of all channels, and its limit. */
 export class PageBudget {
   bytes = 0;
   constructor(readonly limit = 64 * 1024 * 1024) {}
@@ -25,7 +25,7 @@ export class PageBudget {
 
 export class ReadAhead {
   readonly #budget: PageBudget;
-  /** Latest use first. */
+  /** Most recently used first. */
   #pages: Page[] = [];
   #ahead = FIRST_AHEAD;
   #used = false;
@@ -44,12 +44,12 @@ export class ReadAhead {
     return page;
   }
 
-  /** Whether the page after this one is not here, and will be asked for: readers have gone on before. */
+  /** Whether to prefetch the next page: it is not cached, and reads have been sequential. */
   isWorthNext({ last }: Page): boolean {
     return this.#ahead > FIRST_AHEAD && !this.#pages.some((page) => page.first <= last + 1 && last < page.last);
   }
 
-  /** How many bytes are to be read from `sequence` on: more and more while reading goes on. */
+  /** Returns how many bytes to read from `sequence`. The amount grows while reads are sequential. */
   aheadFrom(sequence: Sequence): number {
     const goesOn = this.#pages.some(({ last }) => last === sequence - 1);
     return this.#ahead = goesOn ? Math.min(4 * this.#ahead, MOST_AHEAD) : FIRST_AHEAD;
@@ -75,7 +75,7 @@ export class ReadAhead {
   }
 }
 
-/** Hands out what a page holds from the cursor's place on. */
+/** Visits the page's messages from the cursor's position on. */
 export function visitPage({ rows, last }: Page, cursor: ReadCursor): void {
   for (let i = placeOf(rows, cursor.next); i < rows.length && !cursor.done; i++) {
     const [sequence, data] = rows[i]!;

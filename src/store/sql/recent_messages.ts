@@ -13,9 +13,9 @@ import {
 } from "../memory/mod.ts";
 import type { RowBatch } from "./row_batch.ts";
 
-/** Nothing precedes a message in memory. */
+/** Messages in memory have no record header. */
 const NO_HEADER = 0;
-/** So many blocks stay that are in the database: subscriptions that keep up with the publishers need no query. */
+/** This many written blocks stay in memory, so that subscriptions that keep up with the publishers need no query. */
 const KEPT_BLOCKS = 4 * 1024 * 1024 / BLOCK_SIZE;
 
 export class RecentMessages {
@@ -27,7 +27,7 @@ export class RecentMessages {
     return this.#blocks[0]?.first ?? Infinity;
   }
 
-  /** Answers the size of the message's stored form. */
+  /** Returns the size of the message's stored form. */
   append(sequence: Sequence, time: Nanos, fields: Uint8Array, start: Offset, end: Offset): number {
     this.#stamp.set(time);
     const size = storedSize(sequence, this.#stamp, end - start);
@@ -40,7 +40,7 @@ export class RecentMessages {
     return block.append(NO_HEADER, this.#stamp, fields, start, end);
   }
 
-  /** Hands out what is here from the cursor's place on. */
+  /** Visits the messages in memory from the cursor's position on. */
   visit(cursor: ReadCursor): void {
     for (let i = firstBlockFrom(this.#blocks, cursor.next); i < this.#blocks.length && !cursor.done; i++) {
       visitBlock(this.#blocks[i]!, NO_HEADER, cursor);

@@ -1,4 +1,4 @@
-/** Reads a database back. Where the Go server would misread its own rows, they are taken for what they mean. */
+/** Recovers the store from the database, including rows that the Go server writes but would itself misread. */
 import { bytesOf, type DatabaseRow } from "../../ports/database.ts";
 import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
 import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/stored_records.ts";
@@ -11,7 +11,7 @@ import { StoredSizes } from "./stored_sizes.ts";
 import { SqlSubscriptionLog } from "./subscription_log.ts";
 import type { SubscriptionWriter } from "./subscription_writer.ts";
 
-/** Rows of one query: all of them at once would not fit into memory. */
+/** The most rows per query. A whole channel might not fit in memory. */
 const ROWS_AT_ONCE = 100_000;
 
 /** `undefined` when nothing was ever stored. Rejects with StoreFailed. */
@@ -32,20 +32,20 @@ export async function recoverServer(context: SqlContext): Promise<ServerInfo | u
 }
 
 /**
- * The record of a store that a cluster's node left, and that no server has used without its cluster since; `undefined` for any
- * other.
+ * Returns the server record if a cluster node wrote the store and no standalone server has used it since, otherwise
+ * `undefined`.
  */
 export async function recoverNode({ database }: Pick<SqlContext, "database">): Promise<ServerInfo | undefined> {
   const [row] = await database.query({ text: "SELECT proto FROM ServerInfo WHERE uniquerow = 1" });
   const info = row === undefined ? undefined : decode("ServerInfo", () => ServerInfo.decode(bytesOf(row[0])));
   if (info === undefined || info.nodeId === "") return undefined;
   if (info.mode !== "") return info.mode === "clustered" ? info : undefined;
-  // The Go server does not note the mode; but a node keeps no clients here.
+  // The Go server does not record the mode, but a cluster node stores no clients here.
   const [client] = await database.query({ text: "SELECT id FROM Clients LIMIT 1" });
   return client === undefined ? info : undefined;
 }
 
-/** Rows of old servers know only id and heartbeat inbox. */
+/** Rows written by old servers have only the id and the heartbeat inbox. */
 export async function recoverClients(context: SqlContext): Promise<ClientInfo[]> {
   const rows = await askPatiently(context, "SELECT id, hbinbox, proto FROM Clients");
   return rows.map(([id, inbox, record]) => {
@@ -63,9 +63,9 @@ export interface FoundChannel {
 
 export interface FoundChannels {
   readonly channels: ReadonlyMap<string, FoundChannel>;
-  /** Numbers of channels that are marked as deleted. */
+  /** The ids of channels that are marked as deleted. */
   readonly deleted: readonly number[];
-  /** The highest number there is. */
+  /** The highest channel id. */
   readonly newest: number;
 }
 
@@ -123,7 +123,7 @@ async function readSizes(context: SqlContext, id: number): Promise<{ sizes: Stor
   return { sizes, lastTimestamp: BigInt(String(row?.[0] ?? 0)) };
 }
 
-/** Adds the sizes of the next messages; answers whether there may be more. */
+/** Adds the sizes of the next batch of messages, and returns whether there may be more. */
 async function readPart(context: SqlContext, id: number, sizes: StoredSizes): Promise<boolean> {
   const part = `SELECT seq, size FROM Messages WHERE id = ? AND seq > ? ORDER BY seq LIMIT ${ROWS_AT_ONCE}`;
   const after = sizes.last;
@@ -132,7 +132,7 @@ async function readPart(context: SqlContext, id: number, sizes: StoredSizes): Pr
   const [[first, last, count, joined] = []] = await askPatiently(context, list, id, after);
   if (Number(count) === 0) return false;
   const found = String(joined).split(",");
-  // One text takes a tenth of the time that as many rows do. It tells nothing of holes, and the database may cut it.
+  // One joined string is ten times faster than separate rows, but it cannot show gaps, and may be truncated.
   if (found.length === Number(count) && Number(last) - Number(first) + 1 === found.length) {
     for (const [i, size] of found.entries()) sizes.add(Number(first) + i, Number(size));
   } else {
@@ -200,7 +200,7 @@ async function readPending(context: SqlContext, channel: number): Promise<Map<nu
   return found;
 }
 
-/** Nothing is NULL, or no text, or `null`. */
+/** An empty list may be stored as NULL, an empty string or `null`. */
 function sequencesOf(column: unknown): Sequence[] {
   const bytes = bytesOf(column);
   if (bytes.length === 0) return [];

@@ -1,4 +1,4 @@
-/** Messages on their way into the database: the columns of many rows, their data one behind the other. */
+/** A batch of message rows to insert, stored by column, with their data concatenated. */
 import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
 
 const FIRST_SIZE = 64 * 1024;
@@ -22,7 +22,7 @@ export class RowBatch {
     return this.#data.subarray(0, this.#end);
   }
 
-  /** Takes in a copy of `buffer[start, end)`. */
+  /** Adds a row with a copy of `buffer[start, end)`. */
   add(channel: number, sequence: Sequence, time: Nanos, buffer: Uint8Array, start: Offset, end: Offset): void {
     const size = end - start;
     if (this.#end + size > this.#data.length) this.#grow(this.#end + size);

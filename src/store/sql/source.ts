@@ -1,4 +1,4 @@
-/** Where a database is and how to connect, whatever form it was written in. */
+/** Database connection parameters, independent of the connection string's syntax. */
 import type { Millis } from "../../protocol/units.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 
@@ -14,7 +14,7 @@ export interface DatabaseSource {
   readonly tls?: TlsSource;
   /** 0: the driver's default. */
   readonly connectTimeout: Millis;
-  /** How long one answer may take; 0: any time. */
+  /** The timeout for one response; 0: none. */
   readonly readTimeout: Millis;
   /** Further arguments for the database's process, as `-c name=value`. */
   readonly options?: string;
@@ -23,9 +23,11 @@ export interface DatabaseSource {
 }
 
 export interface TlsSource {
-  /** `nothing`: encrypted, whoever answers. `issuer`: the certificate is of a known authority. `host`: and of this host. */
+  /**
+   * `nothing`: encrypt without verifying. `issuer`: verify the certificate chain. `host`: also verify the host name.
+   */
   readonly verify: "nothing" | "issuer" | "host";
-  /** Where the server knows no TLS, go on without. */
+  /** Fall back to plain text if the server does not support TLS. */
   readonly optional?: boolean;
   /** Paths of PEM files. */
   readonly authorities?: string;

@@ -82,7 +82,7 @@ Deno.test("MySQL: as the Go driver takes it", () => {
   ]);
 });
 
-Deno.test("a source that is none is refused with the remedy, and without the password", () => {
+Deno.test("an invalid connection string is refused with the remedy, and without the password", () => {
   const refused = (parse: (text: string) => unknown, text: string, reason: RegExp) => {
     assert.throws(() => parse(text), (error: unknown) => {
       assert.ok(error instanceof StartFailed);

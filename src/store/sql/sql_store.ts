@@ -31,9 +31,9 @@ export interface SqlStoreOptions {
   readonly limits?: StoreLimits;
   /** Write changes of subscriptions at once instead of with the next flush. */
   readonly isEager?: boolean;
-  /** This server's name in the store's lock; without one it does not use the lock. */
+  /** This server's id in the store lock. Without one, the lock is not used. */
   readonly owner?: string;
-  /** Bytes of one statement at most. */
+  /** The maximum size of a statement in bytes. */
   readonly packet?: number;
 }
 
@@ -50,7 +50,7 @@ interface SqlChannel extends ChannelStore {
   readonly notes: SqlNoteLog;
 }
 
-/** Throws StoreFailed `refused` for limits that cannot be meant. The tables must be there. */
+/** Throws StoreFailed `refused` for limits that are invalid. The tables must be there. */
 export function openSqlStore(options: SqlStoreOptions, ports: SqlStorePorts): Store {
   return new SqlStore(options, ports, resolveLimits(options.limits ?? defaultLimits));
 }
@@ -64,13 +64,13 @@ class SqlStore implements Store {
   readonly #notes: NoteTable;
   readonly #clients: ClientWriter;
   readonly #channels = new Map<string, SqlChannel>();
-  /** The number of the newest channel. */
+  /** The highest channel id. */
   #newest = 0;
-  /** Settles when the channels are made that were asked for so far. */
+  /** Resolves when all channel creations requested so far have finished. */
   #creating: Promise<void> = Promise.resolve();
   /** Deleted channels whose rows are being removed, or are still to be. */
   readonly #removals = new Map<number, Promise<void> | undefined>();
-  /** Those of them that are to be marked as deleted yet: the database was away. */
+  /** Deleted channels that are not marked as such yet, because the database was unreachable. */
   readonly #unmarked = new Set<number>();
   #closing: Promise<void> | undefined;
   #maintaining: Promise<void> | undefined;
@@ -88,7 +88,7 @@ class SqlStore implements Store {
     this.#clients = new ClientWriter(database, dialect);
   }
 
-  /** A server alone does not use the lock: what was left by one that was killed would make it wait. */
+  /** A standalone server does not use the lock, because a stale lock of a killed server would delay its startup. */
   tryLock(): Promise<boolean> | boolean {
     return this.#lock?.take() ?? true;
   }
@@ -138,7 +138,7 @@ class SqlStore implements Store {
     await ask(this.#context, "SELECT 1");
   }
 
-  /** One after the other: each takes the next number. */
+  /** Creations are serialized, because each takes the next id. */
   createChannel(name: string): Promise<ChannelStore> {
     const created = this.#creating.then(() => this.#create(name));
     this.#creating = created.then(() => {}, () => {});
@@ -151,11 +151,11 @@ class SqlStore implements Store {
     if (maxChannels > 0 && this.#channels.size >= maxChannels) throw new StoreFailed("refused", "too many channels");
     const obstacle = this.obstacleTo(name);
     if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
-    // A restart must not find two of this name.
+    // Recovery must not find two channels with this name.
     await this.#markDeleted();
     const { database, dialect } = this.#context;
     const limits = this.limitsOf(name);
-    // Counted only when it is there: a write that was given up is repeated under the same number.
+    // `#newest` advances only after the write, so that a failed write is retried with the same id.
     const id = this.#newest + 1;
     await this.#guard(() => database.query(dialect.putChannel(id, name, limitColumns(limits)), ANSWER_TIMEOUT));
     this.#newest = id;
@@ -170,7 +170,7 @@ class SqlStore implements Store {
     return new SqlNoteLog(id, this.#notes, this.#context, found);
   }
 
-  /** While the database is away this is remembered: only a process that is killed before it is back has the channel again. */
+  /** If the database is unreachable, the deletion is retried. The channel only reappears if the process dies first. */
   async deleteChannel(name: string): Promise<void> {
     const channel = this.#channels.get(name);
     if (channel === undefined) throw new StoreFailed("refused", "not found");
@@ -197,7 +197,7 @@ class SqlStore implements Store {
 
   /** Removes the rows of a deleted channel. What fails is tried again later. */
   #remove(id: number): void {
-    // A server that is stopped leaves the rest to the next start: there may be millions of rows.
+    // Shutdown leaves the rest to the next startup, because there may be millions of rows.
     const isOver = () => this.#closing !== undefined;
     const removal = this.#markDeleted().then(() => removeChannelRows(this.#context, this.#notes, id, isOver)).then(
       () => void this.#removals.delete(id),

@@ -1,6 +1,7 @@
 /**
- * The lock in the database, for servers that take over from each other. Its holder moves a number once a second; who finds
- * it unmoved for long enough takes the lock. No clock of the database counts, and the Go server does the same.
+ * The store lock for fault tolerance mode: a lease in the database. The holder increments a counter once per second,
+ * and a standby takes the lock if the counter stays unchanged for long enough. The database's clock is not used. The Go
+ * server follows the same protocol.
  */
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/clock.ts";
@@ -12,23 +13,23 @@ import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 
 const TICK_INTERVAL: Millis = 1000;
-/** Between two looks at a lock that another server holds. */
-const LOOK_INTERVAL: Millis = 1500;
-/** So many looks in a row find the number unmoved before the lock is taken. */
-const LOOKS = 3;
-/** After this long without a tick another server may soon have the lock: it is looked at before anything is written. */
-const TRUST: Millis = 2500;
+/** The interval at which a standby polls a lock that another server holds. */
+const POLL_INTERVAL: Millis = 1500;
+/** The lock is taken after this many consecutive polls find the counter unchanged. */
+const POLLS = 3;
+/** This long after the last renewal a standby may soon take over, so the lock is renewed before any statement. */
+const LEASE_DURATION: Millis = 2500;
 
 export interface StoreLockDependencies {
   readonly database: Database;
   readonly dialect: Dialect;
   readonly clock: Clock;
   readonly log: Log;
-  /** Who this server is in the lock's row: up to 30 characters. */
+  /** This server's id in the lock row: up to 30 characters. */
   readonly owner: string;
 }
 
-/** Whose the lock is, and the number that its holder moves. */
+/** The lock's holder and its counter. */
 interface Holder {
   readonly id: string;
   readonly tick: number;
@@ -52,8 +53,8 @@ export class StoreLock {
   }
 
   /**
-   * Resolves when this server has the lock beyond doubt: it may have been away for longer than another waits. Rejects with
-   * StoreFailed: `io` when another has taken it, `full` when that cannot be found out at the moment.
+   * Resolves when this server is certain to hold the lock; it may have been paused for longer than a standby waits.
+   * Rejects with StoreFailed: `io` if another server took the lock, `full` if that cannot be determined now.
    */
   confirm(): Promise<void> | void {
     this.#check();
@@ -65,11 +66,11 @@ export class StoreLock {
   }
 
   get #isFresh(): boolean {
-    return this.#parts.clock.now() - this.#confirmedAt < TRUST;
+    return this.#parts.clock.now() - this.#confirmedAt < LEASE_DURATION;
   }
 
   async #confirm(): Promise<void> {
-    // What was under way may have been answered long ago.
+    // This loops because the result of a renewal already in flight may be stale.
     while (!this.#isFresh) {
       await this.#tick();
       this.#check();
@@ -77,14 +78,14 @@ export class StoreLock {
     }
   }
 
-  /** Takes the lock if it is free, or its holder has fallen silent; that takes some seconds to find out. */
+  /** Takes the lock if it is free or its holder has stopped renewing it, which takes several seconds to detect. */
   async take(): Promise<boolean> {
     if (this.#held) return true;
     try {
       let seen: Holder | undefined;
-      for (let looks = 0; looks <= LOOKS; looks++) {
-        if (looks > 0) await sleep(this.#parts.clock, LOOK_INTERVAL);
-        const other = await this.#try(looks === LOOKS ? seen : undefined);
+      for (let looks = 0; looks <= POLLS; looks++) {
+        if (looks > 0) await sleep(this.#parts.clock, POLL_INTERVAL);
+        const other = await this.#try(looks === POLLS ? seen : undefined);
         if (other === undefined) {
           this.#hold();
           return true;
@@ -98,7 +99,7 @@ export class StoreLock {
     }
   }
 
-  /** Takes a lock that is free, this server's, or `silent`'s; answers who else has it. */
+  /** Takes the lock if it is free, already ours, or unchanged from `silent`. Otherwise returns its holder. */
   #try(silent?: Holder): Promise<Holder | undefined> {
     const { database, owner, clock } = this.#parts;
     const began = clock.now();
@@ -114,7 +115,7 @@ export class StoreLock {
     });
   }
 
-  /** Which server has the lock: that cannot change before the transaction ends. */
+  /** Reads the holder, and locks it against changes until the transaction ends. */
   async #look(query: Query): Promise<Holder | undefined> {
     const { lockLockTable } = this.#parts.dialect;
     let [row] = await query(LOOK);
@@ -126,8 +127,8 @@ export class StoreLock {
   }
 
   /**
-   * Moves the number; answers who has the lock now, if not this server. Without a transaction: the database would keep one
-   * whose client has vanished for hours, and the lock from every server.
+   * Increments the counter, and returns the holder if it is not this server. It uses no transaction: the database would
+   * keep a vanished client's transaction open for hours, locking out every server.
    */
   async #renew(): Promise<Holder | undefined> {
     const { database, dialect, owner, clock } = this.#parts;
@@ -161,7 +162,7 @@ export class StoreLock {
     });
   }
 
-  /** A database that is away takes the lock from no server: it is looked at again. */
+  /** Renews the lock. An unreachable database does not mean that the lock is lost, so the next tick retries. */
   #tick(): Promise<void> {
     return this.#ticking ??= this.#move().finally(() => this.#ticking = undefined);
   }
@@ -181,7 +182,7 @@ export class StoreLock {
     }
   }
 
-  /** Leaves the lock to any other server. */
+  /** Releases the lock, so that another server can take it immediately. */
   async release(): Promise<void> {
     if (!this.#held) return;
     this.#held = false;

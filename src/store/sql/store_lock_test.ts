@@ -7,7 +7,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import { postgresDialect } from "./postgres_dialect.ts";
 import { StoreLock } from "./store_lock.ts";
 
-/** StoreLock, as far as its statements go. */
+/** A fake of the StoreLock table that supports only the lock's statements. */
 class LockTable implements Database {
   row: DatabaseRow | undefined;
 
@@ -35,13 +35,13 @@ class LockTable implements Database {
   async close(): Promise<void> {}
 }
 
-/** A process with a clock of its own, which may stand still. */
+/** A process with its own clock, which can be paused. */
 function server(owner: string, database: Database) {
   const clock = new VirtualClock();
   return { clock, lock: new StoreLock({ database, dialect: postgresDialect, clock, log: silentLog, owner }) };
 }
 
-Deno.test("who stood still while another had the lock, and left it, has lost it", async () => {
+Deno.test("a paused holder has lost the lock even if its successor has released it", async () => {
   const table = new LockTable();
   const [former, other] = [server("former", table), server("other", table)];
   assert.equal(await former.lock.take(), true);

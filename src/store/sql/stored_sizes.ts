@@ -1,6 +1,6 @@
 /**
- * Which messages of a channel there are, and how large each is: four bytes a message, so that limits can be kept without
- * asking the database. What was evicted, or added, since a mark can be taken back.
+ * The sequences and sizes of a channel's messages, at four bytes each, so that limits are enforced without queries.
+ * Appends and evictions since a mark can be rolled back.
  */
 import type { Sequence } from "../../protocol/units.ts";
 
@@ -14,7 +14,7 @@ interface Run {
   count: number;
 }
 
-/** A state to go back to. */
+/** A rollback point. */
 export interface SizesMark {
   /** The highest sequence, evicted or not. */
   readonly last: Sequence;
@@ -98,13 +98,13 @@ export class StoredSizes {
     return { last, count: this.count, bytes: this.bytes, run: this.#run, at: this.#at };
   }
 
-  /** Takes back what was added or evicted since `mark`; nothing may have been released since. */
+  /** Rolls back the appends and evictions since `mark`. {@link release} must not have been called since. */
   restore({ last, count, bytes, run, at }: SizesMark): void {
     this.forgetAfter(last);
     [this.count, this.bytes, this.#run, this.#at] = [count, bytes, run, at];
   }
 
-  /** Frees what was evicted before `mark`, which goes on as the answer; others end. */
+  /** Frees what was evicted before `mark`. Returns the replacement for `mark`; all other marks become invalid. */
   release(mark: SizesMark): SizesMark {
     this.#runs.splice(0, mark.run);
     this.#run -= mark.run;
@@ -120,7 +120,7 @@ export class StoredSizes {
         0;
   }
 
-  /** How far a read from `sequence` on comes with so many bytes and messages: the last sequence, or below `sequence` when there is none. */
+  /** Returns the last sequence that a read from `sequence` reaches within these limits; below `sequence` if none. */
   reach(sequence: Sequence, bytes: number, messages: number): Sequence {
     let reached = sequence - 1;
     let [room, left] = [bytes, messages];

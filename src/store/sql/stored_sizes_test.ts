@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { StoredSizes } from "./stored_sizes.ts";
 
-/** Sizes of messages 1 to `count` but for those in a hole, each as large as its number. */
+/** Messages 1 to `count` except those in a gap. Each one's size equals its sequence. */
 function sizesTo(count: number, hole: readonly number[] = []): StoredSizes {
   const sizes = new StoredSizes();
   for (let sequence = 1; sequence <= count; sequence++) if (!hole.includes(sequence)) sizes.add(sequence, sequence);
@@ -10,7 +10,7 @@ function sizesTo(count: number, hole: readonly number[] = []): StoredSizes {
 
 const shown = ({ first, last, count, bytes }: StoredSizes) => [first, last, count, bytes];
 
-Deno.test("what is evicted and cut is not counted, over runs and holes", () => {
+Deno.test("evicted and truncated messages are not counted, across runs and gaps", () => {
   const sizes = sizesTo(20_000);
   assert.deepEqual(shown(sizes), [1, 20_000, 20_000, 200_010_000]);
   sizes.evictBefore(19_999);
@@ -26,7 +26,7 @@ Deno.test("what is evicted and cut is not counted, over runs and holes", () => {
   assert.deepEqual(shown(holed), [30, 30, 1, 1]);
 });
 
-Deno.test("what came and went since a mark can be taken back, as often as need be", () => {
+Deno.test("appends and evictions since a mark can be rolled back repeatedly", () => {
   const sizes = sizesTo(10);
   sizes.evictBefore(3);
   const before = shown(sizes);

@@ -1,4 +1,4 @@
-/** A channel's subscriptions in the database. What changes is noted, and written by the next flush. */
+/** A channel's subscriptions in the database. Changes are buffered until the next flush. */
 import { type RecoveredSubscription, StoreFailed, type SubscriptionLog } from "../../ports/store.ts";
 import { SubscriptionState } from "../../protocol/stored_records.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
@@ -10,17 +10,17 @@ import type { SubscriptionWriter } from "./subscription_writer.ts";
 interface Entry {
   /** The id that the server gave. */
   readonly key: number;
-  /** The number in the database, where all channels count together. */
+  /** The id in the database, which is unique across channels. */
   readonly id: number;
   state: SubscriptionState;
   lastSent: Sequence;
   readonly pending: PendingRows;
 }
 
-/** What a flush writes, and {@link SqlSubscriptionLog.again} takes back. */
+/** The changes that one flush writes. {@link SqlSubscriptionLog.again} requeues them after a failure. */
 export interface SubscriptionChanges {
   readonly put: readonly SubscriptionRow[];
-  /** Numbers of subscriptions that are gone. */
+  /** The database ids of deleted subscriptions. */
   readonly removed: readonly number[];
   readonly pending: readonly PendingRow[];
   readonly removedPending: readonly { readonly subscription: number; readonly rows: readonly number[] }[];
@@ -31,10 +31,10 @@ export class SqlSubscriptionLog implements SubscriptionLog {
   readonly #writer: SubscriptionWriter;
   /** By the id that the server gave. */
   readonly #entries = new Map<number, Entry>();
-  /** The highest number used here. Its row stays when the subscription goes, and says so. */
+  /** The highest database id used in this channel. Its row stays as a tombstone when the subscription is deleted. */
   #highest = 0;
   #changed = new Set<Entry>();
-  /** Numbers whose rows are to go. */
+  /** The database ids of the rows to delete. */
   #removed = new Set<number>();
   #taken: { readonly entry: Entry; readonly changes: PendingChanges }[] = [];
   #takenRemoved = new Set<number>();
@@ -44,7 +44,7 @@ export class SqlSubscriptionLog implements SubscriptionLog {
     this.#writer = writer;
   }
 
-  /** Takes over what is in the database. */
+  /** Installs the recovered state. */
   adopt(found: readonly { readonly state: SubscriptionState; readonly pending: PendingRows }[], highest: number): void {
     this.#highest = highest;
     for (const { state, pending } of found) {
@@ -60,14 +60,14 @@ export class SqlSubscriptionLog implements SubscriptionLog {
     this.update(state);
   }
 
-  /** Throws StoreFailed `refused` where there is no room for it. */
+  /** Throws StoreFailed `refused` if the record does not fit its column. */
   update(state: SubscriptionState): void {
     const obstacle = recordObstacle("subscription", SubscriptionState.encode(state));
     if (obstacle !== undefined) throw new StoreFailed("refused", obstacle);
     let entry = this.#entries.get(state.id);
     if (entry === undefined) {
       const id = this.#writer.numberFor(state.id);
-      // The row that kept the highest number is not needed any more.
+      // The tombstone of the previous highest id is no longer needed.
       if (this.#highest > 0 && !this.#isUsed(this.#highest)) this.#removed.add(this.#highest);
       this.#highest = id;
       entry = { key: state.id, id, state, lastSent: 0, pending: new PendingRows() };
@@ -135,7 +135,7 @@ export class SqlSubscriptionLog implements SubscriptionLog {
       });
       const changes = entry.pending.takeChanges();
       this.#taken.push({ entry, changes });
-      // Last sent is in the subscription's row alone.
+      // `lastSent` is only stored in the subscription's row.
       for (const { row, sequences } of changes.put) pending.push({ subscription: id, row, lastSent: 0, sequences });
       if (changes.remove.length > 0) removedPending.push({ subscription: id, rows: changes.remove });
     }
@@ -149,7 +149,7 @@ export class SqlSubscriptionLog implements SubscriptionLog {
     return { put, removed, pending, removedPending };
   }
 
-  /** What was taken last could not be written: it is taken again. */
+  /** Requeues the changes last taken, after their write failed. */
   again(): void {
     for (const { entry, changes } of this.#taken) {
       if (this.#entries.get(entry.key) !== entry) continue;

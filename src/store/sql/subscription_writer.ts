@@ -1,25 +1,25 @@
-/** Brings the subscriptions of all channels into the database, those of one moment in one go; and numbers them. */
+/** Writes the subscription changes of all channels in batches, and assigns database ids. */
 import type { Database, Statement } from "../../ports/database.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import type { SqlSubscriptionLog, SubscriptionChanges } from "./subscription_log.ts";
 
-/** Rows of one statement: it must stay below a megabyte, which is all that some MySQL servers take. */
+/** The most rows per statement. Some MySQL servers limit a statement to one megabyte. */
 const ROWS_AT_ONCE = 500;
-/** Of rows that list up to a thousand sequences each. */
+/** The same limit for pending rows, which list up to 1,000 sequences each. */
 const LISTS_AT_ONCE = 50;
 
 export class SubscriptionWriter {
   readonly #database: Database;
   readonly #dialect: Dialect;
-  /** Whether no flush has been asked for. */
+  /** Whether changes are written without waiting for a flush. */
   readonly #isEager: boolean;
   #changed = new Set<SqlSubscriptionLog>();
   readonly #deleted = new WeakSet<SqlSubscriptionLog>();
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
-  /** The highest number in the database. */
+  /** The highest subscription id in the database. */
   highest = 0;
 
   constructor(database: Database, dialect: Dialect, isEager: boolean) {
@@ -28,7 +28,7 @@ export class SubscriptionWriter {
     this.#isEager = isEager;
   }
 
-  /** A number that no subscription of any channel has had: the wanted one if it can be. */
+  /** Returns an id that no subscription of any channel has had: `wanted`, if possible. */
   numberFor(wanted: number): number {
     return this.highest = Math.max(wanted, this.highest + 1);
   }
@@ -37,7 +37,7 @@ export class SubscriptionWriter {
     if (this.#deleted.has(log)) return;
     this.#changed.add(log);
     if (!this.#isEager || this.#next !== undefined) return;
-    // Whoever flushes is told when it fails, and it is tried again.
+    // A failed write is retried by the next flush, whose caller sees any error.
     Promise.resolve(this.flush()).catch(() => {});
   }
 
@@ -47,10 +47,7 @@ export class SubscriptionWriter {
     this.#changed.delete(log);
   }
 
-  /**
-   * Resolves when all that was noted before is written. Rejects with StoreFailed; then it is tried again with the next
-   * flush.
-   */
+  /** Resolves when all earlier changes are written. Rejects with StoreFailed; the next flush retries them. */
   flush(): Awaitable<void> {
     if (this.#next !== undefined) return this.#next;
     if (this.#running === undefined && this.#changed.size === 0) return;

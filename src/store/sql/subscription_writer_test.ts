@@ -1,4 +1,4 @@
-/** How subscriptions are brought into the database. */
+/** Writing subscriptions to the database. */
 import assert from "node:assert/strict";
 import type { Statement } from "../../ports/database.ts";
 import { mysqlDialect } from "./mysql_dialect.ts";

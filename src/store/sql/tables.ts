@@ -1,4 +1,4 @@
-/** The tables of a store: looked for at the start, and made in a database that has none. */
+/** Checks the store's tables at startup, and creates them in an empty database. */
 import { sleep } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
@@ -16,12 +16,12 @@ const COLUMNS: Readonly<Record<string, string>> = {
   StoreLock: "id, tick",
 };
 
-/** Where only some tables are there, another server may just be making them. */
+/** How long to wait if only some tables exist, because another server may be creating them. */
 const MAKING_TIME: Millis = 2000;
 
 /**
- * Makes the tables where there are none. Throws StoreFailed `refused` where that is not allowed, having logged the statements
- * for somebody who may; and where only some are there, because that is no database to begin anew in.
+ * Creates the tables if there are none. Throws StoreFailed `refused` if the user lacks the privilege, after logging the
+ * statements for an administrator, or if some tables are missing while others hold data.
  */
 export async function prepareTables({ database, dialect, clock, log }: SqlStorePorts): Promise<void> {
   const isPart = ({ size }: ReadonlyMap<string, unknown>) => size > 0 && size < Object.keys(COLUMNS).length;
@@ -32,7 +32,7 @@ export async function prepareTables({ database, dialect, clock, log }: SqlStoreP
   }
   const [first] = missing.values();
   if (first === undefined) return;
-  // A start that was broken off has left some.
+  // An interrupted startup may have left some empty tables.
   if (isPart(missing) && !await areEmpty(database, missing)) {
     const names = [...missing.keys()].join(", ");
     throw new StoreFailed("refused", `sql: tables are missing or have other columns: ${names} (${first.message})`);
@@ -41,9 +41,9 @@ export async function prepareTables({ database, dialect, clock, log }: SqlStoreP
     await database.apply(dialect.tables.map((text) => ({ text })));
   } catch (error) {
     if (!(error instanceof DatabaseFailed) || error.code === "away") throw error;
-    // Another server has made them at the same moment.
+    // Another server may have created them concurrently.
     if ((await missingTables(database)).size === 0) return;
-    // A line of the log each, so that they can be copied.
+    // One log line per statement, so that they can be copied.
     for (const text of dialect.tables) log.notice(`${text};`);
     throw new StoreFailed(
       "refused",
@@ -58,7 +58,7 @@ export async function prepareTables({ database, dialect, clock, log }: SqlStoreP
   log.notice("The database was empty: its tables are made");
 }
 
-/** Whether the tables besides those that are missing hold nothing. */
+/** Whether all existing tables are empty. */
 async function areEmpty(database: Database, missing: ReadonlyMap<string, unknown>): Promise<boolean> {
   for (const table of Object.keys(COLUMNS).filter((name) => !missing.has(name))) {
     if ((await database.query({ text: `SELECT 1 FROM ${table} LIMIT 1` })).length > 0) return false;
@@ -66,7 +66,7 @@ async function areEmpty(database: Database, missing: ReadonlyMap<string, unknown
   return true;
 }
 
-/** With what the database says of each. */
+/** Returns the missing tables, each with the database's error. */
 async function missingTables(database: Database): Promise<ReadonlyMap<string, DatabaseFailed>> {
   const missing = new Map<string, DatabaseFailed>();
   for (const [table, columns] of Object.entries(COLUMNS)) {
