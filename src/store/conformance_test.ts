@@ -1,4 +1,4 @@
-/** Every store does what the port asks for. */
+/** Runs the store port's conformance suite on every store. */
 import { silentLog } from "../ports/log.ts";
 import type { Store } from "../ports/store.ts";
 import { storeConformance } from "../../tests/conformance/store.ts";

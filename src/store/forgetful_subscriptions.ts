@@ -1,4 +1,4 @@
-/** Subscriptions that nothing remembers: for stores that do not outlive the process, and where the cluster's log remembers them. */
+/** A subscription log that stores nothing: for memory stores, and for cluster nodes, which use the Raft log instead. */
 import type { SubscriptionLog } from "../ports/store.ts";
 
 export const forgetfulSubscriptions: SubscriptionLog = {

@@ -1,4 +1,4 @@
-/** The limits that a store is opened with, in its own terms; inheritance is settled by {@link ../protocol/limits.ts}. */
+/** The limits that a store is opened with. {@link ../protocol/limits.ts} resolves their inheritance. */
 import { type ChannelLimits, StoreFailed } from "../ports/store.ts";
 import {
   DEFAULT_LIMITS,
@@ -18,28 +18,28 @@ export interface StoreLimits {
   readonly global: ChannelLimits;
   /** By channel name or pattern (`a.*`, `a.>`). */
   readonly channels?: ReadonlyMap<string, ConfiguredLimits>;
-  /** What holds for a channel that is found with these notes: it may have been given limits of its own. */
+  /** Returns the limits of a recovered channel, whose metadata records may override the configured ones. */
   readonly noted?: (limits: ChannelLimits, notes: ReadonlyMap<string, string>) => ChannelLimits;
 }
 
-/** The limits of a server that was told nothing. */
+/** The limits of a server without configuration. */
 export const defaultLimits: StoreLimits = {
   maxChannels: DEFAULT_LIMITS.maxChannels,
   global: DEFAULT_LIMITS.channels[0]!,
 };
 
-/** Those of a store that is told later what the limits of each channel are, because a cluster agrees upon them. */
+/** The limits of a cluster node's store: none at first, because each channel's limits are committed through Raft. */
 export const committedLimits: StoreLimits = { maxChannels: 0, global: UNLIMITED };
 
 /** Checked limits with inheritance resolved. */
 export interface ResolvedLimits {
   readonly maxChannels: number;
   readonly global: ChannelLimits;
-  /** The limits of a channel; `notes`: those that it was found with. */
+  /** Returns a channel's limits. `notes`: its recovered metadata records. */
   of(channel: string, notes?: ReadonlyMap<string, string>): ChannelLimits;
 }
 
-/** Resolves `limits`. Throws StoreFailed `refused` with the reference's text. */
+/** Resolves `limits`. Throws StoreFailed `refused` with the Go server's text. */
 export function resolveLimits(limits: StoreLimits = defaultLimits): ResolvedLimits {
   checkLimits(limits);
   const { maxChannels, global, noted } = limits;
@@ -54,7 +54,7 @@ export function resolveLimits(limits: StoreLimits = defaultLimits): ResolvedLimi
   };
 }
 
-/** Throws StoreFailed `refused` when `limits` cannot be meant. */
+/** Throws StoreFailed `refused` if `limits` are invalid. */
 export function checkLimits(limits: StoreLimits): void {
   const problem = limitsProblem(configured(limits));
   if (problem !== undefined) throw new StoreFailed("refused", problem);

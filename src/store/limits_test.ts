@@ -1,4 +1,4 @@
-/** Limits: what is refused, and who inherits what. */
+/** Validation and inheritance of limits. */
 import assert from "node:assert/strict";
 import { limitsWith } from "../../tests/support/store_messages.ts";
 import { resolveLimits, type StoreLimits } from "./limits.ts";
@@ -12,7 +12,7 @@ Deno.test("a channel that nothing covers has the global limits", () => {
   assert.equal(resolved.of("a.b").maxMessages, 1);
 });
 
-Deno.test("limits that cannot be meant are refused", () => {
+Deno.test("invalid limits are refused", () => {
   const refused = (limits: StoreLimits, message: string) =>
     assert.throws(() => resolveLimits(limits), { code: "refused", message });
   refused(limitsWith({}, -1), "max channels limit cannot be negative (-1)");

@@ -1,6 +1,4 @@
-/**
- * Keeps messages and ignores clients and subscriptions, which live in the cluster's log; wraps any store.
- */
+/** Wraps a store so that it keeps only messages. Clients and subscriptions live in the Raft log. */
 import type { ClientInfo } from "../protocol/stored_records.ts";
 import type { ChannelStore, RecoveredChannel, RecoveredState, Store } from "../ports/store.ts";
 import { forgetfulSubscriptions } from "./forgetful_subscriptions.ts";
@@ -16,7 +14,7 @@ class MessagesOnlyStore extends WrappedStore {
     return `RAFT_${this.inner.name}`;
   }
 
-  /** What other servers stored about subscriptions is dropped, but for the highest id: it is not used again. */
+  /** Drops stored subscriptions, but keeps the highest id so that it is not reused. */
   async recover(): Promise<RecoveredState | undefined> {
     const state = await this.inner.recover();
     if (state === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** Message logs against the simplest possible one, by random actions. */
+/** Compares message logs with a simple model under random operations. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { MessageLog, Store } from "../ports/store.ts";
@@ -15,16 +15,16 @@ interface Kept {
   readonly sequence: number;
   readonly size: number;
   readonly time: bigint;
-  /** Bytes of accounting. */
+  /** The size that counts against limits. */
   readonly bytes: number;
 }
 
-/** All of it in an array. */
+/** The model: all messages in an array. */
 class Model {
   messages: Kept[] = [];
   last = 0;
   lastTime = 0n;
-  /** Nothing is left of what was there, so that files do not tell which number comes next. */
+  /** No message remains, so the files do not reveal the next sequence. */
   #isCutOff = false;
 
   constructor(
@@ -132,7 +132,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("empty" as const) }) },
 );
 
-/** A log under test, in a store that can be opened again where it persists. */
+/** A log under test. Its store can be reopened if it is persistent. */
 interface Subject {
   open(): Store;
   readonly persistent: boolean;
@@ -240,7 +240,7 @@ class Run {
     this.model.lastTime = 0n;
   }
 
-  /** What is evicted by order may come back from the first slice: it is evicted again. */
+  /** Explicitly evicted messages may reappear from the first slice, so they are evicted again. */
   async #restart(): Promise<void> {
     await this.#store.close();
     this.#store = this.subject.open();
@@ -275,7 +275,7 @@ for (
     ["FILE without sync or read-ahead", inFiles({ sync: false, readBufferSize: 0, bufferSize: 0 }), true, 40],
   ] as const
 ) {
-  Deno.test(`any actions on ${name} have the outcome they have on a list`, async () => {
+  Deno.test(`random operations on ${name} match the model`, async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { maxLength: 40, size: "max" }), async (actions) => {
         const run = new Run(subject(), new Model(MESSAGES, BYTES, fillsGaps, overhead));

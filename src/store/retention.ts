@@ -2,7 +2,7 @@
 import type { ChannelLimits } from "../ports/store.ts";
 import { formatBytes } from "../protocol/measures.ts";
 
-/** Whether the first message must go: the newest always stays, even alone above the limit on bytes. */
+/** Whether the first message must be evicted. The newest always stays, even if it alone exceeds the byte limit. */
 export function exceeds(count: number, bytes: number, limits: ChannelLimits): boolean {
   return count > 1 &&
     ((limits.maxMessages > 0 && count > limits.maxMessages) || (limits.maxBytes > 0 && bytes > limits.maxBytes));

@@ -1,4 +1,4 @@
-/** A store around another: everything goes through to it, and its channels are wrapped. */
+/** The base class of store decorators: it delegates to the inner store and wraps its channels. */
 import type { ChannelLimits, ChannelStore, RecoveredState, Store } from "../ports/store.ts";
 import type { ClientInfo, ServerInfo } from "../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Millis } from "../protocol/units.ts";

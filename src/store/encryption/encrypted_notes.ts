@@ -34,8 +34,8 @@ export class NoteCipher {
   }
 
   /**
-   * Returns the records in plain text. If a migration was interrupted a record is there twice, and the encrypted one counts.
-   * Throws StoreFailed `corrupt` for a wrong key.
+   * Returns the records in plain text. If a migration was interrupted a record is there twice, and the encrypted one
+   * counts. Throws StoreFailed `corrupt` for a wrong key.
    */
   open(stored: ReadonlyMap<string, string>): Map<string, string> {
     const notes = new Map(plainNotes(stored));

@@ -19,14 +19,14 @@ import { WrappedStore } from "../wrapped_store.ts";
 export interface EncryptionOptions {
   /** Overwritten with zeros when it is no longer needed. */
   readonly key: Uint8Array;
-  /** `AES`, `CHACHA` in any case; empty: what suits the processor. */
+  /** `AES` or `CHACHA`, case-insensitive. If empty, the CPU architecture decides. */
   readonly cipher: string;
-  /** The processor, e.g. `x86_64`; asked when no cipher is chosen. */
+  /** The CPU architecture, e.g. `x86_64`. Only used when `cipher` is empty. */
   readonly architecture?: string;
   readonly random: Random;
 }
 
-/** At the start, at most this many sealed messages are tried before the key is called wrong. */
+/** Recovery rejects the key after this many encrypted messages failed to decrypt. */
 const MAX_KEY_TRIES = 16;
 
 /** Wraps `inner`. Throws StoreFailed `refused` for a missing key or an unknown cipher. */
@@ -39,8 +39,8 @@ export function encrypted(inner: Store, options: EncryptionOptions): Store {
 }
 
 /**
- * Returns what the inner store needs to read a stream's limits during recovery, before the wrapper sees the records. Leaves
- * the key intact. Throws as {@link encrypted}.
+ * Returns what the inner store needs to read a stream's limits during recovery, before the wrapper sees the records.
+ * Leaves the key intact. Throws as {@link encrypted}.
  */
 export function noteOpener(options: EncryptionOptions): NoteOpener {
   requireKey(options);
@@ -53,7 +53,7 @@ export function requireKey({ key }: EncryptionOptions): void {
   if (key.length === 0) throw new StoreFailed("refused", "encryption key required");
 }
 
-/** The cipher that is asked for. Throws StoreFailed `refused` when there is none of that name. */
+/** Returns the configured cipher. Throws StoreFailed `refused` for an unknown name. */
 export function cipherOf({ cipher, architecture = "x86_64" }: EncryptionOptions): Cipher {
   switch (cipher.toUpperCase()) {
     case "":
@@ -85,7 +85,7 @@ class EncryptedStore extends WrappedStore {
     if (inner.writeOwner !== undefined) this.writeOwner = (text) => inner.writeOwner!(text);
   }
 
-  /** Throws StoreFailed `corrupt` when the key opens nothing of what is stored. */
+  /** Throws StoreFailed `corrupt` if the key does not decrypt the stored data. */
   async recover(): Promise<RecoveredState | undefined> {
     const state = await this.inner.recover();
     if (state === undefined) return undefined;

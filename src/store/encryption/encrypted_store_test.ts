@@ -19,7 +19,7 @@ function sealing(place: Place, key = "secret", cipher = "AES") {
   return encrypted(place.open(), { key: keyOf(key), cipher, random });
 }
 
-/** The payloads as they lie in the store. */
+/** Returns the payloads as they are stored. */
 async function stored(place: Place): Promise<Uint8Array[]> {
   const { store, foo } = await place.again();
   const found = (await messagesOf(foo.messages)).map(({ data }) => data);
@@ -27,7 +27,7 @@ async function stored(place: Place): Promise<Uint8Array[]> {
   return found;
 }
 
-Deno.test("the key is overwritten, and needed", () => {
+Deno.test("a key is required, and is zeroed after use", () => {
   const key = keyOf("secret");
   encrypted(openMemoryStore(), { key, cipher: "", random });
   assert.deepEqual(key, new Uint8Array(6));
@@ -187,7 +187,7 @@ for (const isSealed of [true, false]) {
     await first.close();
     const { files } = place;
     const { length } = readFile(files, "/data/foo/msgs.1.dat");
-    // The last message is looked at when a store is opened, and the version in front of all.
+    // Opening a store verifies the version header and the last message.
     for (let at = 4; at < length - Math.ceil((length - 4) / 4); at++) {
       const damaged = new Place(files.afterKill());
       damaged.files.rot("/data/foo/msgs.1.dat", at);

@@ -14,7 +14,9 @@ export function logSeal(options: EncryptionOptions): Seal {
   };
 }
 
-/** Decrypts the Raft log of a Go node, which uses the master key itself. The returned function throws for a wrong key. */
+/**
+ * Decrypts the Raft log of a Go node, which uses the master key itself. The returned function throws for a wrong key.
+ */
 export function goLogOpener(key: Uint8Array): (sealed: Uint8Array) => Uint8Array {
   const opener = new Sealer(masterKey(key), undefined, AES, new Uint8Array(4), 0);
   return (sealed) => opener.open(sealed, 0, sealed.length);

@@ -70,7 +70,10 @@ export class MessageCipher {
     return copied === start ? undefined : this.#copy(bytes, copied, end, at);
   }
 
-  /** Returns the length of the plain message in the scratch, or `undefined` if it is plain. Throws SealBroken or Malformed. */
+  /**
+   * Returns the length of the plain message in the scratch, or `undefined` if it is plain. Throws SealBroken or
+   * Malformed.
+   */
   open(bytes: Uint8Array, start: Offset, end: Offset): number | undefined {
     let sealer = this.#channelSealer;
     let copied = start;

@@ -4,7 +4,7 @@ import { createCipheriv, createDecipheriv, createHash } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
 import type { Offset, Sequence } from "../../protocol/units.ts";
 
-/** The ciphers, by the code that stands before what they sealed. */
+/** Cipher codes: the first byte of sealed data. */
 export const AES = 1, CHACHA = 2;
 export type Cipher = typeof AES | typeof CHACHA;
 
@@ -47,7 +47,10 @@ export class Sealer {
     this.#nonce.writeBigUInt64BE(BigInt(next), 4);
   }
 
-  /** Seals `from[start, end)` into `into` at `at`, which has room for {@link SEALED_OVERHEAD} bytes more. Returns the end offset. */
+  /**
+   * Seals `from[start, end)` into `into` at `at`, which has room for {@link SEALED_OVERHEAD} bytes more. Returns the
+   * end offset.
+   */
   seal(from: Uint8Array, start: Offset, end: Offset, into: Uint8Array, at: Offset): Offset {
     into[at++] = this.#cipher;
     into.set(this.#nonce, at);

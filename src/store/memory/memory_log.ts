@@ -1,4 +1,4 @@
-/** A channel's messages in memory: blocks in ascending order, with holes where sequences were never stored. */
+/** A channel's messages in memory: blocks in ascending order, possibly with sequence gaps between them. */
 import type { ChannelLimits, CompactionRequest, MessageLog, MessageVisitor } from "../../ports/store.ts";
 import { eraseContent } from "../../protocol/erased_message.ts";
 import type { Nanos, Offset, Sequence } from "../../protocol/units.ts";
@@ -7,7 +7,7 @@ import { entryTime, findBlock, firstBlockFrom, MessageBlock, neededRuns, storedS
 import { MsgStamp } from "./message_stamp.ts";
 import { exceeds, limitsReached } from "../retention.ts";
 
-/** Nothing precedes a message in memory. */
+/** Messages in memory have no record header. */
 const NO_HEADER = 0;
 
 /** Compaction looks at this many blocks before it lets other work run. */
@@ -127,7 +127,7 @@ export class MemoryLog implements MessageLog {
     return isAhead ? this.#afterOlder(timestamp) : found;
   }
 
-  /** What follows on the last message that is older than `timestamp`. */
+  /** Returns the sequence after the last message that is older than `timestamp`. */
   #afterOlder(timestamp: Nanos): Sequence {
     for (const block of this.#blocks.toReversed()) {
       for (let sequence = block.last; sequence >= Math.max(block.first, this.first); sequence--) {
@@ -151,7 +151,7 @@ export class MemoryLog implements MessageLog {
     return this.last + 1;
   }
 
-  /** Of a number at the end that was skipped: the newest message's. */
+  /** For a skipped sequence at the end of the log, returns the newest message's timestamp. */
   #timeOf(sequence: Sequence): Nanos {
     const block = this.#blocks[findBlock(this.#blocks, sequence)];
     return block === undefined ? this.lastTimestamp : entryTime(block.entries, block.entryAt(sequence));
@@ -175,7 +175,7 @@ export class MemoryLog implements MessageLog {
     }
   }
 
-  /** The first message at or above `sequence`; there is one. */
+  /** Returns the first message at or above `sequence`, which must exist. */
   #firstFrom(sequence: Sequence): Sequence {
     const inside = findBlock(this.#blocks, sequence);
     return inside >= 0 ? sequence : this.#blocks[0]!.first;

@@ -1,4 +1,4 @@
-/** A store that forgets everything when the process ends. */
+/** A store that keeps everything in memory and persists nothing. */
 import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
 import { type ChannelLimits, type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
 import { type Log, silentLog } from "../../ports/log.ts";
@@ -11,7 +11,7 @@ export interface MemoryStoreOptions {
   readonly log?: Log;
 }
 
-/** Opens an empty store. Throws StoreFailed `refused` for limits that cannot be meant. */
+/** Opens an empty store. Throws StoreFailed `refused` for limits that are invalid. */
 export function openMemoryStore(options: MemoryStoreOptions = {}): Store {
   return new MemoryStore(resolveLimits(options.limits ?? defaultLimits), options.log ?? silentLog);
 }
@@ -27,7 +27,7 @@ class MemoryStore implements Store {
     this.#log = log;
   }
 
-  /** Nobody else can have this store. */
+  /** No other process can use this store. */
   tryLock(): boolean {
     return true;
   }

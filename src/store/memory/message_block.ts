@@ -1,6 +1,6 @@
 /**
- * A run of messages with consecutive sequences, held in memory: their bytes as they stand in a data file, and their index
- * entries. What was just appended, what was just read, and everything that a memory store keeps is in such blocks.
+ * A run of messages with consecutive sequences in memory: their bytes in data file format, and their index entries.
+ * Blocks hold recent appends, cached reads, and all messages of a memory store.
  */
 import type { MsgStamp } from "./message_stamp.ts";
 import { varintLength, writeVarint } from "../../protocol/varint.ts";
@@ -25,7 +25,10 @@ export class MessageBlock {
   entries: Uint32Array;
   count = 0;
 
-  /** @param first the first message's sequence  @param base what offsets in entries count from: the place of `data[0]` in its file */
+  /**
+   * @param first the first message's sequence  @param base what offsets in entries count from: the place of `data[0]`
+   * in its file
+   */
   constructor(readonly first: Sequence, readonly base: Offset, data?: Uint8Array, entries?: Uint32Array) {
     this.data = data ?? new Uint8Array(FIRST_DATA);
     this.entries = entries ?? new Uint32Array(FIRST_ENTRIES * WORDS);
@@ -43,7 +46,7 @@ export class MessageBlock {
 
   /** Where the payload of the entry at word `at` begins in `data`, `header` bytes being before it. */
   payloadStart(at: number, header: number): Offset {
-    // A small integer to the engine, too, where the file is a large one.
+    // `| 0` keeps the result a V8 small integer, even for offsets in large files.
     return (fromHalves(this.entries[at + 2]!, this.entries[at + 3]!) - this.base + header) | 0;
   }
 
@@ -51,7 +54,10 @@ export class MessageBlock {
     return this.entries[at + 6]!;
   }
 
-  /** Makes room for `size` more bytes and one more entry; `false` if the block is full and the message belongs in a new one. */
+  /**
+   * Makes room for `size` more bytes and one more entry; `false` if the block is full and the message belongs in a new
+   * one.
+   */
   reserve(size: number): boolean {
     const needed = this.end + size;
     if (needed > this.data.length) {
@@ -71,8 +77,8 @@ export class MessageBlock {
   }
 
   /**
-   * Appends a message of the next sequence as a MsgProto, leaving `header` bytes before it for the caller to fill, and its
-   * entry except for the checksum. Returns the payload's size. Room must have been reserved.
+   * Appends a message of the next sequence as a MsgProto, leaving `header` bytes before it for the caller to fill, and
+   * its entry except for the checksum. Returns the payload's size. Room must have been reserved.
    */
   append(header: number, stamp: MsgStamp, fields: Uint8Array, start: Offset, end: Offset): number {
     const sequence = this.first + this.count;
@@ -92,11 +98,11 @@ export class MessageBlock {
     for (let i = 0; i < stampLength; i++) data[at++] = stamp.bytes[i]!;
     this.end = at;
     const size = at - record - header;
-    this.#note(sequence, record, stamp, size);
+    this.#addEntry(sequence, record, stamp, size);
     return size;
   }
 
-  #note(sequence: Sequence, record: Offset, stamp: MsgStamp, size: number): void {
+  #addEntry(sequence: Sequence, record: Offset, stamp: MsgStamp, size: number): void {
     const entries = this.entries;
     const entry = this.count * WORDS;
     const offset = this.base + record;
@@ -119,7 +125,7 @@ export class MessageBlock {
   }
 }
 
-/** The messages of a block in memory from `from` on that are needed, each run of them in a block of its own that has no room left. */
+/** Copies the needed messages of a block, from `from` on, into one exactly sized block per consecutive run. */
 export function neededRuns(
   block: MessageBlock,
   from: Sequence,

@@ -1,4 +1,7 @@
-/** A timestamp in the two forms in which it is stored: as MsgProto field 5 and as two 32-bit halves. Computed once a batch. */
+/**
+ * A timestamp in the two forms in which it is stored: as MsgProto field 5 and as two 32-bit halves. Computed once a
+ * batch.
+ */
 import { writeVarint64 } from "../../protocol/varint.ts";
 import type { Nanos } from "../../protocol/units.ts";
 
@@ -22,7 +25,7 @@ export class MsgStamp {
       return;
     }
     this.time = time;
-    // With its sign it is always a small integer, and in an entry it is the same.
+    // The signed form is always a V8 small integer, and has the same bits in an index entry.
     this.low = Number(BigInt.asIntN(32, time));
     this.high = Number(BigInt.asUintN(32, time >> 32n));
     this.bytes[0] = FIELD_5_VARINT;

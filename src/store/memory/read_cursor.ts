@@ -3,13 +3,16 @@ import type { MessageVisitor } from "../../ports/store.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type MessageBlock, WORDS } from "./message_block.ts";
 
-/** How far a read has come. */
+/** The position and the remaining byte budget of a read. */
 export class ReadCursor {
   visited = 0;
-  /** The visitor had enough, or the bytes are used up. */
+  /** The visitor returned `false`, or the byte budget is exhausted. */
   stopped = false;
 
-  /** @param next the next sequence to visit  @param room bytes that may still be handed out; the first message always may */
+  /**
+   * @param next the next sequence to visit  @param room bytes that may still be handed out; the first message always
+   * may
+   */
   constructor(public next: Sequence, readonly to: Sequence, public room: number, readonly visit: MessageVisitor) {}
 
   get done(): boolean {
@@ -17,7 +20,7 @@ export class ReadCursor {
   }
 }
 
-/** Visits the messages of `block` from `cursor.next` on; `header` bytes stand before each payload. */
+/** Visits the messages of `block` from `cursor.next` on. `header` bytes precede each payload. */
 export function visitBlock(block: MessageBlock, header: number, cursor: ReadCursor): void {
   const last = Math.min(block.last, cursor.to);
   const { data, entries } = block;
