@@ -13,7 +13,7 @@ const UNWRITTEN_BYTES = 8 * 1024 * 1024;
 const SKIPPED_MIN = 4_096;
 
 /** What is known of the channels that the store holds. */
-export interface StagedPublish {
+export interface StoredChannelStatus {
   /** Whether the stored channel is an earlier incarnation. */
   outdated(channel: string): boolean;
   /** Returns the last sequence that is known to be committed, or `undefined` if this node knows no such channel. */
@@ -30,7 +30,7 @@ export interface StagedPublish {
  */
 export async function restoreMessages(
   channels: readonly ChannelSnapshot[],
-  judgement: StagedPublish,
+  judgement: StoredChannelStatus,
   source: MessageSource,
   recorder: Recorder,
 ): Promise<void> {
