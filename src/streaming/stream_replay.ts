@@ -17,6 +17,7 @@ import { resumeConsumers } from "./consumers/mod.ts";
 import {
   type Arrival,
   limit,
+  noteOrigins,
   resume,
   retainArrival,
   streamNote,
@@ -128,6 +129,8 @@ export class Replay {
     index.removeBefore(channel.expiredBefore);
     index.isComplete = true;
     stream.recorded = undefined;
+    // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.
+    noteOrigins(context, channel, stream.origins.keys());
     if (this.#mustRestate) this.#restate();
     else checkpoint(context, channel);
     upgradeStream(context, channel);

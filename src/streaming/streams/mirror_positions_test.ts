@@ -49,3 +49,16 @@ Deno.test("source positions survive a restart, even after the messages were remo
   driver.restart();
   assert.deepEqual([...driver.channel(PLACE).stream!.origins], [["a", 2]]);
 });
+
+Deno.test("a position that recovery takes from a message survives the next restart, which does not read that message", () => {
+  const driver = withSourcingStream();
+  copy(driver, "a", [0, 1]);
+  driver.perform();
+  driver.restart();
+  const replay = driver.machine.replay(PLACE, 1, undefined)!;
+  driver.machine.restoreSourcePosition(PLACE, "a 7");
+  replay.end();
+  driver.perform();
+  driver.restart();
+  assert.equal(driver.channel(PLACE).stream!.origins.get("a"), 7);
+});
