@@ -5,7 +5,15 @@
  */
 import type { Original } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import { type Channel, type Context, isExhausted, repeatsOf, setDeadline, type Subscription } from "../core/mod.ts";
+import {
+  type Channel,
+  type Context,
+  isExhausted,
+  repeatsOf,
+  selectionOf,
+  setDeadline,
+  type Subscription,
+} from "../core/mod.ts";
 import { forgetRedeliveries, release } from "./pending.ts";
 import { forgetDeleted } from "../streams/mod.ts";
 import { holderOf, learnSent } from "./queue_group.ts";
@@ -86,7 +94,11 @@ function releaseDelivery(context: Context, channel: Channel, subscriptionId: num
 function learnDelivered(known: Subscription | undefined, group: Subscription["group"], sequence: Sequence): void {
   const position = group ?? known;
   if (position === undefined || position.lastSent >= sequence) return;
-  const between = Array.from({ length: sequence - position.lastSent - 1 }, (_, i) => position.lastSent + 1 + i);
+  const count = sequence - position.lastSent - 1;
+  // A filtered consumer was sent only the messages that it selects.
+  const selected = group?.consumer && selectionOf(group.consumer)?.after(position.lastSent, count);
+  const between = selected?.filter((each) => each < sequence) ??
+    Array.from({ length: count }, (_, i) => position.lastSent + 1 + i);
   if (group !== undefined) return learnSent(group, known, [...between, sequence], [sequence]);
   for (const each of between) known!.pending.set(each, 0);
   known!.lastSent = sequence;

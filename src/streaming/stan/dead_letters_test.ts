@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine_driver.ts";
+import { messagesOf } from "../../../tests/support/stream_messages.ts";
 import type { DeliveryLimits } from "../../protocol/limits.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
 
@@ -174,4 +175,30 @@ Deno.test("a consumer's own max_deliver leads to the dead-letter channel, too", 
   driver.advance(2_500);
   assert.deepEqual([[...driver.exhausted], driver.bury(), driver.exhausted], [[], [1], [1]]);
   assert.equal(consumer.sub.pending.size, 0);
+});
+
+Deno.test("a follower that learns of deliveries from a dead letter makes only the consumer's own messages pending", () => {
+  const channel = "$JS.s";
+  const follower = new MachineDriver({}, false);
+  follower.stream({ name: "s", subjects: ["a.*"] }, channel);
+  const consumer = follower.consumer("c", { filter_subject: "a.x" }, undefined, channel);
+  const messages = messagesOf(["a.x", "a.y", "a.x"].map((subject) => ({ subject })));
+  const publish = { kind: "publish", channel, time: follower.wall, messages } as const;
+  follower.machine.stage(publish, 0);
+  follower.commit(publish);
+  follower.create("dead");
+  const original = {
+    channel,
+    incarnation: follower.channel(channel).incarnation,
+    sequence: 3,
+    subscriptionId: consumer.sub.id,
+  };
+  follower.commit({
+    kind: "publish",
+    channel: "dead",
+    time: 1n,
+    messages: messagesOf([{ subject: "dead" }]),
+    original,
+  });
+  assert.deepEqual([[...consumer.sub.pending.keys()], consumer.group.lastSent], [[1], 3]);
 });
