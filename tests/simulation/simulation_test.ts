@@ -3,7 +3,7 @@ import { assertSound, INVARIANTS, type Simulation, Violation } from "./simulatio
 
 Deno.test("the README explains every invariant, and no other", async () => {
   const text = await Deno.readTextFile(new URL("./README.md", import.meta.url));
-  const table = text.slice(text.indexOf("## Invariants"), text.indexOf("## The Raft world"));
+  const table = text.slice(text.indexOf("## Invariants"), text.indexOf("## The `raft` world"));
   assert.deepEqual([...table.matchAll(/^\| `(.+?)` +\|/gm)].map((match) => match[1]), [...INVARIANTS]);
 });
 
