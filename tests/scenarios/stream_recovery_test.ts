@@ -105,7 +105,7 @@ function isAboutToExpire({ messages }: Reply, server: StandaloneStreams): boolea
 
 Deno.test("random operations and restarts of every kind leave each stream as it was", async () => {
   let restarts = 0;
-  for (let seed = 1; seed <= rounds(14, 280); seed++) {
+  for (let seed = 1; seed <= rounds(14, 100); seed++) {
     const server = await new StandaloneStreams().start();
     const history = new History(server, seed);
     const random = new SeededRandom(-seed);

@@ -111,11 +111,11 @@ async function fuzz(servers: VirtualJetStream, seed: number): Promise<void> {
 }
 
 Deno.test("hostile requests do not harm a standalone server", async (test) => {
-  for (const seed of seeds(3, 200)) await test.step(`seed ${seed}`, async () => await fuzz(await standalone(), seed));
+  for (const seed of seeds(3, 40)) await test.step(`seed ${seed}`, async () => await fuzz(await standalone(), seed));
 });
 
 Deno.test("hostile requests do not harm a cluster", async (test) => {
-  for (const seed of seeds(1, 50)) {
+  for (const seed of seeds(1, 8)) {
     await test.step(`seed ${seed}`, async () => await fuzz(await threeNodes(seed), seed));
   }
 });

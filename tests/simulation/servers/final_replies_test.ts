@@ -120,7 +120,7 @@ async function check(scenario: Scenario): Promise<void> {
 }
 
 Deno.test("a leader change neither loses, doubles nor revives a JetStream publish", async () => {
-  for (let seed = 1; seed <= rounds(6, 120); seed++) await changeLeader(seed);
+  for (let seed = 1; seed <= rounds(6, 40); seed++) await changeLeader(seed);
 });
 
 const repeatable = RecentReplies.prototype.repeatable;

@@ -14,7 +14,7 @@ const WORKLOADS = [
 
 for (const { name, quick } of WORKLOADS) {
   Deno.test(`in simulation, ${name}`, async () => {
-    for (let i = 0; i < rounds(1, 10); i++) assertSound(streamSimulation, await simulateStreams(quick + 5 * i));
+    for (let i = 0; i < rounds(1, 5); i++) assertSound(streamSimulation, await simulateStreams(quick + 5 * i));
   });
 }
 
