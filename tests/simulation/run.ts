@@ -47,8 +47,9 @@ interface Tally {
 
 function numberFrom(name: string, text: string | undefined, otherwise: number): number {
   const value = text === undefined ? otherwise : Number(text);
-  if (Number.isSafeInteger(value) && value >= 0) return value;
-  console.error(`--${name} ${text}: a whole number is needed`);
+  const mayBeFraction = name === "minutes";
+  if (value >= 0 && (mayBeFraction || Number.isSafeInteger(value))) return value;
+  console.error(`--${name} ${text}: ${mayBeFraction ? "a number" : "a whole number"} is needed`);
   Deno.exit(2);
 }
 
