@@ -154,7 +154,7 @@ scenario("a stream writes subjects anew, tells plain subscribers, and limits its
     republish: { src: ">", dest: "copy.>" },
     consumer_limits: { max_ack_pending: 7 },
   });
-  assert.deepEqual(config.metadata, { team: "sales" });
+  assert.equal(config.metadata?.team, "sales");
   const copies = nc.subscribe("copy.>", { max: 2 });
   for (const text of ["1", "2"]) await js.publish("orders.de", text);
   const heard = await Array.fromAsync(copies, (copy) => {

@@ -76,6 +76,7 @@ export const webSocketRows: readonly OptionRow[] = [
     field: "nats.webSocket.handshakeTimeout",
     keys: ["handshake_timeout"],
     help: "Timeout of the TLS and WebSocket handshakes, in seconds or as a duration",
+    type: "duration",
     defaultText: "5s",
   },
   {
