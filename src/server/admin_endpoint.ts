@@ -66,7 +66,7 @@ export class AdminEndpoint {
       return await (this.#administration ??= this.#make());
     } catch (error) {
       this.#administration = undefined;
-      this.#parts.log.error(`Orders of operators cannot be carried out, start this server again: ${error}`);
+      this.#parts.log.error(`Admin commands are unavailable; restart the server: ${error}`);
     }
   }
 

@@ -73,7 +73,9 @@ export class Administration {
     const { log, clustered } = this.#parts;
     try {
       const handler = this.#commands.get(command);
-      if (handler === undefined) return { kind: "refused", text: `there is no order ${JSON.stringify(command)}` };
+      if (handler === undefined) {
+        return { kind: "refused", text: `there is no admin command ${JSON.stringify(command)}` };
+      }
       return await handler(AdminRequest.of(message));
     } catch (error) {
       const leftToRetry = error instanceof NotCommitted &&

@@ -29,7 +29,7 @@ async function answerTo(
 Deno.test("a command named like an Object.prototype member is unknown", async () => {
   for (const name of ["valueOf", "toString", "constructor", "hasOwnProperty", "__proto__", ""]) {
     const { answer } = await answerTo(name, {});
-    assert.deepEqual(answer, { server: "S", part: 0, error: `there is no order ${JSON.stringify(name)}` });
+    assert.deepEqual(answer, { server: "S", part: 0, error: `there is no admin command ${JSON.stringify(name)}` });
   }
 });
 

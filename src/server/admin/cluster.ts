@@ -4,7 +4,7 @@ import type { AdminHandlers, Result } from "./handlers.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
-const STANDALONE: Result = { kind: "refused", text: "this server is alone: it belongs to no cluster" };
+const STANDALONE: Result = { kind: "refused", text: "this server is standalone: it belongs to no cluster" };
 
 export function clusterCommands({ journal }: AdminDependencies): AdminHandlers {
   const change = (what: MemberChange) => async (request: AdminRequest): Promise<Result> => {

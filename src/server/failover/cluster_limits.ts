@@ -47,7 +47,7 @@ export class ClusterLimits {
     this.#compared = inForce;
     if (isSame(inForce, configured)) return;
     log.warn(
-      "The limits that the cluster agreed upon are not those of this server's configuration: they apply here too",
+      "The limits that the cluster committed are not those of this server's configuration: they apply here too",
     );
   }
 }

@@ -46,7 +46,7 @@ export async function repropose(
       log.error(`${what}neither in the log nor are those before them: their numbers are given to the next ones`);
       continue;
     }
-    log.warn(`${what}not in the log, which must have lost its end: they are agreed upon again`);
+    log.warn(`${what}not in the log, which must have lost its end: they are committed again`);
     const create: Operation = { kind: "create channel", channel: name, ...first > 1 ? { last: first - 1 } : {} };
     if (known === undefined && !await commitWithRetry([create], parts, stopped)) continue;
     await reproposeFrom(name, from, messages, parts, stopped);

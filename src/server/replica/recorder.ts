@@ -109,7 +109,7 @@ export class Recorder {
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
       const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;
-      this.#warn(`${which} are not those that were agreed upon: they are dropped`);
+      this.#warn(`${which} are not those that were committed: they are dropped`);
       return messages.forgetAfter(from - 1);
     };
     const from = firstDifference(messages, agreed);

@@ -75,7 +75,7 @@ for (
     await store.apply(texts, 2, time);
     assert.deepEqual(store.held, ["1 a@100", ...texts.map((text, i) => `${i + 2} ${text}@500`)]);
     assert.deepEqual(store.warnings, [
-      'channel "foo": messages 3 to 5 in the store are not those that were agreed upon: they are dropped',
+      'channel "foo": messages 3 to 5 in the store are not those that were committed: they are dropped',
     ]);
     await store.apply(["f"], 5, time);
     assert.equal(store.held.at(-1), "5 f@500");

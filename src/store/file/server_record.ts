@@ -12,7 +12,7 @@ import { crcProblem, encodeRecord, HEADER_SIZE, payloadUntil, RecordScanner, VER
 
 /** The suffix of the saved corrupt file. */
 const DAMAGED_SUFFIX = ".damaged";
-const REMEDY = "Move this file away, and the server makes it anew";
+const REMEDY = "Move this file away, and the server rebuilds it";
 /** `server.dat` is read first, and no file records the CRC polynomial, so a wrong polynomial shows up here. */
 const CRC_REMEDY = `If the store was written with another -file_crc_poly, start with that one. Else: ${REMEDY}`;
 
@@ -69,7 +69,7 @@ export class ServerRecord {
   #readWithout(damage: StoreFailed, hasChannels: () => boolean): ReturnType<ServerRecord["read"]> {
     const { ports: { files, log } } = this.#context;
     const { path } = this.#handle;
-    log.error(`${damageText(damage)}. It is made anew, and the damaged one kept as "${path}${DAMAGED_SUFFIX}"`);
+    log.error(`${damageText(damage)}. It is rebuilt, and the damaged one kept as "${path}${DAMAGED_SUFFIX}"`);
     this.#handle.close();
     files.rename(path, path + DAMAGED_SUFFIX);
     return this.read(hasChannels);
@@ -78,7 +78,7 @@ export class ServerRecord {
   #damageOf(refusal: StoreFailed): Damage {
     const { path } = this.#handle;
     const kept = this.#isUnreadable ? `, and the damaged one kept as "${path}${DAMAGED_SUFFIX}"` : "";
-    const setAside = () => `file "${path}" was made anew from what the cluster log knows${kept}`;
+    const setAside = () => `file "${path}" was rebuilt from what the cluster log knows${kept}`;
     return { text: damageText(refusal), refusal, harmless: true, setAside };
   }
 

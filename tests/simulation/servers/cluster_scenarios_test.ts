@@ -326,7 +326,7 @@ Deno.test("where the limits of nodes differ, those of the leader apply on every 
     assert.equal(await world.agreed(counts), kept[leader.name]);
     await world.pass(3_000);
     for (const node of world.nodes.values()) {
-      const warned = node.log.lines.some((line) => line.startsWith("WRN The limits that the cluster agreed upon"));
+      const warned = node.log.lines.some((line) => line.startsWith("WRN The limits that the cluster committed"));
       assert.equal(warned, node !== leader, node.name);
     }
   } finally {

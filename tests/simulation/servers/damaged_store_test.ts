@@ -128,13 +128,13 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp
     "the file of subscriptions is damaged, which nothing is kept in",
     (files) => files.open(`${FOO}/subs.dat`, { mode: "empty" }).close(),
     /disagreed: unable to recover subscription store for \[foo\]: unable to verify file version: EOF/,
-    /done: file "\/store\/foo\/subs\.dat" was made anew/,
+    /done: file "\/store\/foo\/subs\.dat" was rebuilt/,
   ],
   [
     "the file of clients is damaged, which nothing is kept in",
     (files) => files.open("/store/clients.dat", { mode: "empty" }).close(),
     /disagreed: unable to recover client file .*unable to verify file version: EOF/,
-    /done: file "\/store\/clients\.dat" was made anew/,
+    /done: file "\/store\/clients\.dat" was rebuilt/,
   ],
 ];
 

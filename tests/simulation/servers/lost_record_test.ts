@@ -53,7 +53,7 @@ for (const names of [["a"], ["a", "b", "c"]]) {
         assert.equal(await world.publish("me", "foo", "message 70"), "");
         assert.equal((await world.agreed(stored)).length, 71);
         assert.match(said(back), says);
-        assert.match(said(back), /done: .*server\.dat.* was made anew/);
+        assert.match(said(back), /done: .*server\.dat.* was rebuilt/);
         assert.equal(files.exists(`${RECORD}.damaged`), what !== "is lost");
         // The store is repaired.
         const again = world.restart(back);

@@ -84,7 +84,7 @@ for (const [what, old] of [["log", 20], ["log and snapshot", 70]] as const) {
         said,
         new RegExp(`channel "foo": messages ${old + 1} to ${old + 10} are in the store, but not in the log`),
       );
-      assert.match(said, /channel "bar": messages 1 to 5 are in the store, but not in the log.*agreed upon again/);
+      assert.match(said, /channel "bar": messages 1 to 5 are in the store, but not in the log.*committed again/);
     },
   );
 }
@@ -184,7 +184,7 @@ for (const [path, new_] of [["the log", 10], ["a snapshot", 100]] as const) {
       assert.deepEqual(count(await world.agreed(stored)), { old: 20, new: new_ });
       const said = back.log.lines.join("\n");
       if (path === "the log") {
-        assert.match(said, /channel "foo": messages 21 to 30 in the store are not those that were agreed upon/);
+        assert.match(said, /channel "foo": messages 21 to 30 in the store are not those that were committed/);
       } else {assert.match(
           said,
           /channel "foo": what the store holds, 21 to 30, is dropped: no other node holds the same/,

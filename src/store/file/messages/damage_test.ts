@@ -92,7 +92,7 @@ Deno.test("index entries corrupted under a running store are rebuilt without los
     if (damaged.some((byte, i) => byte !== before[i])) {
       assert.match(
         log.lines.join("\n"),
-        /WRN File ".*msgs\.1\.idx" was damaged at offset \d+: its entry of message \d+ is made anew/,
+        /WRN File ".*msgs\.1\.idx" was damaged at offset \d+: its entry of message \d+ is rebuilt/,
       );
     }
   }

@@ -226,7 +226,7 @@ export class Slice implements Extent {
     const sequence = entrySequence(entry, 0);
     const at = VERSION_SIZE + record * ENTRY_SIZE;
     const { log } = this.#context.ports;
-    log.warn(`File "${this.index.path}" was damaged at offset ${at}: its entry of message ${sequence} is made anew`);
+    log.warn(`File "${this.index.path}" was damaged at offset ${at}: its entry of message ${sequence} is rebuilt`);
     try {
       this.index.unsynced = true;
       this.index.file.writeAt(entryBytes(entry, 0, 1), at);

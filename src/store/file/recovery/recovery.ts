@@ -33,7 +33,7 @@ export interface ChannelFiles {
 
 const CLIENTS_REMEDY = "Move this file away, and the server starts without it: its clients have to connect again";
 const SUBSCRIPTIONS_REMEDY =
-  "Restore this file from a backup, or move it away: the channel's durable subscriptions begin anew then";
+  "Restore this file from a backup, or move it away: the channel's durable subscriptions then start over";
 const NOTES_REMEDY =
   "Restore this file from a backup, or move it away: the channel's stream and consumers have to be created again then";
 const MESSAGES_REMEDY = "Restore this file from a backup";
@@ -171,7 +171,7 @@ export function recoverTolerantly<T>(
       setAside() {
         handle.close();
         openFiles.create(handle.path, sync);
-        return `file "${handle.path}" was made anew: a node of a cluster keeps nothing in it`;
+        return `file "${handle.path}" was rebuilt: a node of a cluster keeps nothing in it`;
       },
     });
     return undefined;
@@ -250,7 +250,7 @@ function isIndex(index: FileHandle, { ports: { log } }: FileContext): boolean {
     return index.file.size() >= VERSION_SIZE;
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error;
-    log.warn(`Index "${index.path}" is unusable and made anew from its messages: ${error.message}`);
+    log.warn(`Index "${index.path}" is unusable and rebuilt from its messages: ${error.message}`);
     return false;
   }
 }

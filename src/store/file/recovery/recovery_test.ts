@@ -166,7 +166,7 @@ Deno.test("server.dat with a flipped bit after its version", async () => {
       assert.deepEqual((await store.recover())!.info, identity, "only its size is wrong");
     } else {
       await assert.rejects(async () => await store.recover(), /no server state recovered but channels present/);
-      assert.match(log.lines.join("\n"), /corrupted data, expected crc .* It is made anew, and the damaged one kept/);
+      assert.match(log.lines.join("\n"), /corrupted data, expected crc .* It is rebuilt, and the damaged one kept/);
       assert.ok(place.names().includes("server.dat.damaged"));
       store.init(identity);
       assert.equal((await store.recover())!.channels.get("foo")!.store.messages.count, 10);
