@@ -1,8 +1,8 @@
-/** Who may talk to whom where accounts share: a table of tried pairs, and the trial of them all on any servers. */
+/** A table of messages and requests between accounts with imports and exports, and a check of it on any servers. */
 import assert from "node:assert/strict";
 import { quietConnect, RawNatsClient } from "./raw_nats_client.ts";
 
-/** The accounts of the trials; each has one user, named as it is in lower case. */
+/** The accounts under test. Each has one user, whose name is the account's name in lower case. */
 export const TRIED_ACCOUNTS = `accounts {
   A {
     users: [{ user: a, password: a }, { user: a_few, password: a_few, permissions: {
@@ -56,7 +56,7 @@ export const TRIED_ACCOUNTS = `accounts {
   }
 }`;
 
-/** What lets a message through, or keeps it back; `[user, subject]` of who sends and who listens; as what that is seen, if at all. */
+/** The rule under test, `[user, subject]` of the sender and of the subscriber, and the subject received, if any. */
 type Message = readonly [
   by: string,
   sender: readonly [string, string],
@@ -116,15 +116,15 @@ const TRIED_MESSAGES: readonly Message[] = [
 ];
 
 /**
- * What goes both ways between two accounts. In a mesh with real servers such messages may come twice, as they do in a mesh of
- * those alone.
+ * Subjects that two accounts share in both directions. In a mesh with nats-server such messages may arrive twice, as
+ * they do in a mesh of only nats-server.
  */
 const TRIED_BOTH_WAYS: readonly Message[] = [
   ["both ways", ["a", "_INBOX.x"], ["c", "_INBOX.*"], "_INBOX.x"],
   ["both ways", ["c", "_INBOX.x"], ["c", "_INBOX.*"], "_INBOX.x"],
 ];
 
-/** The same of requests: how many of three answers come back. */
+/** The same for requests: how many of three replies arrive. */
 type Request = readonly [
   by: string,
   asker: readonly [string, string],
@@ -146,13 +146,13 @@ const TRIED_REQUESTS: readonly Request[] = [
   ["a mapping behind the import", ["b", "renamed"], ["a", "help.*"], 1],
 ];
 
-/** Ports of two servers of a mesh, or twice that of one alone. */
+/** The ports of two servers of a mesh, or the port of a single server twice. */
 export interface Servers {
   readonly senders: number;
   readonly listeners: number;
 }
 
-/** What two users on different servers of a mesh hear of each other, with nothing left under way. */
+/** Observes what two users on different servers of a mesh receive from each other once nothing is in flight. */
 class Pair {
   readonly #clients: RawNatsClient[] = [];
   #marks = 0;
@@ -164,11 +164,13 @@ class Pair {
     return client;
   }
 
-  /** Resolves when all that `from` has said, and what `to` wants, has crossed the mesh between them: both of one account. */
+  /**
+   * Resolves when the publishes of `from` and the subscriptions of `to` have crossed the mesh. Both are in one account.
+   */
   async crossed(from: RawNatsClient, to: RawNatsClient): Promise<void> {
     const mark = `mark.${++this.#marks}`;
     await to.send(`SUB ${mark} mark${this.#marks}\r\n`);
-    // Not before the subscription has crossed as well.
+    // The marker arrives only after its subscription has propagated too.
     while (!to.received.includes(`MSG ${mark} `)) await from.ask(`PUB ${mark} 0\r\n\r\n`);
     await to.send(`UNSUB mark${this.#marks}\r\n`);
   }
@@ -178,17 +180,17 @@ class Pair {
   }
 }
 
-/** The subjects of messages to subscription 1, in what a client received. */
+/** Returns the subjects of the messages to subscription 1 in `received`. */
 function seenBy(received: string): string[] {
   return [...received.matchAll(/MSG (\S+) 1 /g)].map((match) => match[1]!);
 }
 
-/** A trial with its result, as a line. */
+/** Formats a case and its result as one line. */
 function lineOf([by, from, to, result]: Message | Request): string {
   return `${from.join(" ")} -> ${to.join(" ")}, by ${by}: ${result ?? "nothing"}`;
 }
 
-/** Tries the whole table, and compares. */
+/** Runs every case of the table and checks the results. */
 export async function tryAccounts(servers: Servers, who: string): Promise<void> {
   const messages = servers.senders === servers.listeners ? [...TRIED_MESSAGES, ...TRIED_BOTH_WAYS] : TRIED_MESSAGES;
   assert.deepEqual((await tryMessages(servers, messages)).map(lineOf), messages.map(lineOf), who);

@@ -1,4 +1,4 @@
-/** Commands of the program, as an operator without a terminal types them, run to their end inside of the test. */
+/** Runs CLI commands to completion inside the test process, without a terminal. */
 import { runCommand } from "../../src/commands/mod.ts";
 import { systemWith } from "../../src/process/mod.ts";
 import { readText, systemFiles } from "../../src/system/mod.ts";
@@ -15,7 +15,7 @@ export interface Ordered {
   readonly json: any;
 }
 
-/** `input`: what comes on standard input. */
+/** `input` is the standard input. */
 export async function order(args: readonly string[], input: readonly Uint8Array[] = []): Promise<Ordered> {
   let output = "";
   let errors = "";
@@ -46,7 +46,7 @@ export async function order(args: readonly string[], input: readonly Uint8Array[
   };
 }
 
-/** Orders for the servers at `url`; throws where they are not carried out. */
+/** Returns a function that runs admin commands against the servers at `url`, and throws if one fails. */
 export function adminClientOf(url: string): (...args: string[]) => Promise<Ordered> {
   return async (...args) => {
     const done = await order([...args, "-nats_server", url]);

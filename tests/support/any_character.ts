@@ -1,4 +1,4 @@
-/** Any character of Unicode, control characters among them. What fast-check has for that takes a second to be made. */
+/** Any Unicode character, including control characters. The arbitrary of fast-check takes a second to build. */
 import fc from "fast-check";
 
 export const anyCharacter: fc.Arbitrary<string> = fc.oneof(

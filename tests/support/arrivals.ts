@@ -1,13 +1,13 @@
-/** What comes, in its order, and who waits for it. */
+/** A queue of received items that a test can wait on. */
 import { deadline } from "./deadline.ts";
 
 export class Arrivals<T> {
-  /** What has come and was not taken. */
+  /** The items that have arrived and were not taken yet. */
   readonly all: T[] = [];
   readonly #what: string;
   #waiting: (() => void)[] = [];
 
-  /** `what` names it in messages about failures. */
+  /** `what` names the queue in failure messages. */
   constructor(what: string) {
     this.#what = what;
   }
@@ -19,7 +19,7 @@ export class Arrivals<T> {
     for (const wake of waiting) wake();
   }
 
-  /** Resolves when there are so many that were not taken. */
+  /** Resolves when the queue holds `count` items. */
   async atLeast(count: number): Promise<void> {
     while (this.all.length < count) {
       const more = new Promise<void>((resolve) => this.#waiting.push(resolve));

@@ -1,16 +1,16 @@
 /**
- * `node:assert/strict` as tests get it (the import map of deno.json puts this file in its place): what it says of a failure is
- * short. The original prints large values whole, and comparing two long lists line by line takes all the memory there is.
+ * Replaces `node:assert/strict` through the import map of deno.json, to keep failure messages short. The original
+ * prints large values in full, and runs out of memory when it diffs two long lists.
  */
 import { AssertionError, strict } from "node:assert";
 import { inspect, isDeepStrictEqual } from "node:util";
 
-/** Characters and items in values that are printed whole. */
+/** Values with up to this many characters and items are printed in full. */
 const SMALL = 4_000;
-/** Characters shown around the place that matters in a long text. */
+/** Characters of context shown from a long text. */
 const AROUND = 200;
 
-/** A text, or the piece of it around `at` and how long it is. */
+/** Returns a short text in full, otherwise the part around `at` and the total length. */
 export function excerpt(text: string, at = text.length): string {
   return cut(text, at, JSON.stringify);
 }
@@ -22,7 +22,7 @@ function cut(text: string, at: number, shown: (piece: string) => string): string
   return `${from > 0 ? "…" : ""}${piece}${to < text.length ? "…" : ""} (${text.length} characters)`;
 }
 
-/** Where two values that are not the same part, and what each has there. */
+/** Describes the first place where two unequal values differ, and both values there. */
 export function firstDifference(actual: unknown, expected: unknown, path = "the value"): string {
   if (typeof actual === "string" && typeof expected === "string") {
     let at = 0;
@@ -55,7 +55,7 @@ function brief(value: unknown): string {
   return cut(text, 0, (piece) => piece);
 }
 
-/** What is left of `room` after as much as is in a value; negative when there is more in it. */
+/** Returns `room` minus the size of `value`; negative if the value is larger. */
 function roomAfter(value: unknown, room: number): number {
   if (typeof value === "string") return room - value.length;
   if (typeof value !== "object" || value === null) return room - 1;
@@ -75,12 +75,12 @@ function isSmall(...values: unknown[]): boolean {
 
 type Message = string | Error | undefined;
 
-/** What a test says of its failure may have been made of what it got. */
+/** A test's failure message may itself contain a large value. */
 function shortened(message: Message): Message {
   return typeof message === "string" && message.length > SMALL ? excerpt(message, 0) : message;
 }
 
-/** Fails with the first difference, after what the test has to say. */
+/** Fails with the test's message, followed by the first difference. */
 function part(actual: unknown, expected: unknown, message: Message, caller: (...args: never[]) => void): never {
   if (message instanceof Error) throw message;
   const text = firstDifference(actual, expected);

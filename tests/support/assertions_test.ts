@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 
-/** What a failed comparison says. */
+/** Returns the message of a failed comparison. */
 function failure(compare: () => void): string {
   try {
     compare();
@@ -31,7 +31,7 @@ Deno.test("long lists and objects: the path to the first difference", () => {
   assert.match(failure(() => assert.deepEqual(bytes, bytes.with(50_000, 1))), /^the value\[50000\] is/);
 });
 
-Deno.test("patterns and remarks: no more of a long text than a piece", () => {
+Deno.test("failed matches and custom messages show only an excerpt of a long text", () => {
   const failures = [
     () => assert.match(long, /nowhere/),
     () => assert.doesNotMatch(long, /MSG/),

@@ -1,14 +1,14 @@
-/** A real browser without a window, which reaches nothing but this machine: Chromium, spoken to by its debugging protocol. */
+/** Headless Chromium, driven through its debugging protocol. It can reach only this machine. */
 import { eventually } from "./deadline.ts";
 import { findProgram } from "./programs.ts";
 
 const program = findProgram("chromium", { remedy: "Debian has it in its package chromium" });
 
-/** Whether this machine has one. */
+/** Whether Chromium is installed. */
 export const hasBrowser: boolean = program !== undefined;
 
 const QUIET = [
-  // As root it does not start without.
+  // Chromium does not start as root without this flag.
   ...(Deno.uid() === 0 ? ["--no-sandbox"] : []),
   ...["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"],
   ...["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-extensions"],
@@ -34,9 +34,9 @@ export class BrowserPage {
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #count = 0;
-  /** What scripts complained of, and dialogs that they opened. */
+  /** Script errors, and dialogs that scripts opened. */
   readonly complaints: string[] = [];
-  /** Where it has asked for something. */
+  /** The origins that the page sent requests to. */
   readonly origins = new Set<string>();
 
   /** Opens a page; the browser ends with {@link close}. */
@@ -70,7 +70,7 @@ export class BrowserPage {
     socket.onmessage = ({ data }) => this.#received(JSON.parse(data), data);
   }
 
-  /** The value of an expression in the page. */
+  /** Evaluates an expression in the page. */
   async evaluate(expression: string): Promise<unknown> {
     const reply = await this.#send("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });
     return reply.result?.result?.value;
@@ -86,7 +86,7 @@ export class BrowserPage {
     void this.#send("Browser.close");
     await this.#process.status;
     this.#socket.close();
-    // Its other processes end a little later.
+    // Chromium's child processes exit a little later.
     await eventually(() => removed(this.#profile) || undefined, "the end of the browser");
   }
 

@@ -1,4 +1,6 @@
-/** Certificates for tests: one authority, a server and a client that it vouches for, and a stranger that nobody vouches for. Valid until 2126. */
+/**
+ * Test certificates: one CA, a server and a client certificate that it signed, and a self-signed one. Valid until 2126.
+ */
 import { readFileSync } from "node:fs";
 
 export interface Identity {
@@ -12,10 +14,10 @@ export const authority = text("authority.pem");
 export const serverIdentity = identity("server");
 /** `OU=test, CN=client`, with the names client.test, client@test.example and urn:client. */
 export const clientIdentity = identity("client");
-/** Signed by itself. */
+/** Self-signed. */
 export const strangerIdentity = identity("stranger");
 
-/** The authority of the three below. */
+/** The CA of the three certificates below. */
 export const oddAuthority = text("odd_authority.pem");
 /** `CN=odd`, of X.509 version 1, as plain `openssl x509 -req` makes it. */
 export const version1Identity = { certificate: text("version1.pem"), key: text("odd.key") };
@@ -24,10 +26,10 @@ export const expiredIdentity = { certificate: text("expired.pem"), key: text("od
 /** `CN=short`, with an RSA key of 1,024 bits. */
 export const shortIdentity = identity("short");
 
-/** The authority that vouches for `host_a.pem`, which is for `a.test` alone, and `host_b.pem` for `b.test`. */
+/** The CA of `host_a.pem`, which is valid only for `a.test`, and of `host_b.pem` for `b.test`. */
 export const hostsAuthority = text("hosts_authority.pem");
 
-/** Where a certificate's file is, for processes that want paths: `authority.pem`, `server.pem`, `server.key` … */
+/** Returns the path of a certificate file, such as `authority.pem`, `server.pem` or `server.key`. */
 export function certificatePath(file: string): string {
   return decodeURIComponent(new URL(`certificates/${file}`, import.meta.url).pathname);
 }

@@ -1,22 +1,22 @@
-/** A cluster of real processes for scenarios: nodes against one NATS server that is not theirs. */
+/** A cluster of real processes for scenarios. The nodes share one external NATS server. */
 import { eventually } from "./deadline.ts";
 import { natsServerPath, startNatsServer } from "./nats_server.ts";
 import type { Scenario } from "./scenario.ts";
 import type { LaunchOptions, ServerProcess } from "./server_process.ts";
 import { freePorts } from "./ports.ts";
 
-/** Which NATS server carries the cluster: this project's embedded one run alone, or the real one. */
+/** The cluster's NATS server: this project's embedded one in a separate process, or nats-server. */
 export type Carrier = "embedded" | "real";
 
-/** The carriers that this machine has. */
+/** The carriers that are available on this machine. */
 export const carriers: readonly Carrier[] = natsServerPath === undefined ? ["embedded"] : ["embedded", "real"];
 
-/** Settings of nodes that give a leader up late: for tests that want one that stays, on a busy machine too. */
+/** Long Raft timeouts, for tests that need a stable leader even on a busy machine. */
 export const STEADY: string = ["heartbeat", "election", "lease"].map((each) => `raft_${each}_timeout: "10s"`).join(
   ", ",
 );
 
-/** What `/streaming/serverz` says of a node. */
+/** The fields of a node's `/streaming/serverz`. */
 export interface NodePage {
   readonly role: string;
   readonly node_id: string;
@@ -37,14 +37,14 @@ export class Cluster {
     this.#launch = launch;
   }
 
-  /** Starts the NATS server; nodes come with {@link start}. */
+  /** Starts the NATS server. {@link start} adds nodes. */
   static async over(world: Scenario, carrier: Carrier, launch: LaunchOptions = {}): Promise<Cluster> {
     if (carrier === "real") {
       const nats = await startNatsServer();
       world.finally(() => nats.stop());
       return new Cluster(world, `nats://127.0.0.1:${nats.port}`, launch);
     }
-    // A streaming server of another cluster id brings a NATS server along that any cluster may use.
+    // A streaming server with another cluster id provides the embedded NATS server, which any cluster can use.
     const { url } = await world.server(["-cid", "carrier"], launch);
     return new Cluster(world, url, launch);
   }
@@ -64,13 +64,13 @@ export class Cluster {
     return node;
   }
 
-  /** Further arguments for {@link STEADY} nodes. */
+  /** Returns the arguments that apply {@link STEADY}. */
   static steady(world: Scenario): string[] {
     Deno.writeTextFileSync(`${world.folder}/steady.conf`, `streaming { cluster { ${STEADY} } }`);
     return ["-sc", "steady.conf"];
   }
 
-  /** Three nodes that know each other by name. */
+  /** Starts three nodes that are configured as each other's peers. */
   static async ofThree(
     world: Scenario,
     carrier: Carrier,
@@ -86,7 +86,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** The node that leads and serves clients, once there is exactly one. */
+  /** Waits until exactly one node is leader and serves clients, and returns it. */
   leader(): Promise<ClusterNode> {
     return eventually(
       async () => {
@@ -100,7 +100,7 @@ export class Cluster {
     );
   }
 
-  /** The nodes that run and do not lead. */
+  /** Returns the running nodes other than the leader. */
   async followers(): Promise<ClusterNode[]> {
     const leader = await this.leader();
     return [...this.nodes.values()].filter((node) => node !== leader && node.process.running);
@@ -120,18 +120,18 @@ export class ClusterNode {
     this.ownArguments = ownArguments;
   }
 
-  /** Whether its log says that it has become leader and is done with that. */
+  /** Whether the node has logged that its promotion to leader is complete. */
   get promoted(): boolean {
     const last = this.process.lines.findLast((line) => /leader (promotion|stepdown) actions$/.test(line));
     return last?.endsWith("finished leader promotion actions") ?? false;
   }
 
-  /** The node's `/streaming/serverz`; `undefined` when it does not answer. */
+  /** Returns the node's `/streaming/serverz`, or `undefined` if it does not respond. */
   page(): Promise<NodePage | undefined> {
     return this.fetch<NodePage>("/streaming/serverz");
   }
 
-  /** Any of the node's pages as JSON; `undefined` when it does not answer with one. */
+  /** Returns a monitoring page as JSON, or `undefined` if the request fails. */
   async fetch<T>(path: string): Promise<T | undefined> {
     if (!this.process.running) return undefined;
     try {

@@ -1,10 +1,10 @@
-/** What tests read from command lines, files and variables. */
+/** Helpers that parse command lines, configuration files and environment variables in tests. */
 import assert from "node:assert/strict";
 import { STORES } from "../../src/compose/parts.ts";
 import { type CommandLineIo, type CommandLineResult, parseCommandLine } from "../../src/config/command_line.ts";
 import type { Options } from "../../src/config/options.ts";
 
-/** Files by path; variables by name. */
+/** `files` is keyed by path, `env` by variable name. */
 export function world(files: Record<string, string> = {}, env: Record<string, string> = {}): CommandLineIo {
   return {
     read: (path) => {

@@ -1,6 +1,6 @@
 /**
- * Holds what subscriptions say of themselves against what their clients and the store know, and against what happens
- * next. Asked at any settled moment of a random play.
+ * Checks the conditions that subscriptions report against their clients, the store and what happens next. A randomized
+ * test can call it whenever the machine is idle.
  */
 import assert from "node:assert/strict";
 import { type Condition, conditionOf, type Subscription } from "../../src/streaming/mod.ts";
@@ -8,20 +8,20 @@ import type { Delivery, MachineDriver } from "./machine_driver.ts";
 import type { Ledger } from "./machine_ledger.ts";
 import { holds } from "./machine_store.ts";
 
-/** What a play knows besides. */
+/** The state of the randomized test. */
 interface Play {
   readonly driver: MachineDriver;
   readonly ledger: Ledger;
   /** Clients that left their last heartbeat unanswered. */
   readonly silent: ReadonlySet<string>;
-  /** Whether the store is that of this machine alone, rather than of an earlier leader. */
+  /** Whether only this machine has written the store, and no earlier leader. */
   readonly ownStore: boolean;
 }
 
-/** What is due is sent this much early, at most. */
+/** A redelivery is sent at most this much before it is due. */
 const EARLY = 15;
 
-/** Checks each subscription; answers which conditions there were. */
+/** Checks each subscription and returns the conditions that occurred. */
 export function checkConditions(play: Play): Set<string> {
   const { driver } = play;
   const channel = driver.machine.state.channels.get("foo");
@@ -35,7 +35,7 @@ export function checkConditions(play: Play): Set<string> {
     if (name === "client_silent") assert.ok(play.silent.has(subscription.clientId), what);
     if (name === "send_failed") assert.ok(play.ledger.anyBroken, what);
     if (name === "full") assert.ok(unacknowledged >= subscription.maxInFlight, what);
-    // Nobody leaves a message lying that could go out.
+    // An idle machine has sent every message that it can.
     assert.notEqual(name, "delivering", what);
     if (name === "idle") checkIdle(play, subscription, what);
     if (play.ownStore) checkPending(play, subscription, condition, what);
@@ -43,7 +43,7 @@ export function checkConditions(play: Play): Set<string> {
   return found;
 }
 
-/** Everything that the store has came to the subscription, or to another member of its group. */
+/** Checks that every stored message reached the subscription or another member of its group. */
 function checkIdle({ driver, ledger }: Play, subscription: Subscription, what: string): void {
   const { startAfter, seen } = ledger.of(subscription.inbox)!;
   const stored = driver.channels.get("foo")!;
@@ -61,7 +61,10 @@ function checkPending({ driver }: Play, { id }: Subscription, condition: Conditi
   assert.deepEqual(condition.oldest, noted.slice(0, 5), what);
 }
 
-/** Lets time pass: plain subscriptions get messages again exactly when they said so, unless these are gone. */
+/**
+ * Advances time and checks that plain subscriptions get redeliveries at the reported time, unless the messages are
+ * gone.
+ */
 export function checkNextAttempts({ driver, ledger }: Play, millis: number): void {
   const { now } = driver;
   const isThere = (sequence: number) => holds(driver.channels.get("foo")!, sequence);

@@ -1,4 +1,4 @@
-/** Options in the words of the configuration fixtures, so that both can be compared whole. */
+/** Converts options to the format of the configuration fixtures, so that the two can be compared in full. */
 import type { NatsOptions, NatsPermissions } from "../../src/config/nats_options.ts";
 import type { ChannelLimitsEntry, Options, StreamingOptions } from "../../src/config/options.ts";
 import type { Millis } from "../../src/protocol/units.ts";

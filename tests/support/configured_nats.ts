@@ -1,4 +1,4 @@
-/** The embedded NATS server as a configuration file makes it, without the streaming part. */
+/** The embedded NATS server, built from a configuration file, without the streaming server. */
 import assert from "node:assert/strict";
 import { embeddedOptions } from "../../src/compose/plugins/embedded_options.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
@@ -11,7 +11,7 @@ import { systemFiles, systemNetwork } from "../../src/system/mod.ts";
 
 const system = { network: systemNetwork(), files: systemFiles() } as System;
 
-/** What the server is told by a file with this text. */
+/** Returns the server options for a configuration file with this text. */
 export function optionsFrom(text: string): ReturnType<typeof embeddedOptions> {
   const io = { read: (path: string) => path === "x.conf" ? text : Deno.readTextFileSync(path), env: () => undefined };
   const parsed = parseCommandLine(["-c", "x.conf"], io);

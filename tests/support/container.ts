@@ -1,6 +1,6 @@
 /**
- * The container image without a container engine: its file system is a Debian that debootstrap makes, with what the Dockerfile
- * puts into it, and the kernel keeps its processes apart as an engine would. The network is this machine's.
+ * Runs the container image without a container engine. The file system is a debootstrap Debian plus what the Dockerfile
+ * adds, and kernel namespaces isolate the processes. The container uses the host's network.
  */
 import { findProgram } from "./programs.ts";
 import type { Scenario } from "./scenario.ts";
@@ -9,18 +9,18 @@ import type { ServerProcess } from "./server_process.ts";
 const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 const dockerfile = Deno.readTextFileSync(`${root}scripts/deploy/container/Dockerfile`);
 
-/** What the Dockerfile's first stage makes of the sources. */
+/** The output of the Dockerfile's first stage. */
 const BINARY = "dist/nats-streaming-server";
 
-/** As whom and with which capabilities a container runs. */
+/** The user and the capabilities that a container runs with. */
 export const STARTERS = {
-  /** As root with what Docker leaves to it. */
+  /** Root with Docker's default capabilities. */
   docker: [
     "--inh-caps=-all",
     "--bounding-set=-all,+chown,+dac_override,+fsetid,+fowner,+mknod,+net_raw,+setgid,+setuid,+setfcap,+setpcap," +
     "+net_bind_service,+sys_chroot,+kill,+audit_write",
   ],
-  /** As the manifest for Kubernetes has it. */
+  /** As in the Kubernetes manifest. */
   kubernetes: [
     "--reuid=10001",
     "--regid=10001",
@@ -31,7 +31,7 @@ export const STARTERS = {
   ],
 } as const;
 
-/** An engine's part: a root that cannot be written to, a volume at /data, some devices. `$1` is the root, `$2` the volume. */
+/** Does an engine's setup: a read-only root, a volume at /data, some devices. `$1` is the root, `$2` the volume. */
 const CONTAIN = `set -e
 image=$1 volume=$2
 shift 2
@@ -47,7 +47,7 @@ mount --bind "$volume" "$image/data"
 mount -o remount,ro,bind "$image"
 exec chroot "$image" "$@"`;
 
-/** Whether a process can have mounts of its own; said aloud where not, as in many containers. */
+/** Whether a process can have its own mount namespace. Prints a notice if not, as in many containers. */
 export function canMount(): boolean {
   const isRoot = Deno.build.os === "linux" && Deno.uid() === 0;
   const can = isRoot && new Deno.Command("unshare", { args: ["--mount", "true"], stdin: "null" }).outputSync().success;
@@ -55,7 +55,7 @@ export function canMount(): boolean {
   return can;
 }
 
-/** What an image lacks on this machine, if anything; said aloud. */
+/** Whether this machine lacks something that the image needs. Prints what is missing. */
 export function cannotContain(): boolean {
   const isBuilt = exists(root + BINARY);
   if (!isBuilt) console.warn("SKIPPED: no compiled binary; make one with `deno task compile`");
@@ -105,7 +105,7 @@ export class Image {
   }
 }
 
-/** Ends with the block that declares it: whoever changes user does not end with the process that started it. */
+/** Must be disposed of explicitly: a process that changes its user does not die with its parent. */
 export class Container implements Disposable {
   readonly server: ServerProcess;
 
@@ -113,7 +113,7 @@ export class Container implements Disposable {
     this.server = server;
   }
 
-  /** The container's first process, as this machine sees it. */
+  /** The host's pid of the container's first process. */
   get pid(): number {
     return Number(Deno.readTextFileSync(`/proc/${this.server.pid}/task/${this.server.pid}/children`));
   }
@@ -128,13 +128,13 @@ export class Container implements Disposable {
     return await this.succeeds(...JSON.parse(/^HEALTHCHECK .*CMD (.*)$/m.exec(dockerfile)![1]!) as [string]);
   }
 
-  /** Whether a program inside succeeds, as probes and `docker exec` run it. */
+  /** Runs a program inside the container, as probes and `docker exec` do, and returns whether it succeeded. */
   async succeeds(program: string, ...args: string[]): Promise<boolean> {
     const inside = ["--target", String(this.pid), "--mount", "--pid", "--root", "--wd=/", program, ...args];
     return (await new Deno.Command("nsenter", { args: inside, stdin: "null" }).output()).success;
   }
 
-  /** As `docker stop`; answers the exit code. */
+  /** As `docker stop`; returns the exit code. */
   async stop(): Promise<number | string> {
     Deno.kill(this.pid, "SIGTERM");
     return await this.server.exit();
@@ -145,7 +145,7 @@ export class Container implements Disposable {
   }
 }
 
-/** Runs a program to its end; throws with what it printed. */
+/** Runs a program to completion. Throws with its output if it fails. */
 export async function run(program: string, ...args: string[]): Promise<void> {
   const { success, stdout, stderr } = await new Deno.Command(program, { args, stdin: "null" }).output();
   const text = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");

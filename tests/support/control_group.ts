@@ -1,27 +1,27 @@
-/** Processes with a limit on their memory: whichever needs more is killed by the kernel. */
+/** Runs processes in a cgroup with a memory limit. The kernel kills a process that exceeds it. */
 
 const VERSION_1 = "/sys/fs/cgroup/memory";
 const ROOT = exists(VERSION_1) ? VERSION_1 : "/sys/fs/cgroup";
 const LIMIT = ROOT === VERSION_1 ? "memory.limit_in_bytes" : "memory.max";
 
-/** Puts itself into a group of its own and becomes the command. */
+/** Moves the shell into a new cgroup and execs the command. */
 const ENTER = `group=${ROOT}/limited-$$
 mkdir $group && echo $0 > $group/${LIMIT} && echo $$ > $group/cgroup.procs && exec "$@"`;
 
 /** Whether this process may set limits. */
 export const canLimitMemory: boolean = mayLimit();
 
-/** The command with so many bytes at most. */
+/** Wraps the command so that it is limited to `bytes` of memory. */
 export function limited(command: readonly string[], bytes: number): readonly string[] {
   return ["/bin/sh", "-c", ENTER, `${bytes}`, ...command];
 }
 
-/** To be called when the process has ended. */
+/** Call this after the process has exited. */
 export function removeGroupOf(pid: number): void {
   try {
     Deno.removeSync(`${ROOT}/limited-${pid}`);
   } catch {
-    // It never came to be.
+    // The cgroup was never created.
   }
 }
 

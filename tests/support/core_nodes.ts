@@ -1,4 +1,4 @@
-/** Raft cores with the simplest driver, for unit tests that say what goes from one to another. */
+/** Raft cores with a minimal driver, for unit tests that control message delivery. */
 import assert from "node:assert/strict";
 import type { Append, Entry, Message } from "../../src/raft/core/messages.ts";
 import {
@@ -11,7 +11,7 @@ import { NodeState } from "../../src/raft/core/node_state.ts";
 import { Raft } from "../../src/raft/core/raft.ts";
 import type { Fetch, Notice, Ready } from "../../src/raft/core/ready.ts";
 
-/** The summary of a log that holds nothing. */
+/** The summary of an empty log. */
 export const EMPTY_LOG: LogSummary = {
   baseIndex: 0,
   baseTerm: 0,
@@ -33,7 +33,7 @@ export const TIMEOUTS = {
   appendDelay: 0,
 };
 
-/** A node that has nothing on its disk, but for what `options` say. */
+/** Returns the options of a node with an empty disk, overridden by `options`. */
 function optionsOf(options: Partial<CoreOptions> & { readonly id: string }): CoreOptions {
   return {
     incarnation: `${options.id}0`,
@@ -52,7 +52,7 @@ function optionsOf(options: Partial<CoreOptions> & { readonly id: string }): Cor
   };
 }
 
-/** What node a knows, for tests of the parts that work on it; it has no role. */
+/** Returns the state of node a, without a role, for tests of the components that operate on it. */
 export function stateOf(options: Partial<CoreOptions>): NodeState {
   const transitions = {
     follow: () => {},
@@ -64,7 +64,7 @@ export function stateOf(options: Partial<CoreOptions>): NodeState {
   return new NodeState(optionsOf({ id: "a", ...options }), transitions);
 }
 
-/** One core with the simplest driver: disks are done at once, messages wait to be carried. */
+/** One core with a minimal driver: writes are durable at once, and messages wait until the test delivers them. */
 export class Node {
   readonly raft: Raft;
   readonly entries: Entry[] = [];
@@ -74,7 +74,7 @@ export class Node {
   sent: Message[] = [];
   fetches: Fetch[] = [];
   appliesAtOnce = true;
-  /** The disk takes its time: nothing is durable before {@link flush}. */
+  /** If set, nothing is durable before {@link flush}. */
   slowDisk = false;
   #unsynced = 0;
   now = 0;
@@ -122,12 +122,12 @@ export class Node {
   }
 }
 
-/** Carries messages between `nodes` until there are none; messages for others are lost. */
+/** Delivers messages between `nodes` until none are left. Messages to other nodes are dropped. */
 export function settle(...nodes: Node[]): void {
   settleBut(() => false, ...nodes);
 }
 
-/** The same, but some messages are lost. */
+/** As {@link settle}, but drops the messages for which `isLost` holds. */
 export function settleBut(isLost: (message: Message) => boolean, ...nodes: Node[]): void {
   for (const node of nodes) node.perform();
   for (let rounds = 0; rounds < 1_000; rounds++) {
@@ -153,7 +153,7 @@ export function make(id: string, options: Partial<CoreOptions> = {}): Node {
   return node;
 }
 
-/** Nodes of which the first leads; two entries are committed. */
+/** Forms a cluster in which the first node is leader and two entries are committed. */
 export function form(names: readonly string[], options: Partial<CoreOptions> = {}): Node[] {
   const nodes = names.map((id) => make(id, { founders: names, ...options }));
   nodes[0]!.tick(4);

@@ -1,7 +1,7 @@
-/** Damage on a real disk. */
+/** Corrupts files on a real disk. */
 import assert from "node:assert/strict";
 
-/** Turns a bit where a text stands in a file. */
+/** Flips a bit where `text` occurs in a file. */
 export function spoil(path: string, text: string): void {
   const bytes = Deno.readFileSync(path);
   const at = new TextDecoder("latin1").decode(bytes).indexOf(text);

@@ -1,6 +1,6 @@
 /**
- * Real PostgreSQL and MariaDB servers for tests: of Debian's packages, each in a folder of its own, on a free port and a
- * socket, as a user without rights.
+ * Real PostgreSQL and MariaDB servers from Debian's packages. Each has its own folder, a free port and a socket, and
+ * runs as an unprivileged user.
  */
 import type { Identity } from "./certificates.ts";
 import { eventually } from "./deadline.ts";
@@ -12,19 +12,19 @@ export type DatabaseKind = "postgres" | "mysql";
 export interface DatabaseServer {
   readonly kind: DatabaseKind;
   readonly port: number;
-  /** The source of a database there, in the form of the reference's driver. */
+  /** Returns the data source name of a database, in the format of the Go server's driver. */
   source(database: string): string;
-  /** Ends the process with a signal; the databases stay. */
+  /** Stops the process with a signal. The databases are kept. */
   stop(signal?: Deno.Signal): Promise<void>;
-  /** Starts it again where it was, with further settings. */
+  /** Restarts the server on the same folder and port, with additional settings. */
   start(settings?: readonly string[]): Promise<void>;
-  /** Starts it again, with TLS. */
+  /** Restarts the server with TLS. */
   encrypt(identity: Identity): Promise<void>;
-  /** Sends a signal to the process: `SIGSTOP` freezes it, `SIGCONT` lets it go on. */
+  /** Sends a signal to the process: `SIGSTOP` freezes it, `SIGCONT` resumes it. */
   signal(signal: Deno.Signal): void;
-  /** Runs statements, separated by `;`, as the administrator; answers what they print. */
+  /** Runs statements, separated by `;`, as the administrator; returns what they print. */
   run(database: string, statements: string): Promise<string>;
-  /** Ends it and removes its folder. */
+  /** Stops the server and removes its folder. */
   close(): Promise<void>;
 }
 
@@ -32,7 +32,7 @@ const PASSWORD = "p@ss:w/rd";
 const USER = "nss";
 
 interface Program {
-  /** Makes a folder for data, as the user. */
+  /** The command that initializes a data folder, run as the server's user. */
   readonly install: (folder: string) => string[];
   readonly serve: (folder: string, port: number) => string[];
   readonly shell: (folder: string, port: number, database: string) => string[];
@@ -107,12 +107,12 @@ const programs: Readonly<Record<DatabaseKind, { readonly path: string | undefine
   },
 };
 
-/** Whether there is such a server on this machine; said aloud when there is not. */
+/** Whether this database server is installed. Prints a notice if not. */
 export function hasDatabase(kind: DatabaseKind): boolean {
   return programs[kind].path !== undefined;
 }
 
-/** Debian has them below the version's number. */
+/** Debian installs the programs in a folder per version. */
 function postgresFolders(): string[] {
   try {
     return [...Deno.readDirSync("/usr/lib/postgresql")].map(({ name }) => `/usr/lib/postgresql/${name}/bin`)
@@ -130,7 +130,7 @@ function exists(path: string): boolean {
   }
 }
 
-/** Starts one with a user that may do everything in the databases that are made for it. */
+/** Starts a server with a user that has all privileges on the databases created for it. */
 export async function startDatabase(kind: DatabaseKind): Promise<DatabaseServer> {
   const { program } = programs[kind];
   const folder = await Deno.makeTempDir({ prefix: `${kind}-` });
@@ -186,7 +186,7 @@ export async function startDatabase(kind: DatabaseKind): Promise<DatabaseServer>
   return server;
 }
 
-/** Makes an empty database and answers its source. */
+/** Creates an empty database and returns its data source name. */
 export async function createDatabase(server: DatabaseServer, name: string): Promise<string> {
   if (server.kind === "postgres") await server.run("postgres", `create database ${name} owner ${USER};`);
   else await server.run("mysql", `create database ${name} character set utf8mb4 collate utf8mb4_bin;`);
@@ -198,7 +198,7 @@ interface Account {
   readonly gid: number;
 }
 
-/** Neither server runs as root: whom to be instead; `undefined` for who is not root. */
+/** Neither server runs as root. Returns the account to use instead, or `undefined` if the caller is not root. */
 async function accountOf(name: string): Promise<Account | undefined> {
   if (Deno.uid() !== 0) return undefined;
   const line = (await Deno.readTextFile("/etc/passwd")).split("\n").find((each) => each.startsWith(`${name}:`));
@@ -206,7 +206,7 @@ async function accountOf(name: string): Promise<Account | undefined> {
   return { uid: Number(uid), gid: Number(gid) };
 }
 
-/** Runs a command to its end; answers its output. Throws with what it complained about. */
+/** Runs a command to completion and returns its output. Throws with its error output if it fails. */
 async function finish([command, ...args]: string[], account: Account | undefined, input?: string): Promise<string> {
   const process = new Deno.Command(command!, {
     args,

@@ -1,10 +1,10 @@
-/** Messages that nobody acknowledges, until each is a dead letter. */
+/** Helpers that leave messages unacknowledged until each becomes a dead letter. */
 import assert from "node:assert/strict";
 import { eventually } from "./deadline.ts";
 import { order } from "./admin_client.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** What a server is started with that has dead letters soon. */
+/** Server arguments that produce dead letters quickly. */
 export const LIMITS = ["-max_deliver", "2", "-backoff", "200ms", "-dead_letter", "dead"];
 
 interface Printed {
@@ -13,7 +13,7 @@ interface Printed {
   readonly dead_letter?: { readonly channel: string; readonly sequence: number };
 }
 
-/** What the command `read` prints of so many messages. */
+/** Returns the output of the `read` command for `count` messages. */
 export async function readLetters(url: string, channel: string, count: number): Promise<Printed[]> {
   const args = ["read", channel, "--all", "--json", "--count", String(count), "--timeout", "30s", "-nats_server", url];
   const { written, errors } = await order(args);
@@ -23,7 +23,7 @@ export async function readLetters(url: string, channel: string, count: number): 
 
 const POISON = 300;
 
-/** Publishes messages that are all poison while `disturb` does its worst; each must be a dead letter once. */
+/** Publishes poison messages while `disturb` injects faults. Each must become a dead letter exactly once. */
 export async function buryAll(world: Scenario, urlNow: () => string, disturb: () => Promise<void>): Promise<void> {
   const client = await world.client(urlNow(), "publisher");
   await client.subscribe("orders", { durable: "d", start: "first", manualAcks: true });
@@ -42,7 +42,7 @@ export async function buryAll(world: Scenario, urlNow: () => string, disturb: ()
   assert.equal(JSON.parse(output).msgs, 2 * POISON);
 }
 
-/** The same where a server alone with this store is killed and started again in between. */
+/** As {@link buryAll}, while a standalone server with this store is killed and restarted. */
 export async function killWhileBurying(world: Scenario, store: readonly string[]): Promise<void> {
   const args = [...store, ...LIMITS];
   let { server, url } = await world.server(args);

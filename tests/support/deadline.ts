@@ -1,12 +1,9 @@
 /** Bounds a wait in time, so that a test that hangs fails with a reason. */
 
-/**
- * How long anything may take, milliseconds: only what hangs takes longer. It is the one limit of all waiting in tests, and
- * a machine that is slow, or busy with other things, does not come near it.
- */
+/** The timeout of every wait in tests, in milliseconds. Only a hang reaches it, even on a slow or busy machine. */
 export const PATIENCE = 300_000;
 
-/** `promise`, or a rejection with what `problem` gives when it does not settle. */
+/** Returns `promise`, or rejects with the result of `problem` if it does not settle in time. */
 export async function deadline<T>(promise: Promise<T>, problem: () => Error): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const over = new Promise<never>((_resolve, reject) => {
@@ -19,7 +16,7 @@ export async function deadline<T>(promise: Promise<T>, problem: () => Error): Pr
   }
 }
 
-/** Asks again and again until the answer is not `undefined`: for what tells nobody when it changes, as a page does. */
+/** Polls until the result is not `undefined`. For state that has no change notification, such as a monitoring page. */
 export async function eventually<T>(
   ask: () => Promise<T | undefined> | T | undefined,
   what: string,

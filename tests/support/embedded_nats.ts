@@ -9,7 +9,7 @@ import { StillClock } from "./still_clock.ts";
 const passwords = systemPasswordHasher();
 addEventListener("unload", () => passwords.close());
 
-/** In place of what a server stands on otherwise. */
+/** Replacements for the server's default dependencies. */
 export interface TestPorts {
   readonly network?: Network;
   readonly clock?: Clock;
@@ -27,7 +27,7 @@ export function startEmbedded(
   );
 }
 
-/** As {@link withEmbedded}, with time that passes only when the test says so. */
+/** As {@link withEmbedded}, with a clock that only the test advances. */
 export async function withStillTime(
   options: Partial<EmbeddedNatsOptions>,
   test: (server: NatsServer, clock: StillClock) => Promise<void>,

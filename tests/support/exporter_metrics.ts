@@ -1,12 +1,12 @@
 /**
- * What the Prometheus exporter makes of a server's pages, with values that differ
- * from run to run left out: enough to compare with a capture of the exporter itself.
+ * Derives the Prometheus exporter's metrics from a server's pages, for comparison with a capture of the real exporter.
+ * Values that differ from run to run are omitted.
  */
 
 // deno-lint-ignore no-explicit-any
 type Page = any;
 
-/** A line of metrics in a form of its own: labels that name this run are dropped. */
+/** Normalizes a metrics line by dropping the labels that are specific to this run. */
 export function comparable(line: string): string {
   return line.replace(/(server_id|inbox|go_version|start_time)="[^"]*",?/g, "").replace(/,}/, "}").replace("{}", "");
 }
@@ -41,7 +41,7 @@ function subscriptionMetrics(channel: string, one: Page, role: string): string[]
   return ["last_sent", "pending_count", "max_inflight"].map((key) => `nss_chan_subs_${key}{${labels}} ${one[key]}`);
 }
 
-/** The names of the metrics of a NATS page: every number, and times, by their place. */
+/** Returns the metric names for a NATS page: one for every number and time, named by its path. */
 export function natsFamilies(endpoint: string, page: Page): string[] {
   const names: string[] = [];
   const visit = (value: Page, path: string) => {

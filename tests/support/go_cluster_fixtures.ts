@@ -1,4 +1,4 @@
-/** Directories of whole Go clusters, written by the reference, and what it recovers from them. */
+/** Data directories of whole clusters that the Go server wrote, and the state that it recovers from them. */
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
 import { type Channel, groupLastSent, type State, subscriptionsOf } from "../../src/go_cluster/mod.ts";
@@ -8,7 +8,7 @@ import { systemFiles } from "../../src/system/mod.ts";
 import { MemoryFiles } from "./memory_files.ts";
 import { writeFile } from "./store_fixtures.ts";
 
-/** A few lie with the tests; all of them only where they were made. */
+/** A few fixtures are in the repository. The full set exists only where it was generated. */
 const roots = [
   new URL("../golden/go_cluster/", import.meta.url),
   new URL("../../../shared/fixtures/go-cluster/", import.meta.url),
@@ -105,7 +105,7 @@ export function readGoCluster(name: string): GoFixture {
   return { ...fixture, nodes: Object.fromEntries(nodes) };
 }
 
-/** Every file of a fixture by its path within, unpacked. */
+/** Yields every file of a fixture, decompressed, with its relative path. */
 export function* filesOfGoCluster(name: string): Generator<readonly [string, Uint8Array]> {
   yield* filesBelow(new URL(`${name}/`, rootOf(name)), "");
 }
@@ -178,8 +178,8 @@ export function subscriptionsAsTold(channel: Channel): GoSubscription[] {
 }
 
 /**
- * What a channel's files hold from a sequence on, messages hashed as the fixtures do it; zeros where there is nothing. What
- * limits took away may still be in the files.
+ * Summarizes a channel's files from a sequence on, hashing messages as the fixtures do; zeros if there are none. The
+ * files may still hold messages that limits have evicted.
  */
 export function messagesIn(store: string, channel: string, from: number, key: string | undefined) {
   const files = systemFiles();

@@ -10,7 +10,7 @@ import { systemClock, systemNetwork, systemRandom } from "../../src/system/mod.t
 
 export const ports = { network: systemNetwork(), clock: systemClock(), random: systemRandom(), log: silentLog };
 
-/** Paths of all versions that were found, by what to call them. */
+/** The paths of all installed versions, by label. */
 export const versions: Record<string, string> = {
   ...(natsServerPath === undefined ? {} : { installed: natsServerPath }),
   ...newerNatsServers,
@@ -19,7 +19,7 @@ export const versions: Record<string, string> = {
 export interface GoCluster {
   readonly port?: number;
   readonly routes?: readonly string[];
-  /** Further lines of the cluster's block; its name unless told otherwise. */
+  /** Additional lines of the cluster block. The default sets the cluster name. */
   readonly block?: string;
   /** Further lines of the configuration. */
   readonly more?: string;
@@ -39,10 +39,10 @@ export async function routed(server: NatsServer, count: number): Promise<void> {
   await eventually(() => server.routes.list().length === count || undefined, `${count} routes`);
 }
 
-/** Waits until each side knows what the other wants, then sends all kinds of messages across. */
+/** Waits until interest has propagated in both directions, then sends all kinds of messages across. */
 export async function talks(ours: NatsServer, theirs: RealNatsServer): Promise<void> {
   const here = ours.openBus("here");
-  // On a busy machine connecting may take longer than the bus waits.
+  // On a busy machine, connecting may exceed the bus's default timeout.
   const options = { servers: [`nats://127.0.0.1:${theirs.port}`], name: "there" };
   const there = await eventually(() => connectBus(options, ports).catch(() => undefined), "a connection");
   const [gotHere, gotThere] = [gather(here, "to.here"), gather(there, "to.there")];

@@ -1,7 +1,7 @@
-/** Input that nobody sends by mistake, for fuzz tests: JSON of odd shapes, and frames with a payload whose sizes may lie. */
+/** Malformed input for fuzz tests: JSON of odd shapes, and frames whose declared sizes may be wrong. */
 import fc from "fast-check";
 
-/** Values that parsers and those who print them stumble over. JSON texts. */
+/** JSON texts that tend to break parsers and printers. */
 const odd: fc.Arbitrary<string> = fc.oneof(
   fc.constantFrom(
     "null",
@@ -24,7 +24,7 @@ const odd: fc.Arbitrary<string> = fc.oneof(
   fc.json({ maxDepth: 3 }),
 );
 
-/** A JSON object in which some of `keys` have odd values, at times cut short. */
+/** A JSON object in which some of `keys` have odd values, sometimes truncated. */
 export function hostileObject(keys: readonly string[]): fc.Arbitrary<string> {
   const key = fc.oneof(fc.constantFrom(...keys), fc.constantFrom("__proto__", "constructor", "toString", ""));
   return fc.tuple(fc.array(fc.tuple(key, odd), { maxLength: 4 }), fc.constantFrom(0, 0, 0, 0, 1, 3)).map(
@@ -42,7 +42,7 @@ const size = fc.oneof(
 const spelled = (count: number) =>
   fc.constantFrom(String(count), `00${count}`, `${count} `, `+${count}`, `${count}x`, "");
 
-/** A frame of these `words` and a payload; the sizes may be announced too small, too large, or as no numbers. */
+/** A frame of `words` and a payload. The declared sizes may be too small, too large or not numeric. */
 export function framed(words: fc.Arbitrary<string>, withHeader: boolean): fc.Arbitrary<string> {
   return fc.tuple(words, size, size, fc.nat(9), fc.boolean()).chain(([start, header, body, honest, complete]) => {
     const sizes = withHeader ? [header, header + body] : [body];

@@ -1,6 +1,6 @@
 /**
- * Hosts on a network that a test makes for itself: namespaces of the Linux kernel, joined by one bridge, on which the test
- * itself has an address too. No packet leaves it, and all of it is gone with the test's process.
+ * Hosts on a private test network: Linux network namespaces joined by one bridge, on which the test has an address too.
+ * No packet leaves the network, and it disappears with the test's process.
  */
 import { type Scenario, scenario } from "./scenario.ts";
 
@@ -9,13 +9,13 @@ const INSIDE = "TEST_NETWORK";
 const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 
 /**
- * When a test is interrupted, disks that it made hang answer again: who waits for one does not end, not even by SIGKILL. So
- * this has to be done from without.
+ * Resumes the disks that an interrupted test has stalled. A process that is blocked on one cannot be killed, even by
+ * SIGKILL, so this must run outside the namespaces.
  */
 const GUARD = `trap 'grep ^/dev/loop /proc/$!/mounts | while read -r _ folder _; do ` +
   `nsenter -m -t $! fsfreeze -u "$folder"; done' INT TERM; "$@" & wait $!`;
 
-/** A network, processes and a place for the names of namespaces that nobody else sees, and that end with their first process. */
+/** Private network, pid and mount namespaces, which end with their first process. The mounts hold the hosts' names. */
 const ISOLATED = [
   ...["sh", "-c", GUARD, "sh"],
   ...["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"],
@@ -23,7 +23,7 @@ const ISOLATED = [
 const PREPARED = "mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && " +
   'ip link add hub type bridge && exec "$@"';
 
-/** Whether this machine lets this user make networks; what is missing is said aloud. */
+/** Whether this user can create networks on this machine. Prints what is missing. */
 function isPossible(): boolean {
   let reason: string;
   try {
@@ -43,7 +43,7 @@ function isPossible(): boolean {
 const inside = Deno.env.get(INSIDE) !== undefined;
 const possible = inside || isPossible();
 
-/** Declares a scenario of `file` that runs on a network of its own, for which it is started again in a process of its own. */
+/** Declares a scenario of `file` that reruns itself in a separate process, on a private network. */
 export function networkScenario(
   file: string,
   name: string,
@@ -65,7 +65,7 @@ export function networkScenario(
   });
 }
 
-/** The hosts, to be made once on a network. */
+/** The hosts. Create them only once per network. */
 export class Hosts {
   readonly #names: readonly string[];
 
@@ -102,14 +102,14 @@ export class Hosts {
     await ip("link", "set", `port-${name}`, plugged ? "up" : "down");
   }
 
-  /** From now on what `from` sends to `to` is lost on the way without a word. */
+  /** From now on, packets from `from` to `to` are dropped silently. */
   async lose(from: string, to: string): Promise<void> {
-    // Nobody has that hardware address.
+    // No interface has this MAC address.
     const nobody = "02:00:00:00:00:99";
     await ip("-n", from, "neigh", "replace", this.address(to), "lladdr", nobody, "nud", "permanent", "dev", "eth0");
   }
 
-  /** Ends what {@link lose} began. */
+  /** Undoes {@link lose}. */
   async restore(from: string, to: string): Promise<void> {
     await ip("-n", from, "neigh", "del", this.address(to), "dev", "eth0");
   }

@@ -11,7 +11,7 @@ export interface JetStreamHost {
   readonly url: string;
   readonly monitorUrl: string;
   process: ServerProcess;
-  /** Starts it again. */
+  /** Restarts the host. */
   restart(): void;
 }
 
@@ -42,7 +42,7 @@ export class JetStreamHosts {
     });
   }
 
-  /** The one that leads and serves clients. */
+  /** Returns the host that is leader and serves clients. */
   leader(): Promise<JetStreamHost> {
     return eventually(async () => {
       for (const host of this.all) {
@@ -55,7 +55,7 @@ export class JetStreamHosts {
     }, "a leader");
   }
 
-  /** Connects to a host that does not lead, and finds the others when that is lost. */
+  /** Connects to a follower. The client fails over to the other hosts. */
   async connect(world: Scenario): Promise<JetStreamAccess> {
     const leader = await this.leader();
     const others = this.all.filter((host) => host !== leader && host.process.running);

@@ -1,4 +1,4 @@
-/** What a server alone knows of streams and consumers when it was killed and starts again. */
+/** Checks the streams and consumers of a standalone server after a kill and a restart. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager, type JsMsg } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
@@ -11,7 +11,7 @@ export async function takeAll(messages: AsyncIterable<JsMsg>): Promise<JsMsg[]> 
   return taken;
 }
 
-/** `args`: of a server with JetStream and a store that lasts. */
+/** `args` must enable JetStream and a persistent store. */
 export async function killAndLook(world: Scenario, args: readonly string[]): Promise<void> {
   const first = await world.server(args);
   const port = new URL(first.url).port;
@@ -30,7 +30,7 @@ export async function killAndLook(world: Scenario, args: readonly string[]): Pro
   two!.nak();
   const again = await before.next({ expires: 5_000 });
   assert.deepEqual([again!.seq, again!.info.deliveryCount], [2, 2]);
-  // An ack that somebody waits for has what came before on the disk as well.
+  // A confirmed ack also makes the earlier acks durable.
   assert.ok(await (await before.next({ expires: 5_000 }))!.ackAck());
   await first.server.kill();
   await world.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();

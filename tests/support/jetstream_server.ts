@@ -1,4 +1,4 @@
-/** Real `nats-server` processes with JetStream, whose streams survive a kill, and what stands in these. */
+/** Real `nats-server` processes with JetStream whose streams survive a kill, and helpers that read these streams. */
 import { type ConsumerInfo, jetstream, jetstreamManager, type JsMsg, type StreamInfo } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { natsServerPath, newerNatsServers, type RealNatsServer, startNatsServer } from "./nats_server.ts";
@@ -22,7 +22,7 @@ export interface StreamMessage {
 export interface JetStreamStorage {
   /** In the scenario's folder. */
   readonly folder?: string;
-  /** Each message is synced before it is acknowledged: since 2.10. */
+  /** Whether each message is fsynced before it is acknowledged. Needs 2.10 or later. */
   readonly synced?: boolean;
 }
 
@@ -45,7 +45,7 @@ export class JetStreamServer {
     this.url = `nats://127.0.0.1:${this.#port}`;
   }
 
-  /** Ends with the scenario. `more`: configuration. */
+  /** Starts a server that stops with the scenario. `more` is additional configuration. */
   static async start(
     world: Scenario,
     path: string,
@@ -58,7 +58,7 @@ export class JetStreamServer {
     return server;
   }
 
-  /** Three that are a cluster, by name; they need one another to begin. */
+  /** Starts a cluster of three, keyed by name. None becomes ready without the others. */
   static async startThree(
     world: Scenario,
     path: string,
@@ -79,7 +79,7 @@ export class JetStreamServer {
     return (await this.#info(stream))?.cluster?.leader;
   }
 
-  /** How many messages a stream has; `undefined` while nobody says so. */
+  /** Returns a stream's message count, or `undefined` while no server replies. */
   async countIn(stream: string): Promise<number | undefined> {
     return (await this.#info(stream))?.state.messages;
   }
@@ -106,7 +106,7 @@ export class JetStreamServer {
     await this.#server?.stop();
   }
 
-  /** As a service manager does. */
+  /** Stops the server gracefully, as a service manager does. */
   async stop(): Promise<void> {
     await this.#server?.stop("SIGTERM");
   }
@@ -132,7 +132,7 @@ export class JetStreamServer {
     };
   }
 
-  /** `undefined`: there is no such consumer. */
+  /** Returns `undefined` if the consumer does not exist. */
   async consumer(stream: string, name: string): Promise<ConsumerInfo | undefined> {
     const connection = await connect({ servers: this.url });
     try {
@@ -148,7 +148,7 @@ export class JetStreamServer {
     await connection.close();
   }
 
-  /** What a stream holds, read by the library one after the other. */
+  /** Reads a stream's messages one by one with the client library. */
   async messages(stream: string): Promise<StreamMessage[]> {
     const connection = await connect({ servers: this.url });
     try {

@@ -1,6 +1,7 @@
 /**
  * The claims of user and account JWTs (nats-io/jwt 2.8) and their effect on one login, for any server. Signatures,
- * signing keys and revocations are varied in `user_trials.ts`; the effect of imports and exports in `operators_test.ts`.
+ * signing keys and revocations are varied in `user_trials.ts`; the effect of imports and exports in
+ * `operators_test.ts`.
  */
 import { Buffer } from "node:buffer";
 import { createAccount, createUser } from "@nats-io/nkeys";
@@ -18,7 +19,9 @@ interface Claims {
   readonly top?: Record<string, unknown>;
 }
 
-/** `outcome` is what {@link tryClaims} reports. `natsServer` is the outcome there, if it differs; `null` if it varies. */
+/**
+ * `outcome` is what {@link tryClaims} reports. `natsServer` is the outcome there, if it differs; `null` if it varies.
+ */
 type Row = readonly [claim: string, claims: Claims, outcome: string, natsServer?: string | null];
 
 /** Subscribes twice, and publishes one byte to each subject. */

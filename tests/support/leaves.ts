@@ -7,14 +7,14 @@ import type {
 } from "../../src/nats/embedded/mod.ts";
 import { eventually } from "./deadline.ts";
 
-/** Options of a hub that everybody may be a leaf of. */
+/** Returns the options of a hub that accepts any leaf node. */
 export function hubOptions(port: Partial<LeafPortOptions> = {}): Partial<EmbeddedNatsOptions> {
   return {
     leafNodes: { port: { host: "127.0.0.1", port: 0, authorization: {}, ...port } },
   };
 }
 
-/** Options of a leaf of the server whose leaf port that is. */
+/** Returns the options of a leaf node that dials the hub's leaf `port`. */
 export function leafOptions(port: number, remote: Partial<LeafRemoteOptions> = {}): Partial<EmbeddedNatsOptions> {
   return {
     leafNodes: { remotes: [{ urls: [`nats-leaf://127.0.0.1:${port}`], ...remote }], reconnectDelay: 100 },
@@ -25,7 +25,7 @@ export function leafPort(server: NatsServer): number {
   return server.leaves.address!.port;
 }
 
-/** Waits until a server has so many leaf connections. */
+/** Waits until a server has `count` leaf connections. */
 export async function leafed(server: NatsServer, count = 1): Promise<void> {
   await eventually(() => server.leaves.list().length === count || undefined, `${count} leaf connections`);
 }

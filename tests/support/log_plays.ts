@@ -1,6 +1,6 @@
 /**
- * What the log says while raw STAN clients do everything that it tells of, one act after the other. What it was with the
- * reference is kept in `tests/golden/log_plays.json`.
+ * Records the log while raw STAN clients trigger every logged event in turn. The Go server's output is kept in
+ * `tests/golden/log_plays.json`.
  */
 import {
   ConnectRequest,
@@ -24,7 +24,7 @@ async function subscribeOnce(stan: RawStan, count: number, fields: Partial<Subsc
   await subscription.unsubscribe();
 }
 
-/** The acts, in order: later ones build on what earlier ones left. */
+/** The steps, in order. Later ones depend on the state that earlier ones leave. */
 const acts: Readonly<Record<string, (stan: RawStan) => Promise<unknown>>> = {
   "clients connect": async (stan) => {
     await stan.connect("a");
@@ -121,16 +121,16 @@ const acts: Readonly<Record<string, (stan: RawStan) => Promise<unknown>>> = {
   },
 };
 
-/** The reference alone says these: a second line for the same message, and one for a subscription that never was. */
+/** Only the Go server logs these: a second line for the same message, and one for a subscription that never existed. */
 const only = /Redelivering to subid=\d+, seq=|Redelivery for subid|Removed subscription,.* subid=0$/;
 
-/** A line without what differs from run to run, and without what is left out on purpose. */
+/** Strips from a line what differs from run to run, and what this server omits on purpose. */
 function comparable(line: string): string {
   return line.replaceAll(/\braw\.\w+\.\d+/g, "INBOX").replace(/time='[^']+'/, "time='…'")
     .replace(/unexpected EOF$/, "malformed").replace(/ (?:data:".*)?(?:connID:".*)?$/, "");
 }
 
-/** `log`: the streaming lines so far, as `LVL text`. Answers which lines each act brought. */
+/** `log` returns the streaming log lines so far, as `LVL text`. Returns the lines that each step produced. */
 export async function stageLogPlays(stan: RawStan, log: () => readonly string[]): Promise<Record<string, string[]>> {
   const seen: Record<string, string[]> = {};
   for (const [title, act] of Object.entries(acts)) {
@@ -144,7 +144,7 @@ export async function stageLogPlays(stan: RawStan, log: () => readonly string[])
 
 export const logGolden = new URL("../golden/log_plays.json", import.meta.url);
 
-/** What the reference logged. */
+/** What the Go server logged. */
 export function expectedLogPlays(): Record<string, string[]> {
   return JSON.parse(Deno.readTextFileSync(logGolden));
 }

@@ -1,10 +1,10 @@
 /**
- * A process that publishes one message after the other to one server and prints `acked <wall clock ms> <text>` for each
- * acknowledgement, on standard error. Usage: `lone_publisher.ts <url> <client id> <channel>`; runs until it is ended.
+ * A process that publishes sequentially to one server and prints `acked <wall clock ms> <text>` to standard error for
+ * each ack. Usage: `lone_publisher.ts <url> <client id> <channel>`. It runs until it is killed.
  */
 import { StanClient } from "./stan_client.ts";
 
-/** Milliseconds between two messages: it shall notice, not load. */
+/** Milliseconds between two messages. The publisher probes availability and should add no load. */
 const PAUSE = 50;
 const ACK_TIMEOUT = 1_000;
 
@@ -18,7 +18,7 @@ async function main(): Promise<void> {
       console.error(`acked ${Date.now()} ${id} ${i}`);
       await new Promise((resolve) => setTimeout(resolve, PAUSE));
     } catch {
-      // No leader that this server reaches: the next one may be acknowledged.
+      // This server cannot reach a leader. The next publish may succeed.
     }
   }
 }

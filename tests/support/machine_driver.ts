@@ -1,6 +1,6 @@
 /**
- * A server around a machine, without I/O: keeps messages and subscription records in memory, performs effects, owns time.
- * What reached each inbox can be read from {@link MachineDriver.deliveries}.
+ * Drives a machine without I/O: keeps messages and subscription records in memory, performs effects and controls time.
+ * {@link MachineDriver.deliveries} records what reached each inbox.
  */
 import { StartPosition } from "../../src/protocol/client_messages.ts";
 import type { DeliveryNews } from "../../src/ports/journal.ts";
@@ -46,14 +46,14 @@ export interface Delivery {
   /** Redelivery count; 0 on a first delivery. */
   readonly count: number;
   readonly at: number;
-  /** What the subscription had pending then, this one included, and how much it may. */
+  /** The subscription's pending count at that time, including this message, and its limit. */
   readonly pending: number;
   readonly inFlight: number;
-  /** As JetStream clients are told; 0 for others. */
+  /** The consumer sequence that JetStream clients see; 0 for other clients. */
   readonly number: number;
 }
 
-/** What a subscribe request says; the rest has defaults. */
+/** The fields of a subscribe request. All have defaults. */
 export interface Wish {
   readonly client?: string;
   readonly channel?: string;
@@ -61,20 +61,20 @@ export interface Wish {
   readonly durable?: string;
   readonly inbox?: string;
   readonly inFlight?: number;
-  /** Milliseconds. Clients ask for whole seconds, and only such waits fit into a snapshot. */
+  /** Milliseconds. Clients request whole seconds, and a snapshot can store only those. */
   readonly ackWait?: number;
   readonly position?: number;
   readonly sequence?: number;
   /** Nanoseconds. */
   readonly delta?: bigint;
   readonly replaceDurable?: boolean;
-  /** Whether the client hears of it: otherwise {@link Machine.started} is not called. */
+  /** Whether the client gets the reply. If not, {@link Machine.started} is not called. */
   readonly start?: boolean;
 }
 
 const ONE_SERVER = { replicas: 1 };
 
-/** Where a consumer's deliveries are found. */
+/** Returns the inbox under which a consumer's deliveries are recorded. */
 export function inboxOf({ name }: Consumer): string {
   return `consumer ${name}`;
 }
@@ -87,12 +87,12 @@ export class MachineDriver {
   readonly deliveries: Delivery[] = [];
   readonly logs: string[] = [];
   acknowledgedAgain = 0;
-  /** What happened to subscriptions, one by one; and the same with the subscriptions themselves. */
+  /** The delivery facts in order, and the same facts with their subscriptions. */
   readonly facts: DeliveryFact[] = [];
   readonly news: (readonly [Subscription, DeliveryNews])[] = [];
   /** Messages that were delivered as often as their consumers allow. */
   readonly exhausted: number[] = [];
-  /** Messages that were to become dead letters; {@link bury} makes them such. */
+  /** Requested dead letters, which {@link bury} stores. */
   letters: Extract<Effect, { kind: "dead letter" }>[] = [];
   readonly heartbeats: string[] = [];
   readonly evictions: string[] = [];
@@ -106,7 +106,7 @@ export class MachineDriver {
   readonly clients = new Map<string, ClientInfo>();
   readonly #settings: MachineSettings;
   readonly #timers = new Map<string, number>();
-  /** By subscription, not by inbox: a resumed durable has a new inbox while the old one is still listened on. */
+  /** Keyed by subscription, not by inbox: a resumed durable has a new inbox while the old one is still subscribed. */
   readonly #listening = new Map<Subscription, string>();
   readonly #more = new Set<string>();
   readonly #dispatchDue = new Set<Consumer>();
@@ -124,7 +124,7 @@ export class MachineDriver {
     return 1_700_000_000_000_000_000n + BigInt(Math.round(this.now * 1e6));
   }
 
-  /** Ack inboxes listened on. */
+  /** The ack inboxes that are subscribed. */
   get listening(): ReadonlySet<string> {
     return new Set(this.#listening.values());
   }
@@ -133,7 +133,7 @@ export class MachineDriver {
     return [...this.#timers.keys()];
   }
 
-  /** `unfinished`: what the leader before sent last may be lost. */
+  /** `unfinished` means that the previous leader's last deliveries may be lost. */
   lead(unfinished = false): void {
     const timeOf = (name: string, sequence: number) => {
       const channel = this.channels.get(name);
@@ -151,7 +151,7 @@ export class MachineDriver {
     this.#more.clear();
   }
 
-  /** Stores what the operation brings, applies it, performs the effects and the rounds they ask for. */
+  /** Stores the operation's data, applies it, and performs the resulting effects and delivery rounds. */
   commit(operation: Operation, index = ++this.#index): Outcome {
     const outcome = this.applyOnly(operation, index);
     this.settle();
@@ -204,7 +204,7 @@ export class MachineDriver {
     return this.commit({ kind: "publish", channel, time: this.wall, messages });
   }
 
-  /** Stores a copy of each message that is to become a dead letter; answers their sequences. */
+  /** Stores a copy of each message that is to become a dead letter; returns their sequences. */
   bury(): number[] {
     const letters = this.letters;
     this.letters = [];
@@ -219,13 +219,13 @@ export class MachineDriver {
     return letters.map(({ sequence }) => sequence);
   }
 
-  /** Gives every channel these limits on deliveries, beside the usual ones. */
+  /** Sets these delivery limits on every channel, in addition to the default limits. */
   limitDeliveries(limits: DeliveryLimits): Outcome {
     const [usual] = DEFAULT_LIMITS.channels;
     return this.commit({ kind: "set limits", maxChannels: 100, channels: [{ ...usual!, ...limits }] });
   }
 
-  /** A subscribe request from admission to start; the refusal's text, or the subscription. */
+  /** Runs a subscribe request from admission to start. Returns the subscription or the refusal's text. */
   subscribe(wish: Wish = {}): Subscription | string {
     const operation = this.admit(wish);
     if (typeof operation === "string") return operation;
@@ -294,7 +294,7 @@ export class MachineDriver {
     return this.commit({ kind: "set stream", channel, config: JSON.stringify(read), created: this.wall });
   }
 
-  /** Gives the channel's group a consumer, which begins with the first message. */
+  /** Adds a consumer to the channel's group, starting at the first message. */
   consumer(
     name: string,
     config: Partial<ConsumerConfig> = {},
@@ -317,13 +317,16 @@ export class MachineDriver {
     return this.channel(channel).consumers.get(name)!;
   }
 
-  /** JetStream clients ask for so many messages; answers what they get now. */
+  /** Pulls `count` messages as a JetStream client, and returns those that are delivered at once. */
   pull(consumer: Consumer, count: number): (number | string)[] {
     this.demand(consumer, count);
     return this.received(inboxOf(consumer));
   }
 
-  /** From now on the consumer's receivers take `count` more messages. They refuse every message for which `refuses` holds. */
+  /**
+   * From now on the consumer's receivers take `count` more messages. They refuse every message for which `refuses`
+   * holds.
+   */
   demand(consumer: Consumer, count: number, refuses: (sequence: number) => boolean = () => false): void {
     this.#receivers.set(consumer, { count, refuses });
     this.#dispatchDue.add(consumer);
@@ -369,7 +372,7 @@ export class MachineDriver {
     this.settle();
   }
 
-  /** Lets time pass, waking what is due in order. */
+  /** Advances time and fires the due timers in order. */
   advance(millis: number): void {
     const until = this.now + millis;
     while (true) {
@@ -386,17 +389,17 @@ export class MachineDriver {
     this.now = until;
   }
 
-  /** The messages below `first` are gone from the store. */
+  /** Removes the messages below `first` from the store. */
   evict(first: number, channel = "foo"): void {
     this.#storeOf(channel).first = first;
   }
 
-  /** One message is gone. */
+  /** Removes one message from the store. */
   drop(sequence: number, channel = "foo"): void {
     this.#storeOf(channel).gone.add(sequence);
   }
 
-  /** Starts a new machine on what is stored. `restarted`: how much later. */
+  /** Starts a new machine on the stored state, `later` milliseconds later. */
   restart(later = 0, limits: ResolvedLimits = DEFAULT_LIMITS): readonly string[] {
     this.machine.checkpointAckStates(this, true);
     this.perform();
@@ -426,7 +429,9 @@ export class MachineDriver {
     return this.machine.state.channels.get(name)!;
   }
 
-  /** The sequences that reached an inbox, or all inboxes, since the last call; redeliveries with their count as `3#1`. */
+  /**
+   * The sequences that reached an inbox, or all inboxes, since the last call; redeliveries with their count as `3#1`.
+   */
   received(inbox?: string): (number | string)[] {
     const taken = this.deliveries.filter((each) => inbox === undefined || each.inbox === inbox);
     const left = this.deliveries.filter((each) => !taken.includes(each));
@@ -583,7 +588,7 @@ export class MachineDriver {
     for (let i = 0; i < count; i++) stored.times.push(at);
   }
 
-  /** As a message log answers it: 0 when nothing was ever stored. */
+  /** Returns 0 if nothing was ever stored, as a message log does. */
   #first(name: string): number {
     const stored = this.channels.get(name);
     return stored === undefined || stored.times.length === 0 ? 0 : stored.first;

@@ -1,6 +1,6 @@
 /**
- * What subscribers of a {@link MachineDriver} may expect, kept by a small model that knows none of the machine's ways:
- * which messages each of them must get, in which order, and what may come twice.
+ * A small model, independent of the machine, of what the subscribers of a {@link MachineDriver} can expect: which
+ * messages each must get, in which order, and which may arrive twice.
  */
 import assert from "node:assert/strict";
 import { StartPosition } from "../../src/protocol/client_messages.ts";
@@ -10,17 +10,19 @@ import type { Delivery, MachineDriver } from "./machine_driver.ts";
 export interface Expectation {
   readonly name: string;
   readonly isGroup: boolean;
-  /** Everything behind this one must come. */
+  /** Every message after this sequence must be delivered. */
   readonly startAfter: number;
   readonly seen: Set<number>;
   readonly acked: Set<number>;
-  /** What a leader may have delivered whose knowledge is lost: it may come again as if for the first time. */
+  /**
+   * Sequences that a leader may have delivered before its state was lost. They may arrive again as first deliveries.
+   */
   readonly forgiven: Set<number>;
   /** The highest sequence delivered for the first time. */
   highest: number;
 }
 
-/** Which message a new subscription must get first, less one. */
+/** Returns the sequence before the first message that a new subscription must get. */
 export function startAfter(position: number, sequence: number, first: number, last: number): number {
   switch (position) {
     case StartPosition.first:
@@ -37,14 +39,14 @@ export function startAfter(position: number, sequence: number, first: number, la
 export class Ledger {
   readonly #byInbox = new Map<string, Expectation>();
   readonly expectations = new Set<Expectation>();
-  /** Messages that the store lost on purpose. */
+  /** Messages that the test removed from the store. */
   readonly gone = new Set<number>();
-  /** Whether inboxes failed: then a group's messages may be passed on beyond the room of a member. */
+  /** Whether any inbox has failed. A group's messages may then be reassigned beyond a member's in-flight limit. */
   anyBroken = false;
-  /** Whether a leader's knowledge was lost: then what it may have delivered comes flagged. */
+  /** Whether a leader's state was lost. Messages that it may have delivered are then flagged as redelivered. */
   anyLost = false;
 
-  /** Connects an inbox with what it may expect. */
+  /** Associates an inbox with its expectation. */
   attach(inbox: string, expectation: Expectation): void {
     this.#byInbox.set(inbox, expectation);
     this.expectations.add(expectation);
@@ -54,7 +56,7 @@ export class Ledger {
     return this.#byInbox.get(inbox);
   }
 
-  /** An earlier leader took its knowledge along: what it did last may be done again. */
+  /** Records that a leader's unreplicated state was lost, so its last deliveries may be repeated. */
   forgive(): void {
     this.anyLost = true;
     for (const each of this.expectations) {
@@ -88,7 +90,7 @@ export class Ledger {
     expected.seen.add(sequence);
   }
 
-  /** Nobody who is ready and has room waits for a message that is there. */
+  /** Checks that no ready subscription with free capacity is waiting for an available message. */
   #checkIdle(driver: MachineDriver): void {
     const channel = driver.machine.state.channels.get("foo");
     if (channel === undefined || driver.unreadable.size > 0) return;
@@ -109,7 +111,7 @@ export class Ledger {
     return false;
   }
 
-  /** When all is over: nobody missed a message. */
+  /** Checks at the end of a run that no subscriber missed a message. */
   checkComplete(expected: Iterable<Expectation>, last: number): void {
     for (const each of expected) {
       for (let sequence = each.startAfter + 1; sequence <= last; sequence++) {

@@ -1,4 +1,6 @@
-/** What {@link ./machine_driver.ts} stores of a channel: times of messages, subscription records, pending sequences. */
+/**
+ * The stored state of a channel in {@link ./machine_driver.ts}: timestamps, subscription records, pending sequences.
+ */
 import type { SubscriptionState } from "../../src/protocol/stored_records.ts";
 import type { Repair, StoredChannel as RecoveredChannel } from "../../src/streaming/mod.ts";
 
@@ -68,7 +70,7 @@ export function asRecovered(name: string, stored: StoredChannel): RecoveredChann
   };
 }
 
-/** As a message log answers it. */
+/** Looks up a sequence by time, as a message log does. */
 export function sequenceAt(stored: StoredChannel, time: bigint): number {
   if (stored.times.length === 0) return 0;
   for (let sequence = stored.first; sequence <= stored.times.length; sequence++) {

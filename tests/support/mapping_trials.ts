@@ -1,4 +1,4 @@
-/** Mapped subjects: a table of tried messages, and the trial of them on any server. */
+/** A table of subject mappings, and a check of it on any server. */
 import assert from "node:assert/strict";
 import { quietConnect, RawNatsClient } from "./raw_nats_client.ts";
 
@@ -14,7 +14,7 @@ export const TRIED_MAPPINGS = `mappings {
 }
 `;
 
-/** What a subject becomes; `undefined`: nobody hears of it. */
+/** Each subject and its mapped subject; `undefined` if the message is dropped. */
 const TRIED_SUBJECTS: readonly (readonly [subject: string, mapped?: string])[] = [
   ["plain", "other"],
   ["plain.x", "plain.x"],

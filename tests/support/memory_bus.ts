@@ -1,6 +1,6 @@
 /**
- * NATS in memory: buses that reach each other through a net with delays, losses and partitions, on whatever clock it is
- * given. A message that is lost or refused behaves as with real NATS: at most once, in order between two buses.
+ * NATS in memory: buses connected by a network with delays, losses and partitions, on any clock. Delivery is as in real
+ * NATS: at most once, and in order between two buses.
  */
 import type { Cancel, Clock } from "../../src/ports/clock.ts";
 import type {
@@ -18,7 +18,7 @@ interface Interest {
   readonly bus: MemoryBus;
   readonly order: number;
   readonly subject: string;
-  /** Of a subject with wildcards; else empty. */
+  /** The tokens of a wildcard subject; empty for a literal one. */
   readonly tokens: readonly string[];
   readonly handler: Handler;
   active: boolean;
@@ -28,52 +28,52 @@ interface Parcel {
   readonly subject: string;
   readonly reply: string;
   readonly payload: Uint8Array;
-  /** Bytes of headers at the start of the payload; absent: none. */
+  /** The length of the headers at the start of the payload; absent if there are none. */
   readonly headers?: number;
   readonly noResponders: boolean;
 }
 
-/** One copy of a message on its way. */
+/** One copy of a message in transit. */
 export interface Arrival {
   readonly payload: Uint8Array;
   readonly delay: Millis;
-  /** Whether it keeps behind what was sent before it on the same way. */
+  /** Whether it arrives after the earlier messages on the same link. */
   readonly inOrder: boolean;
 }
 
-/** Processes that can be stopped run what arrives themselves. */
+/** A process that can be frozen or killed schedules its own incoming messages. */
 interface Entered {
   enter(run: () => void): void;
 }
 
 const EMPTY = new Uint8Array(0);
 
-/** What connects the buses. Change its faults at any time. */
+/** The network between the buses. Its faults can be changed at any time. */
 export class MemoryNet {
-  /** How long a message from one bus to another takes, in milliseconds. Order is kept whatever it answers. */
+  /** The latency from one bus to another, in milliseconds. Order is preserved whatever it returns. */
   delay: (from: string, to: string) => Millis = () => 0;
-  /** Whether a message is lost on the way. */
+  /** Whether a message is lost in transit. */
   loses: (from: string, to: string) => boolean = () => false;
-  /** Whether one bus reaches the other at all; where not, its interest is not known there either. */
+  /** Whether one bus can reach the other. If not, interest does not propagate either. */
   reaches: (from: string, to: string) => boolean = () => true;
-  /** What becomes of a message between two buses, where it is anything out of the ordinary: any number of copies, none included. */
+  /** Overrides the delivery of a message between two buses with any number of copies, including none. */
   fate:
     | ((from: string, to: string, subject: string, payload: Uint8Array) => readonly Arrival[] | undefined)
     | undefined;
-  /** Whether the answer that nobody listens is given; `true`, as it should be, by default. */
+  /** Whether "no responders" is reported when nobody subscribes. The default is `true`. */
   tellsNoResponders: (from: string, subject: string) => boolean = () => true;
-  /** Whether that answer is given although somebody listens, who gets the message all the same. */
+  /** Whether "no responders" is reported falsely, although a subscriber gets the message. */
   liesNoResponders: (from: string, subject: string) => boolean = () => false;
-  /** Told of everything that a bus sends, and of everything that arrives at one. */
+  /** Called for every message that a bus sends, and for every message that one receives. */
   onSend: ((from: string, subject: string, payload: Uint8Array) => void) | undefined;
   onArrival: ((to: string, subject: string, payload: Uint8Array) => void) | undefined;
   maxPayload = 1_048_576;
-  /** For {@link MemoryBus}: how many there were. */
+  /** For {@link MemoryBus}: the number of requests so far. */
   requests = 0;
   readonly clock: Clock;
   readonly #exact = new Map<string, Set<Interest>>();
   readonly #wild = new Set<Interest>();
-  /** Which of them match a subject; forgotten whenever there is one more or less. */
+  /** Caches the wildcard interests that match a subject. Cleared when one is added or removed. */
   readonly #wildFound = new Map<string, readonly Interest[]>();
   readonly #lastArrivals = new Map<string, Map<string, Millis>>();
   #order = 0;
@@ -82,12 +82,12 @@ export class MemoryNet {
     this.clock = clock;
   }
 
-  /** A new connection. `clock` is that of its process: when that is killed, nothing arrives any more. */
+  /** Opens a connection. `clock` is the clock of its process: nothing arrives after that process is killed. */
   connect(name: string, clock: Clock = this.clock): MemoryBus {
     return new MemoryBus(this, name, clock);
   }
 
-  /** Cuts the buses into groups that do not reach each other; a bus that is in no group reaches nobody. */
+  /** Partitions the buses into groups. A bus that is in no group is isolated. */
   partition(...groups: readonly (readonly string[])[]): void {
     this.reaches = (from, to) => from === to || groups.some((group) => group.includes(from) && group.includes(to));
   }
@@ -123,7 +123,7 @@ export class MemoryNet {
     if (same?.delete(interest) && same.size === 0) this.#exact.delete(interest.subject);
   }
 
-  /** For {@link MemoryBus}: whether anybody that it reaches listens. */
+  /** For {@link MemoryBus}: whether any reachable bus subscribes to the subject. */
   isHeard(from: MemoryBus, subject: string): boolean {
     for (const { bus } of this.#interested(subject)) {
       if (bus.connected && this.reaches(from.name, bus.name)) return true;
@@ -139,7 +139,7 @@ export class MemoryNet {
     return false;
   }
 
-  /** For {@link MemoryBus}: sends to everybody interested in `to` and answers whether there was anybody. */
+  /** For {@link MemoryBus}: sends to every subscriber of `to`, and returns whether there was one. */
   route(from: MemoryBus, parcel: Parcel, to = parcel.subject): boolean {
     let anybody = false;
     for (const interest of this.#interested(to)) {
@@ -150,7 +150,7 @@ export class MemoryNet {
     return anybody;
   }
 
-  /** In the order in which they came to be. */
+  /** Returns the matching interests in order of creation. */
   #interested(subject: string): Iterable<Interest> {
     const exact = this.#exact.get(subject) ?? NOBODY;
     const wild = this.#wildFor(subject);
@@ -191,7 +191,7 @@ export class MemoryNet {
   }
 }
 
-/** How late a relaxed bus hands out what came in. */
+/** How long a relaxed bus delays incoming messages. */
 const READ_PAUSE: Millis = 20;
 const NOBODY: ReadonlySet<Interest> = new Set();
 
@@ -201,14 +201,14 @@ export class MemoryBus implements MessageBus {
   readonly #clock: Clock;
   readonly #entered: Entered | undefined;
   readonly #own = new Set<Interest>();
-  /** Requests under way, by their reply subject. */
+  /** Requests in flight, by their reply subject. */
   readonly #requests = new Map<string, (answer: Answer) => void>();
   readonly #connectionListeners: ((connected: boolean) => void)[] = [];
   #onBatchEnd: () => void = () => {};
   #batchEndIsSet = false;
   #connected = true;
   #closed = false;
-  /** Grows with each loss of the connection: what was on its way before does not arrive. */
+  /** Incremented on each disconnect, so that messages that were in transit do not arrive. */
   #life = 0;
   #relaxed = false;
   /** What arrived while relaxed and was not read yet. */
@@ -260,7 +260,7 @@ export class MemoryBus implements MessageBus {
 
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
     if (!this.#connected) return Promise.resolve({ kind: "disconnected" });
-    // No two requests share one, of connections of one name neither: an answer may be late.
+    // Reply subjects are unique even across connections of the same name, because a reply may be late.
     const reply = `_INBOX.${this.name}.${++this.#net.requests}`;
     return new Promise((resolve) => {
       let cancel: Cancel = () => {};
@@ -301,7 +301,9 @@ export class MemoryBus implements MessageBus {
     return Promise.resolve();
   }
 
-  /** Breaks the connection to NATS: what is on its way to here is lost, subscriptions come back with {@link reconnect}. */
+  /**
+   * Breaks the connection to NATS. Incoming messages in transit are lost; {@link reconnect} restores the subscriptions.
+   */
   disconnect(): void {
     if (!this.#connected) return;
     this.#lose();
@@ -322,7 +324,7 @@ export class MemoryBus implements MessageBus {
       const message = inbound(parcel);
       this.#net.onArrival?.(this.name, parcel.subject, parcel.payload);
       interest.handler(message);
-      // Real buses reuse their buffers: whoever kept a view instead of a copy must notice.
+      // Real buses reuse their buffers. Overwriting exposes a handler that kept a view instead of a copy.
       message.buffer.fill(0xaa, 0, message.payloadEnd);
       this.#endBatch();
     };
@@ -403,7 +405,7 @@ export class MemoryBus implements MessageBus {
   }
 }
 
-/** What arrives lies in here, one message at a time. */
+/** The buffer for incoming messages, one at a time. */
 let arriving = new Uint8Array(4096);
 
 function inbound(parcel: Parcel): Inbound {
@@ -431,7 +433,7 @@ function textOf(bytes: Uint8Array): string {
   return decodeText(bytes, 0, bytes.length);
 }
 
-/** What {@link publishable} said before: the same subjects come again and again. */
+/** Caches the results of {@link publishable}, because subjects repeat. */
 const known = new Map<string, boolean>();
 
 function publishable(subject: string): boolean {

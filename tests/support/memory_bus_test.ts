@@ -41,7 +41,7 @@ Deno.test("order is kept when delays vary", async () => {
   assert.deepEqual(got, ["1", "2", "3", "4"]);
 });
 
-Deno.test("a request is answered, or fails in the way that NATS tells", async () => {
+Deno.test("a request gets a reply, or fails as it does in NATS", async () => {
   const { clock, net, a, b } = world();
   b.subscribe("echo", (message) => {
     const reply = message.buffer.slice(message.replyStart, message.replyEnd);
@@ -117,7 +117,7 @@ Deno.test("the batch ends once after a run of messages", async () => {
   assert.deepEqual(order, ["1", "2", "3", "end"]);
 });
 
-Deno.test("messages can be lost, doubled, damaged and overtaken on their way", async () => {
+Deno.test("messages can be lost, duplicated, corrupted and reordered in transit", async () => {
   const { clock, net, a, b } = world();
   const got: string[] = [];
   b.subscribe("x", (message) => got.push(text(message)));
@@ -131,7 +131,7 @@ Deno.test("messages can be lost, doubled, damaged and overtaken on their way", a
   assert.deepEqual(got, ["3", "3", "?", "4"]);
 });
 
-Deno.test("that nobody listens can be kept secret, and said where somebody does", async () => {
+Deno.test("'no responders' can be suppressed, or reported falsely", async () => {
   const { clock, net, a, b } = world();
   net.tellsNoResponders = () => false;
   const kept = a.request("nobody", bytes(""), 100);

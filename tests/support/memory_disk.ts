@@ -1,6 +1,6 @@
 /**
- * What a disk remembers, apart from what the system shows. Every change stands in two places: at once in what programs
- * see, and only after a sync in what survives a power loss. In between it is *unsynced*, and a crash may lose it.
+ * Models a disk and its page cache. A change is visible to programs at once, but is sure to survive a power loss only
+ * after a sync. Until then it is *unsynced*, and a crash may lose it.
  */
 
 /** One change that a crash may lose. */
@@ -12,19 +12,19 @@ export type Unsynced =
 export interface EntryEdit {
   readonly directory: DiskDirectory;
   readonly name: string;
-  /** `undefined` takes the entry away. */
+  /** `undefined` removes the entry. */
   readonly node: DiskNode | undefined;
 }
 
 export type DiskNode = DiskFile | DiskDirectory;
 
 /**
- * Says how much of an unsynced change survives: for a write how many of its first bytes, for anything else 0 or more
- * than 0. Called file by file in the order of the changes.
+ * Returns how much of an unsynced change survives: the length of the surviving prefix for a write, otherwise 0 or a
+ * positive number. Called file by file, in the order of the changes.
  */
 export type Survival = (change: Unsynced) => number;
 
-/** Bytes that grow as needed. */
+/** A growable byte buffer. */
 class Contents {
   #bytes: Uint8Array;
   #size: number;
@@ -64,7 +64,7 @@ export class DiskFile {
   readonly #seen: Contents;
   readonly #durable: Contents;
   #unsynced: Unsynced[] = [];
-  /** Changes of a failed sync: the system forgot to write them, and no later sync will. */
+  /** The changes of a failed sync. The kernel has dropped them, and no later sync writes them. */
   #doomed: Unsynced[] = [];
 
   constructor(bytes = new Uint8Array(0)) {
@@ -96,7 +96,7 @@ export class DiskFile {
     this.#unsynced.push({ kind: "truncate", size });
   }
 
-  /** Begins a sync of what is unsynced now; the result ends it. */
+  /** Begins a sync of the changes so far. The returned function completes it. */
   beginSync(): (succeeded: boolean) => void {
     const covered = this.#unsynced.length;
     return (succeeded) => {
@@ -106,12 +106,12 @@ export class DiskFile {
     };
   }
 
-  /** What is safe from a power loss. */
+  /** Returns the bytes that are sure to survive a power loss. */
   durableBytes(): Uint8Array {
     return this.#durable.view();
   }
 
-  /** Turns the lowest bit of one byte, on the disk and in what programs see. */
+  /** Flips the lowest bit of one byte, both on the disk and in the page cache. */
   rot(at: number): void {
     for (const contents of [this.#seen, this.#durable]) {
       const view = contents.view();
@@ -126,7 +126,7 @@ export class DiskFile {
     return new DiskFile(left.view().slice());
   }
 
-  /** The file after its process was killed: the system still has everything, and tries again what it could not write. */
+  /** Returns the file after its process was killed. The kernel still has everything, and retries the failed writes. */
   afterKill(copies: Copies): DiskFile {
     const known = copies.nodes.get(this);
     if (known !== undefined) return known as DiskFile;
@@ -153,7 +153,7 @@ interface Change {
   done: boolean;
 }
 
-/** What was copied already of a disk that is copied whole. */
+/** The objects copied so far during a deep copy of a disk. */
 class Copies {
   readonly nodes = new Map<DiskNode, DiskNode>();
   readonly #changes = new Map<Change, Change>();
@@ -167,7 +167,7 @@ class Copies {
     if (known !== undefined) return known;
     const edits: EntryEdit[] = [];
     const copy = { edits, done: change.done };
-    // Before its nodes are: they may have this change among theirs.
+    // Registered before its nodes are copied, because they may refer to this change.
     this.#changes.set(change, copy);
     for (const { directory, name, node } of change.edits) {
       edits.push({ directory: this.of(directory), name, node: node && this.of(node) });
@@ -176,13 +176,13 @@ class Copies {
   }
 }
 
-/** The entries of one directory. What one call changes (a rename: two entries) survives together or not at all. */
+/** The entries of one directory. The changes of one call, such as the two entries of a rename, survive atomically. */
 export class DiskDirectory {
   readonly entries = new Map<string, DiskNode>();
   readonly #durable = new Map<string, DiskNode>();
   #unsynced: Change[] = [];
 
-  /** Makes the edits, to whichever directories, as one change. */
+  /** Applies the edits as one atomic change, even across directories. */
   static edit(edits: readonly EntryEdit[]): void {
     const change = { edits, done: false };
     for (const { directory, name, node } of edits) {
@@ -195,7 +195,7 @@ export class DiskDirectory {
     this.beginSync()();
   }
 
-  /** Begins a sync of what is unsynced now; the result ends it. */
+  /** Begins a sync of the changes so far. The returned function completes it. */
   beginSync(): () => void {
     const covered = [...this.#unsynced];
     return () => {
@@ -208,7 +208,9 @@ export class DiskDirectory {
     };
   }
 
-  /** The directory after a power loss. Of its unsynced changes the first few survive: file systems keep their order. */
+  /**
+   * Returns the directory after a power loss. A prefix of its unsynced changes survives, as file systems order them.
+   */
   afterCrash(survives: Survival): DiskDirectory {
     const left = new Map(this.#durable);
     for (const change of this.#unsynced) {

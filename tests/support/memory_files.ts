@@ -1,6 +1,6 @@
 /**
- * The Files port in memory, with the faults of real disks: a power loss that keeps any part of what was not synced, a
- * disk that is full, calls that fail.
+ * The Files port in memory, with the faults of real disks: a power loss that keeps any part of the unsynced data, a
+ * full disk, and failing calls.
  */
 import {
   type DirectoryEntry,
@@ -16,13 +16,13 @@ import type { Millis } from "../../src/protocol/units.ts";
 import { DiskDirectory, DiskFile, type DiskNode, type Survival } from "./memory_disk.ts";
 import type { SeededRandom } from "./seeded_random.ts";
 
-/** What a program asks the disk to do. */
+/** One file system call. */
 export interface FileCall {
   readonly kind: "open" | "read" | "write" | "truncate" | "sync" | "rename" | "remove" | "directory" | "lock";
   readonly path: string;
   /** Bytes to write; 0 for other calls. */
   readonly length: number;
-  /** Nobody waits for it: a sync beside other work. */
+  /** Whether this is a background sync, which does not block the caller. */
   readonly isBeside?: boolean;
 }
 
@@ -32,10 +32,10 @@ export interface InjectedFailure {
   readonly written?: number;
 }
 
-/** Who is told what a program does to its files, as it happens. */
+/** Observes a program's file operations as they happen. */
 export interface FileWatcher {
   wrote(path: string, bytes: Uint8Array, at: number): void;
-  /** A sync begins; what it answers is called when the sync has succeeded. */
+  /** Called when a sync begins. The returned function is called when it has succeeded. */
   syncing(path: string): () => void;
 }
 
@@ -44,15 +44,18 @@ export class MemoryFiles implements Files {
   watcher: FileWatcher | undefined;
   /** Whether reading `path` fails. */
   failsRead: ((path: string) => boolean) | undefined;
-  /** Called before each call that changes or syncs something, reads excepted; what it answers makes the call fail. */
+  /** Called before each call that changes or syncs something, but not before reads. A returned failure is injected. */
   onCall: ((call: FileCall) => InjectedFailure | undefined) | undefined;
   /** Directories in which nothing can be made or removed, for lack of permission. */
   readonly sealed = new Set<string>();
-  /** Bytes that all files together may have; a write beyond fails with `full` after filling what there is. */
+  /** The total size that files may have. A write beyond it fills the free space and then fails with `full`. */
   capacity = Infinity;
-  /** Syncs succeed, and what they cover gets lost all the same when power fails; until {@link settle}. */
+  /** Until {@link settle}, syncs succeed but do not protect the data from a power loss. */
   lies = false;
-  /** The disk does not answer: {@link onWait} hears how long each call waits for it. Asynchronous syncs are {@link onSync}'s. */
+  /**
+   * The disk is stalled, and {@link onWait} is told how long each call blocks. {@link onSync} controls asynchronous
+   * syncs.
+   */
   hangs = false;
   onWait: (limit: Millis) => void = () => {};
   /** Called by an asynchronous sync, which ends when `done` is called; by default at once. */
@@ -67,15 +70,15 @@ export class MemoryFiles implements Files {
     this.#used = bytesIn(root);
   }
 
-  /** Bytes that all files together have. */
+  /** The total size of all files. */
   get used(): number {
     return this.#used;
   }
 
-  /** What a power loss at this moment leaves; this one goes on undisturbed. */
+  /** Returns the disk as a power loss would leave it now. This instance is not affected. */
   afterCrash(survives: Survival): MemoryFiles {
     const decided = new Map<unknown, number>();
-    // A rename from one directory to another is asked about in both, and must get one answer.
+    // A rename across directories is evaluated in both, and must have the same outcome.
     const once: Survival = (change) => {
       if (change.kind !== "entries") return survives(change);
       const answer = decided.get(change.edits) ?? survives(change);
@@ -85,32 +88,32 @@ export class MemoryFiles implements Files {
     return new MemoryFiles(this.#root.afterCrash(once));
   }
 
-  /** What is there after the process was killed at this moment: everything, and no lock. */
+  /** Returns the disk as a kill of the process would leave it now: all data, and no locks. */
   afterKill(): MemoryFiles {
     const left = new MemoryFiles(this.#root.afterKill());
-    // Lies come out when power fails, and in the life of this process only.
+    // False syncs lose data only if power fails during the life of this process.
     if (this.lies) left.settle();
     return left;
   }
 
-  /** Everything is on the disk from now on, and the disk lies no more. */
+  /** Makes everything durable, and makes syncs reliable again. */
   settle(): void {
     this.lies = false;
     settle(this.#root);
   }
 
-  /** Every call fails from now on: what belongs to a process that is gone must not do anything any more. */
+  /** Makes every later call fail, so that leftovers of a dead process cannot change anything. */
   switchOff(): void {
     this.#off = true;
   }
 
-  /** What a power loss at this moment would leave of a file without any of its unsynced changes; empty when there is none. */
+  /** Returns a file's contents without any unsynced changes; empty if the file would not survive a power loss. */
   durableBytes(path: string): Uint8Array {
     const node = this.#find(path);
     return node instanceof DiskFile ? node.durableBytes() : new Uint8Array(0);
   }
 
-  /** Turns one bit of a file, unseen. */
+  /** Silently flips one bit of a file. */
   rot(path: string, at: number): void {
     const node = this.#find(path);
     if (!(node instanceof DiskFile) || at >= node.size) throw missing("rot", path);
@@ -257,7 +260,7 @@ export class MemoryFiles implements Files {
     };
   }
 
-  /** For {@link MemoryFile}: throws when the call is to fail. Answers how much of a write goes through before it fails. */
+  /** For {@link MemoryFile}: throws if the call is to fail. For a partial write, returns how much is written first. */
   check(call: FileCall): { readonly failure: InjectedFailure; readonly written: number } | undefined {
     this.#mustBeThere(call);
     if (this.hangs && call.isBeside !== true) this.onWait(Infinity);
@@ -272,14 +275,14 @@ export class MemoryFiles implements Files {
     if (this.#off) throw new FileFailed("other", path, `cannot ${kind} ${path}: its process is gone`);
   }
 
-  /** For {@link MemoryFile}: takes room, and answers how much of it there was. */
+  /** For {@link MemoryFile}: allocates space, and returns how much was available. */
   grow(by: number): number {
     const granted = Math.min(by, Math.max(0, this.capacity - this.#used));
     this.#used += granted;
     return granted;
   }
 
-  /** For {@link MemoryFile}: makes a call that can be given up. */
+  /** For {@link MemoryFile}: makes a call that can time out. */
   within(limit: Millis, call: () => void): Unanswered | undefined {
     if (!this.hangs || limit === Infinity) return void call();
     if (limit > 0) this.onWait(limit);
@@ -304,7 +307,7 @@ export class MemoryFiles implements Files {
     return this.#below(names, names.length);
   }
 
-  /** What the first `depth` of these names lead to. */
+  /** Resolves the first `depth` components of a path. */
   #below(names: readonly string[], depth: number): DiskNode | undefined {
     let node: DiskNode | undefined = this.#root;
     for (let i = 0; i < depth; i++) {
@@ -443,7 +446,7 @@ function missing(action: string, path: string): FileFailed {
   return new FileFailed("not-found", path, `cannot ${action} ${path}: no such file or directory`);
 }
 
-/** What {@link parts} said before: the same paths come again and again. */
+/** Caches the results of {@link parts}, because paths repeat. */
 const known = new Map<string, readonly string[]>();
 
 function parts(path: string): readonly string[] {

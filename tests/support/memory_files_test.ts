@@ -51,7 +51,7 @@ Deno.test("what survived one crash is durable in the next", () => {
   assert.equal(contents(once.afterCrash(() => 0), "a"), "kept");
 });
 
-Deno.test("a rename survives whole or not at all", () => {
+Deno.test("a rename survives atomically", () => {
   const files = new MemoryFiles();
   files.makeDirectory("x");
   files.makeDirectory("y");
@@ -66,7 +66,7 @@ Deno.test("a rename survives whole or not at all", () => {
   assert.equal(files.afterCrash(() => 0).exists("y/b"), true);
 });
 
-Deno.test("a kill leaves what programs saw, whatever syncs failed before", () => {
+Deno.test("a kill keeps everything that programs saw, even after failed syncs", () => {
   const files = new MemoryFiles();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("a longer text"), 0);
@@ -80,7 +80,7 @@ Deno.test("a kill leaves what programs saw, whatever syncs failed before", () =>
   assert.equal(contents(files.afterKill().afterKill(), "a"), "short");
 });
 
-Deno.test("what was made and not synced is lost with power, also when its process was killed before", () => {
+Deno.test("an unsynced new file is lost on power loss, even if its process was killed first", () => {
   const files = new MemoryFiles();
   files.makeDirectory("x");
   files.makeDirectory("y");
@@ -114,7 +114,7 @@ Deno.test("what a failed sync covered is not written by a later one", () => {
   assert.equal(contents(files.afterCrash(() => 0), "a"), "");
 });
 
-Deno.test("a sync under way covers only what was written before it", async () => {
+Deno.test("a sync in flight covers only the writes before it", async () => {
   const files = new MemoryFiles();
   const file = files.open("a", { mode: "create" });
   files.syncDirectory("");
@@ -129,7 +129,7 @@ Deno.test("a sync under way covers only what was written before it", async () =>
   assert.equal(contents(files.afterCrash(() => 0), "a"), "before");
 });
 
-Deno.test("a full disk takes what fits, and goes on when there is room again", () => {
+Deno.test("a full disk accepts what fits, and recovers when space is freed", () => {
   const files = new MemoryFiles();
   files.capacity = 10;
   const file = files.open("a", { mode: "create" });
@@ -160,7 +160,7 @@ Deno.test("after switchOff() nothing happens any more", () => {
   assert.throws(() => files.open("b", { mode: "create" }), { name: "FileFailed" });
 });
 
-Deno.test("the same seed loses the same", () => {
+Deno.test("the same seed loses the same writes", () => {
   const left = (seed: number) => {
     const files = new MemoryFiles();
     const file = files.open("a", { mode: "create" });
@@ -172,7 +172,7 @@ Deno.test("the same seed loses the same", () => {
   assert.notEqual(left(7), left(8));
 });
 
-Deno.test("a disk that lies loses what it said was safe, unless it comes to its senses before power fails", () => {
+Deno.test("a disk that fakes syncs loses synced data, unless it settles before the power loss", () => {
   const files = new MemoryFiles();
   files.makeDirectory("/d");
   const file = files.open("/d/a", { mode: "new" });

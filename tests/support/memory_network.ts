@@ -1,20 +1,20 @@
 /**
- * Sockets in memory: hosts with addresses that exist for one test only. Bytes arrive in the order in which they were sent,
- * and nothing waits, so that a virtual clock can own the time of whole servers.
+ * Sockets in memory, with hosts and addresses that are private to one test. Bytes arrive in order and without real
+ * delay, so whole servers can run on a virtual clock.
  */
 import { type Address, type Connection, type Listener, type Network, NetworkFailed } from "../../src/ports/network.ts";
 import { hostPort } from "../../src/protocol/addresses.ts";
 
-/** The first port that is given to whoever asks for any. */
+/** The first ephemeral port. */
 const FIRST_FREE_PORT = 40_000;
 
 export class MemoryNetwork {
   readonly #listeners = new Map<string, MemoryListener>();
-  /** What names stand for; one that is not here is an address. */
+  /** The addresses of each host name. Any other name is taken as an address. */
   readonly names = new Map<string, readonly string[]>();
   #lastPort = FIRST_FREE_PORT;
 
-  /** The network as a machine with these addresses sees it; the first one is where its connections come from. */
+  /** Returns the network of a host with these addresses. Outgoing connections use the first one. */
   host(...addresses: readonly [string, ...string[]]): Network {
     return {
       addresses: () => addresses,

@@ -1,4 +1,4 @@
-/** Embedded NATS servers that form a mesh on this machine, and clients that tell whether it works. */
+/** Embedded NATS servers that form a mesh on this machine, and clients that check it. */
 import assert from "node:assert/strict";
 import type { ClusterOptions, EmbeddedNatsOptions, NatsServer } from "../../src/nats/embedded/mod.ts";
 import type { MessageBus } from "../../src/ports/message_bus.ts";
@@ -71,12 +71,12 @@ export function serve(bus: MessageBus, subject: string, answer: string): { unsub
   });
 }
 
-/** Proves that every server reaches every other, once, both ways. */
+/** Checks that a message from each server reaches every other server exactly once. */
 export async function everybodyHearsEverybody(...servers: NatsServer[]): Promise<void> {
   await busesHearEachOther(servers.map((server) => server.openBus("probe")));
 }
 
-/** The same of servers that these buses lead to; closes them. */
+/** The same check for the servers of these buses. Closes the buses. */
 export async function busesHearEachOther(buses: readonly MessageBus[]): Promise<void> {
   const heard = buses.map((bus) => gather(bus, "to.all"));
   buses.forEach((bus, i) => serve(bus, `at.${i}`, "here"));

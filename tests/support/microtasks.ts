@@ -1,6 +1,6 @@
 /**
- * Runs what promises have put off, now and to the end, from within a callback: a simulated world then needs no real turn
- * of the event loop for an instant of its own time, which is what most of its time went into.
+ * Drains the microtask queue synchronously from within a callback. A simulation then needs no real turn of the event
+ * loop per virtual instant, which would otherwise dominate its run time.
  */
 
 interface DenoCore {
@@ -11,14 +11,14 @@ const core = (Deno as unknown as Record<symbol, { readonly core: DenoCore }>)[
   (Deno as unknown as { readonly internal: symbol }).internal
 ]!.core;
 
-/** Runs every reaction of a promise that is due, and those that come of it. Only inside {@link inMacrotask}. */
+/** Runs all queued promise reactions, and those that they queue. Works only inside {@link inMacrotask}. */
 export function runMicrotasks(): void {
   core.runMicrotasks();
 }
 
 /**
- * Calls `run` where {@link runMicrotasks} works: not from a promise's reaction. What it throws rejects, and so does what it
- * leaves unhandled, where that `matters`.
+ * Calls `run` outside any promise reaction, where {@link runMicrotasks} works. Rejects if `run` throws, or leaves an
+ * unhandled rejection that `matters`.
  */
 export async function inMacrotask<T>(
   run: () => T,
@@ -44,7 +44,7 @@ export async function inMacrotask<T>(
     if (unhandled.length > 0) throw unhandled[0];
     return result;
   } finally {
-    // What was rejected last is told only now.
+    // The last unhandled rejections are reported only after another turn.
     await new Promise((resolve) => setImmediate(resolve));
     globalThis.removeEventListener("unhandledrejection", note);
   }

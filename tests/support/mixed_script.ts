@@ -1,10 +1,10 @@
-/** Commands of all kinds as a client may send them, and what a parser makes of them, for tests of split input. */
+/** Generates scripts of mixed client commands and parses them, for tests of split input. */
 import { Failure, FrameParser } from "../../src/nats/wire/parser.ts";
 import { clientVerbs } from "../../src/nats/wire/verbs.ts";
 import { bytesOf, quietConnect } from "./raw_nats_client.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
-/** A valid script of about so many bytes; whoever runs it subscribes to what it publishes. */
+/** Returns a valid script of about `size` bytes, whose client subscribes to its own publishes. */
 export function mixedScript(size: number, seed: number): Uint8Array<ArrayBuffer> {
   const chance = new SeededRandom(seed);
   const next = (bound: number) => chance.below(bound);
@@ -44,7 +44,7 @@ function commandOf(kind: number, payload: string, i: number, next: (bound: numbe
   }
 }
 
-/** Ends of the pieces into which a script of `length` bytes falls; some seeds make many small ones, some few large ones. */
+/** Returns the end offsets of random pieces of a script. Some seeds give many small pieces, others a few large ones. */
 export function splitsOf(length: number, seed: number): number[] {
   const chance = new SeededRandom(seed);
   const next = (bound: number) => chance.below(bound);
@@ -54,7 +54,7 @@ export function splitsOf(length: number, seed: number): number[] {
   return ends;
 }
 
-/** A number that stands for all frames of a script, in their order, when it comes in pieces that end at `ends`. */
+/** Returns a digest of a script's frames, in order, when it is parsed in pieces that end at `ends`. */
 export function framesIn(script: Uint8Array, ends: readonly number[]): { digest: number; count: number } {
   let digest = 0;
   let count = 0;
@@ -65,7 +65,7 @@ export function framesIn(script: Uint8Array, ends: readonly number[]): { digest:
       digest = mix(digest, found.headerSize);
       const isText = found.verb >= 7 && found.verb <= 10;
       const tokens = isText ? 0 : 2 * found.tokenCount;
-      // Places, not bytes: the script is the same.
+      // Offsets suffice instead of bytes, because the script is the same.
       for (let i = 0; i < tokens; i++) digest = mix(digest, found.tokens[i]!);
       if (found.verb <= 2) {
         digest = mix(mix(mix(digest, found.payloadStart), found.payloadEnd), Number(found.canonical));

@@ -1,4 +1,4 @@
-/** A server as the monitoring pages see it, alone and idle but for what a test changes. */
+/** The view that the monitoring pages have of an idle standalone server, with a test's overrides. */
 import { VERSION } from "../../src/config/mod.ts";
 import type { Monitored } from "../../src/server/mod.ts";
 import { emptyState } from "../../src/streaming/mod.ts";

@@ -1,13 +1,13 @@
 /**
- * The actions behind the reference's monitoring captures, with client names, limits and sizes of messages as they were,
- * so that even byte counts come out the same.
+ * Replays the actions behind the Go server's monitoring captures with the same client names, limits and message sizes,
+ * so that even byte counts match.
  */
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "./deadline.ts";
 import { bytesOf, RawStan, type RawSubscription } from "./raw_stan_client.ts";
 import { libraryCarrier } from "./stan_carrier.ts";
 
-/** Guids and connection ids are that long. */
+/** The length of guids and connection ids. */
 const ID_LENGTH = 22;
 
 class Actor {
@@ -22,7 +22,7 @@ class Actor {
 
   static async enter(name: string, url: string, clusterId: string): Promise<Actor> {
     const actor = new Actor(name, await connect({ servers: url, name, reconnect: false }), clusterId);
-    // In a mesh it takes a moment until the leader is known everywhere: until then a request may be lost.
+    // In a mesh a request may be lost until the leader's subscriptions have propagated.
     await eventually(
       () => actor.stan.connect(name, { connId: actor.#connId() }, { timeout: 5_000 }).catch(() => undefined),
       `the connection of ${name}`,
@@ -44,7 +44,7 @@ class Actor {
     await this.#nats.close();
   }
 
-  /** Cuts the connection to NATS and says nothing. */
+  /** Closes the NATS connection without a STAN close request. */
   async vanish(): Promise<void> {
     await this.#nats.close();
   }
@@ -96,6 +96,6 @@ export async function playScene(url: string, clusterId: string): Promise<Scene> 
 async function ackAll(subscription: RawSubscription, count: number): Promise<void> {
   await subscription.atLeast(count);
   subscription.ack(...subscription.messages.map(({ sequence }) => sequence));
-  // A round trip: the server has taken in what went before.
+  // A round trip ensures that the server has processed everything before it.
   await subscription.stan.close("nobody");
 }

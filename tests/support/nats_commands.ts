@@ -1,4 +1,4 @@
-/** Random commands of NATS clients, good and odd ones, for tests that hold them with two servers. */
+/** Random NATS client commands, valid and odd, for differential tests of two servers. */
 import fc from "fast-check";
 
 export const subject = fc.oneof(
@@ -34,7 +34,7 @@ export const publishOddly = fc.tuple(
   fc.constantFrom("0", "5", "12", "012", "13", "99", "-1", "x", ""),
   fc.constantFrom("0", "12", "14", "0014", "1048577", "999999999", "9999999999", "x", ""),
 ).map(([to, back, header, total]) => `HPUB ${[to, back, header, total].join(" ")}\r\nNATS/1.0\r\n\r\nhi\r\n`);
-/** Values that Go and JavaScript may take for different things. */
+/** Values that Go and JavaScript may interpret differently. */
 const value = fc.constantFrom(
   ...[
     "true",
@@ -59,7 +59,7 @@ const key = fc.constantFrom(
   ...["user", "pass", "auth_token", "jwt", "nkey", "sig", "version", "tls_required", "account", "new_account", "x", ""],
 );
 export const connectOddly = fc.tuple(
-  // A key that comes twice counts by its last value here, while Go looks at the first one's kind as well.
+  // For a duplicate key this server uses the last value, while Go also checks the type of the first.
   fc.uniqueArray(fc.tuple(key, value), { maxLength: 4, selector: ([name]) => name }),
   fc.constantFrom("", "", "", " ", ",", "}", "{", "\t", "x", "//"),
 ).map(([pairs, end]) => `CONNECT {${pairs.map(([name, of]) => `"${name}":${of}`).join(",")}}${end}\r\n`);

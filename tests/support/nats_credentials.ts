@@ -4,7 +4,7 @@ import { createAccount, createOperator, createUser, type KeyPair } from "@nats-i
 
 const decoder = new TextDecoder();
 
-/** Of an account that may do everything. */
+/** The limits of an unrestricted account. */
 export const NO_LIMITS = {
   ...{ subs: -1, data: -1, payload: -1, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true },
 };
@@ -15,7 +15,7 @@ export function makeUserKey(): { seed: string; publicKey: string } {
   return { seed: decoder.decode(pair.getSeed()), publicKey: pair.getPublicKey() };
 }
 
-/** A server configuration in operator mode, and the credentials file of a user whom it lets in. */
+/** Returns a server configuration in operator mode, and the credentials file of a user that it accepts. */
 export function makeCredentials(): { config: string; credentials: string } {
   const [operator, account, user] = [createOperator(), createAccount(), createUser()];
   const operatorJwt = token(operator, operator, "operator", {});
@@ -41,7 +41,7 @@ export function makeCredentials(): { config: string; credentials: string } {
   };
 }
 
-/** A token about `subject`, signed by `issuer`. `more`: other claims, such as `exp`. */
+/** Returns a JWT for `subject`, signed by `issuer`. `more` holds other claims, such as `exp`. */
 export function token(
   issuer: KeyPair,
   subject: KeyPair,

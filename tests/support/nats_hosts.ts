@@ -1,22 +1,22 @@
 /**
- * NATS servers in memory, each on a host of its own: whom they admit, what their certificates say, and of which other
- * servers they tell. Names stand for the addresses that the test gives them; TLS is the check of a certificate's names.
+ * Fake NATS servers in memory, one per host, with configurable authentication, certificates and advertised URLs. The
+ * test controls name resolution, and TLS only checks a certificate's names.
  */
 import { type Connection, type Network, NetworkFailed, type TlsOptions } from "../../src/ports/network.ts";
 import { MemoryNetwork } from "./memory_network.ts";
 
 export const NATS_PORT = 4222;
 
-/** What a client said of itself in `CONNECT`. */
+/** The fields of a client's `CONNECT`. */
 export type Login = Readonly<Record<string, unknown>>;
 
 export interface NatsHostOptions {
   readonly address: string;
-  /** Everybody is, unless given. */
+  /** By default every client is admitted. */
   readonly admits?: (login: Login, nonce: string) => boolean;
   /** The names in the certificate. With it the server demands TLS. */
   readonly certificate?: readonly string[];
-  /** `host:port` of each server that it tells clients of. */
+  /** `host:port` of each server that it advertises to clients. */
   readonly tells?: readonly string[];
 }
 
@@ -36,12 +36,11 @@ export class NatsHosts {
     secureClient: (connection, options) => this.#secure(connection, options),
   };
 
-  /** From now on `name` stands for these addresses. */
+  /** Makes `name` resolve to these addresses. */
   resolve(name: string, ...addresses: string[]): void {
     this.#memory.names.set(name, addresses);
   }
 
-  /** Starts a server. */
   async start(options: NatsHostOptions): Promise<NatsHost> {
     const { address } = options;
     const listener = await this.#memory.host(address).listen({ host: address, port: NATS_PORT });
@@ -85,7 +84,7 @@ export class NatsHost {
     this.#stopListening = stopListening;
   }
 
-  /** Dies: nobody listens any more, and every client is cut off. */
+  /** Simulates a crash: closes the listener and every connection. */
   stop(): void {
     this.#stopListening();
     this.cutOff();
@@ -96,7 +95,7 @@ export class NatsHost {
     for (const client of this.#clients) client.close();
   }
 
-  /** From now on it tells clients of these servers, those that are there too. */
+  /** Advertises these servers from now on, also to connected clients. */
   tell(urls: readonly string[]): void {
     this.#told = urls;
     for (const client of this.#clients) void client.write(this.#info(""));

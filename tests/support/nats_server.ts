@@ -3,7 +3,7 @@ import { eventually } from "./deadline.ts";
 import { freePort } from "./ports.ts";
 import { findProgram } from "./programs.ts";
 
-/** Where the program is, or undefined, said aloud once so that skipped tests are seen. */
+/** The path of the program, or `undefined`. A notice is printed once, so that skipped tests are visible. */
 export const natsServerPath: string | undefined = findProgram("nats-server", {
   remedy: "install Debian's package nats-server to run these tests",
 });
@@ -31,11 +31,11 @@ export interface RealNatsServer {
   readonly pid: number;
   /** The monitoring port, where the configuration asks for one; 0 otherwise. */
   readonly monitorPort: number;
-  /** Ends the process and waits for that. Idempotent. */
+  /** Stops the process and waits for its exit. Idempotent. */
   stop(signal?: Deno.Signal): Promise<void>;
 }
 
-/** Starts one and waits until it listens. Everything it writes lies in a folder of its own that `stop` removes. */
+/** Starts a server and waits until it listens. It writes only to its own folder, which `stop` removes. */
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<RealNatsServer> {
   const path = options.path ?? natsServerPath;
   if (path === undefined) throw new Error("there is no nats-server on this machine");

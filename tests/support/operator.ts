@@ -1,4 +1,4 @@
-/** An operator with accounts and users of a test's own, and clients that log in with their tokens. */
+/** A test operator with accounts and users, and clients that log in with their JWTs. */
 import { Buffer } from "node:buffer";
 import { createAccount, createOperator, createUser, type KeyPair } from "@nats-io/nkeys";
 import { NO_LIMITS, token } from "./nats_credentials.ts";
@@ -14,12 +14,15 @@ export class Operator {
     return token(this.key, this.key, "operator", { system_account: this.systemAccount.getPublicKey() });
   }
 
-  /** An account's token; `nats`: what it says. */
+  /** Returns an account's JWT with the claims `nats`. */
   account(account: KeyPair, nats: object = {}, more = {}): string {
     return token(this.key, account, "account", { limits: NO_LIMITS, ...nats }, more);
   }
 
-  /** A configuration with these accounts, each by what {@link account} takes, and the system's. `resolver`: where others are. */
+  /**
+   * Returns a configuration with the system account and these accounts, each given as the arguments of {@link account}.
+   * `resolver` finds other accounts.
+   */
   config(accounts: readonly (readonly [KeyPair, object, object?])[] = [], resolver = "resolver: MEMORY"): string {
     const all: typeof accounts = [[this.systemAccount, {}], ...accounts];
     const tokens = all.map(([account, ...claims]) => `${account.getPublicKey()}: ${this.account(account, ...claims)}`);
@@ -27,7 +30,7 @@ export class Operator {
   }
 }
 
-/** Connects as a user whom the account has signed; `heard`: what came upon CONNECT. */
+/** Connects as a user that the account has signed. `heard` is the server's response to CONNECT. */
 export async function connectAs(
   port: number,
   account: KeyPair,

@@ -1,5 +1,5 @@
 /**
- * Plays on a server with short heartbeats, tight limits and `replace_durable`. What they saw of the reference is kept in
+ * Plays on a server with short heartbeats, tight limits and `replace_durable`. The Go server's results are kept in
  * `tests/golden/option_plays.json`.
  */
 import { StartPosition } from "../../src/protocol/client_messages.ts";
@@ -13,7 +13,7 @@ export const playOptions: readonly string[] = [
 
 type Play = (stan: RawStan, name: string) => Promise<unknown[]>;
 
-/** Connects a client whose heartbeats go unanswered once its inbox is among the deaf. */
+/** Connects a client that ignores heartbeats while its inbox is in `stan.deaf`. */
 async function connectWithInbox(stan: RawStan, clientId: string): Promise<string> {
   const heartbeatInbox = stan.inbox();
   await stan.connect(clientId, { heartbeatInbox });
@@ -99,7 +99,7 @@ const plays: Readonly<Record<string, Play>> = {
     const all = await stan.sub(name, name);
     const late = await stan.sub(name, name, { startPosition: StartPosition.sequence, startSequence: 1 });
     seen.push(await all.takeJust(10), await late.takeJust(10));
-    // What is gone is passed over; of what remains the first round of redeliveries is looked at.
+    // Removed messages are skipped. Only the first round of redeliveries of the rest is compared.
     await pending.atLeast(6);
     seen.push(pending.take().split(" ").filter((each) => ["3#1", "4#1", "5", "6"].includes(each)).sort().join(" "));
     return seen;
@@ -126,7 +126,7 @@ const plays: Readonly<Record<string, Play>> = {
     await stan.publishMany(name, channel, 2);
     await stan.publishMany(name, `${name}.kept`, 1);
     const seen = [await durable.takeJust(2), await kept.takeJust(1), await durable.close()];
-    // Together longer than the time after which an idle channel goes; each leaves room for a busy machine.
+    // The pauses together exceed the inactivity limit of a channel. Each alone leaves a margin for a busy machine.
     await stan.pause(1_700);
     await stan.publishMany(name, channel, 1);
     await stan.pause(1_700);
@@ -143,7 +143,7 @@ const plays: Readonly<Record<string, Play>> = {
   },
 };
 
-/** Stages all plays at once on a server with {@link playOptions}; answers what each saw, by title. */
+/** Runs all plays concurrently on a server with {@link playOptions}, and returns their results by title. */
 export async function stageOptionPlays(stan: RawStan): Promise<Record<string, unknown>> {
   const seen = await Promise.all(
     Object.entries(plays).map(async ([title, play], i) => [title, await play(stan, `play${i}`)] as const),
@@ -153,7 +153,7 @@ export async function stageOptionPlays(stan: RawStan): Promise<Record<string, un
 
 export const optionGolden = new URL("../golden/option_plays.json", import.meta.url);
 
-/** What the plays saw of the reference. */
+/** Returns the results that the Go server gave. */
 export function expectedOptionPlays(): Record<string, unknown> {
   return JSON.parse(Deno.readTextFileSync(optionGolden));
 }

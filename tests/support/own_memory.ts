@@ -1,16 +1,16 @@
-/** The memory that a test's own objects take, whatever else happens on the machine. */
+/** Measures the memory of a test's own objects, independently of other activity on the machine. */
 import v8 from "node:v8";
 import vm from "node:vm";
 
-/** Collects garbage, all of it: what is left is held by somebody. */
+/** Runs a full garbage collection. */
 const collect: () => void = (() => {
   v8.setFlagsFromString("--expose-gc");
   return vm.runInNewContext("gc");
 })();
 
 /**
- * Bytes of objects and buffers that this test module's isolate holds. The process's resident memory says nothing here:
- * modules run side by side in one process.
+ * Returns the bytes of objects and buffers in this test module's isolate. RSS would be meaningless, because modules run
+ * in parallel in one process.
  */
 export function ownMemory(): number {
   collect();

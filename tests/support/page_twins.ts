@@ -1,6 +1,6 @@
 /**
- * Compares a monitoring page with the reference's: the same keys in the same order, the same types, and the same values
- * but for those that differ from run to run. What is found different comes back as lines that name the place.
+ * Compares a monitoring page with the Go server's: the same keys in the same order, the same types, and the same values
+ * except those that vary between runs. Each difference is reported as a line with its path.
  */
 
 export interface TwinRules {
@@ -14,7 +14,7 @@ export interface TwinRules {
   readonly unordered: ReadonlySet<string>;
 }
 
-/** Differences of `ours` from `theirs`, none when they are twins. */
+/** Returns the differences between `ours` and `theirs`. */
 export function differences(ours: unknown, theirs: unknown, rules: TwinRules, path = "$", key = ""): string[] {
   if (Array.isArray(ours) && Array.isArray(theirs)) return arrayDifferences(ours, theirs, rules, path, key);
   if (isRecord(ours) && isRecord(theirs)) {
@@ -42,7 +42,7 @@ function recordDifferences(
 function arrayDifferences(ours: unknown[], theirs: unknown[], rules: TwinRules, path: string, key: string): string[] {
   if (rules.loose.has(key)) {
     if (ours.length === 0 || theirs.length === 0) return [];
-    // Texts in such lists are names of this run.
+    // Strings in such lists are specific to this run.
     if (!isRecord(ours[0])) return differences(kindOf(ours[0]), kindOf(theirs[0]), rules, `${path}[0]`);
     return differences(ours[0], theirs[0], { ...rules, varying: new Set([...Object.keys(ours[0])]) }, `${path}[0]`);
   }
@@ -51,7 +51,7 @@ function arrayDifferences(ours: unknown[], theirs: unknown[], rules: TwinRules, 
   return here.flatMap((item, i) => differences(item, there[i], rules, `${path}[${i}]`, key));
 }
 
-/** By all values that do not vary. */
+/** Sorts by all values that do not vary. */
 function sorted(items: readonly unknown[], rules: TwinRules): unknown[] {
   const text = (item: unknown) => JSON.stringify(item, (key, value) => rules.varying.has(key) ? undefined : value);
   return [...items].sort((a, b) => text(a) < text(b) ? -1 : 1);

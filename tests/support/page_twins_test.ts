@@ -7,13 +7,13 @@ const rules: TwinRules = {
   unordered: new Set(["items"]),
 };
 
-Deno.test("twins differ in nothing that counts", () => {
+Deno.test("equivalent pages have no differences", () => {
   const ours = { now: "x", count: 1, items: [{ id: 1, name: "a" }, { id: 2, name: "b" }], list: ["p"] };
   const theirs = { now: "y", count: 1, items: [{ id: 3, name: "b" }, { id: 4, name: "a" }], list: ["q", "r"] };
   assert.deepEqual(differences(ours, theirs, rules), []);
 });
 
-Deno.test("order of keys, types, values, lengths and missing keys are told", () => {
+Deno.test("differences in key order, types, values, lengths and missing keys are reported", () => {
   const found = (ours: unknown, theirs: unknown) => differences(ours, theirs, rules);
   assert.deepEqual(found({ a: 1, b: 2 }, { b: 2, a: 1 }), ["$: keys a,b instead of b,a"]);
   assert.deepEqual(found({ now: 1 }, { now: "1" }), ["$.now: number instead of string"]);

@@ -1,15 +1,15 @@
 /**
- * Ports that belong to one test module alone, whatever other modules and other runs do at the same time. They lie below
- * those that the system hands out by itself, so that a server can be stopped and started again where it was.
+ * Reserves ports for one test module, safely against concurrent modules and runs. They are below the ephemeral range,
+ * so a server can be restarted on the same port.
  */
 
-/** Where modules take their ports from, and how many each has. */
+/** The range of ports, and the size of each module's block. */
 const [LOWEST, HIGHEST, BLOCK] = [14_000, 32_000, 100];
 
 const first = takeBlock();
 let next = 0;
 
-/** A port on which nothing listens, and nothing will but what the caller starts there. */
+/** Returns a free port that is reserved for the caller. */
 export function freePort(): number {
   for (let tries = 0; tries < BLOCK; tries++) {
     const port = first + next++ % BLOCK;
@@ -18,14 +18,14 @@ export function freePort(): number {
   throw new Error(`all ports from ${first} to ${first + BLOCK - 1} are in use`);
 }
 
-/** Different ones. */
+/** Returns `count` distinct free ports. */
 export function freePorts(count: number): number[] {
   return Array.from({ length: count }, freePort);
 }
 
 /**
- * Whether a port is the caller's from now on, until its process ends. A datagram socket of the same number says so to
- * others who ask, and leaves the port itself free.
+ * Tries to reserve a port until this process exits. A UDP socket with the same number serves as the lock, and leaves
+ * the TCP port free.
  */
 export function claim(port: number): boolean {
   try {

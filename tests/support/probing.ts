@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Probe } from "../scenarios/nats_probes.ts";
 import { quietConnect, RawNatsClient } from "./raw_nats_client.ts";
 
-/** Runs one probe on a fresh connection; `oneByOne`: every byte in a packet of its own. */
+/** Runs one probe on a fresh connection. With `oneByOne`, each byte is sent in its own packet. */
 export async function runProbe(port: number, probe: Probe, oneByOne = false): Promise<void> {
   const client = await RawNatsClient.connect(port);
   const start = probe.connect === null ? "" : quietConnect(probe.connect ?? {});

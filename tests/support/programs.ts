@@ -1,4 +1,4 @@
-/** Other makers' programs: where they are on this machine. */
+/** Locates third-party programs on this machine. */
 
 const folders = [
   ...(Deno.env.get("PATH") ?? "").split(":"),
@@ -8,9 +8,9 @@ const folders = [
 ];
 
 /**
- * Where a program is: where the environment's `variable` says, on PATH, or in Go's folder. `undefined` when it is nowhere,
- * said aloud so that skipped tests are seen; `remedy`: how it can be had; `accepts`: whether a program of this name is the
- * one that is meant.
+ * Looks for a program in the environment's `variable`, on PATH and in Go's folder. If it is missing, prints a notice,
+ * so that skipped tests are visible, and returns `undefined`. `remedy` says how to install it. `accepts` rejects other
+ * programs of the same name.
  */
 export function findProgram(
   name: string,
@@ -30,12 +30,12 @@ export function findProgram(
   return undefined;
 }
 
-/** The Go server that this one stands for. This one's own command has the same name, and may well be on PATH. */
+/** Finds the Go server. This server's command has the same name, and may be on PATH too. */
 export function findGoStreamingServer(): string | undefined {
   return findProgram("nats-streaming-server", { variable: "GO_STREAMING_SERVER", accepts: hasNoCommands });
 }
 
-/** The help of this one tells of commands, which the other does not have. */
+/** This server's help lists commands, which the Go server does not have. */
 function hasNoCommands(path: string): boolean {
   const { success, stdout } = new Deno.Command(path, { args: ["-help"], stdin: "null", stderr: "null" }).outputSync();
   return success && !new TextDecoder().decode(stdout).includes("export-go");

@@ -1,9 +1,9 @@
-/** Publishers at work on one channel while servers suffer, what became of their messages, and whether all of it is right. */
+/** Publishes to one channel while faults are injected, records each message's outcome, and verifies the result. */
 import assert from "node:assert/strict";
 import { eventually } from "./deadline.ts";
 import type { Received, StanClient } from "./stan_client.ts";
 
-/** Messages a second of the publisher that does not wait. */
+/** Messages per second of the publisher that does not wait for acks. */
 const STEADY_RATE = 300;
 
 /** The channel that everybody publishes to. */
@@ -13,23 +13,25 @@ export const CHANNEL = "foo";
 export interface Failed {
   readonly text: string;
   readonly reason: string;
-  /** When it was published and when that failed, milliseconds as `performance.now()` tells. */
+  /** The times of the publish and of its failure, from `performance.now()`. */
   readonly published: number;
   readonly ended: number;
   /** The server that its publisher was connected to then, if any. */
   readonly server: string | undefined;
 }
 
-/** Publishers that wait for each acknowledgement, and one that keeps a rate. No text is published twice under one name. */
+/**
+ * Publishers that wait for each acknowledgement, and one that keeps a rate. No text is published twice under one name.
+ */
 export class PublishingLoad {
   readonly acked = new Set<string>();
   readonly failed: Failed[] = [];
-  /** Publishers whose connection was given up, and why. */
+  /** Publishers that lost their connection, with the reason. */
   readonly lost: string[] = [];
   /** When each acknowledgement came, milliseconds. */
   readonly #times: number[] = [];
   #stopped = false;
-  /** Of each publisher, how many messages it has published and the last one that was acknowledged, counted from 0. */
+  /** Per publisher: the number of messages published, and the zero-based index of the last one acknowledged. */
   readonly #progress = new Map<string, { published: number; acked: number }>();
   /** Messages without an outcome so far. */
   readonly #outstanding = new Set<string>();
@@ -37,7 +39,7 @@ export class PublishingLoad {
 
   readonly #rate: number;
 
-  /** `rate`: messages a second of the steady one. */
+  /** `rate` is the steady publisher's messages per second. */
   constructor(
     synchronous: readonly StanClient[],
     steady: StanClient,
@@ -54,7 +56,7 @@ export class PublishingLoad {
     return times.slice(1).reduce((longest, time, i) => Math.max(longest, time - times[i]!), 0);
   }
 
-  /** Resolves when each publisher has got a message acknowledged that it publishes from now on. */
+  /** Resolves when each publisher has received an ack for a message published after this call. */
   async goesOn(): Promise<void> {
     await Promise.all([...this.#progress].map(([name, progress]) => {
       const { published } = progress;
@@ -65,20 +67,23 @@ export class PublishingLoad {
     }));
   }
 
-  /** Resolves when every message that was published by now is acknowledged or given up. */
+  /** Resolves when every message published so far is acknowledged or has failed. */
   async settled(): Promise<void> {
     const texts = [...this.#outstanding];
     await eventually(() => texts.every((text) => !this.#outstanding.has(text)) || undefined, "acknowledgements");
   }
 
-  /** Publishes no more, and resolves when every message is acknowledged or given up. */
+  /** Stops publishing, and resolves when every message is acknowledged or has failed. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#workers);
     await this.settled();
   }
 
-  /** A client that the server has given up publishes nothing any more, and fails at once: that is told, and ends it. */
+  /**
+   * Every publish of a client that the server has dropped fails at once, so the loss is recorded and the publisher
+   * stops.
+   */
   #watch(client: StanClient, name: string): () => boolean {
     let isLost = false;
     void client.lost.then((reason) => {
@@ -133,7 +138,9 @@ export async function readAll(reader: StanClient): Promise<Received[]> {
   return all.received;
 }
 
-/** Every acknowledged message is there, no message twice, no sequence is missing. Answers the texts in their order. */
+/**
+ * Checks that every acknowledged message is present, without duplicates or sequence gaps. Returns the texts in order.
+ */
 export function checkAll(received: readonly Received[], acked: ReadonlySet<string>): string[] {
   const bySequence = new Map(received.map(({ sequence, text }) => [sequence, text]));
   const last = Math.max(...bySequence.keys());

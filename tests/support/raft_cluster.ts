@@ -1,4 +1,7 @@
-/** Nodes with the real Raft journal and a trivial replica, in one process, on a virtual clock, an in-memory net and disks. */
+/**
+ * Nodes with the real Raft journal and a trivial replica, in one process, on a virtual clock, an in-memory net and
+ * disks.
+ */
 import type { Lack, MessageSource, Replica } from "../../src/ports/journal.ts";
 import type { Log } from "../../src/ports/log.ts";
 import type { MessageVisitor } from "../../src/ports/store.ts";
@@ -18,12 +21,12 @@ export class ListReplica extends InertReplica implements Replica {
   applied: string[] = [];
   learned: DeliveryFact[] = [];
   leading = false;
-  /** How often it was told to lead. */
+  /** How often it became leader. */
   terms = 0;
   /** Messages of the one channel `m`, by sequence from 1: stands in for a store that a snapshot refers to. */
   messages: string[] = [];
   failure: Error | undefined;
-  /** Tells what its store lacks; else it looks for that when it is restored. */
+  /** If set, it reports the messages that its store lacks. Otherwise it looks for them when it is restored. */
   isCareful = false;
 
   apply(operations: readonly Operation[], index: number): readonly Outcome[] {
@@ -183,11 +186,11 @@ export class TestCluster {
   readonly net: MemoryNet;
   readonly random: SeededRandom;
   readonly nodes = new Map<string, TestNode>();
-  /** What became of rejected starts. */
+  /** The errors of failed starts. */
   readonly failed = new Map<string, Error>();
   readonly sockets: SocketNet | undefined;
 
-  /** `linked`: nodes reach each other directly as well. */
+  /** With `linked`, the nodes also have direct links. */
   constructor(seed = 1, linked = false) {
     this.random = new SeededRandom(seed);
     this.net = new MemoryNet(this.clock);
@@ -209,7 +212,7 @@ export class TestCluster {
     return peers.map((name) => this.add(name, { peers, ...options }));
   }
 
-  /** What a killed node left, after a process kill or a power loss. */
+  /** Restarts a node on the disk that a process kill or a power loss left. */
   restart(node: TestNode, options: Partial<RaftOptions> = {}, files = node.files.afterKill()): TestNode {
     return this.add(node.name, options, files);
   }
@@ -227,7 +230,7 @@ export class TestCluster {
     return this.leader!;
   }
 
-  /** Lets time pass until `promise` settles; gives what it gives. */
+  /** Advances time until `promise` settles, and returns its result. */
   async done<T>(promise: Promise<T>, limit = 5000): Promise<T> {
     let settled = false;
     promise.then(() => settled = true, () => settled = true);
@@ -235,7 +238,7 @@ export class TestCluster {
     return promise;
   }
 
-  /** Lets time pass until all living nodes have applied as much as the furthest. */
+  /** Advances time until all live nodes have the same applied index. */
   async untilEqual(limit = 5000): Promise<void> {
     await this.clock.until(
       () => {

@@ -1,4 +1,4 @@
-/** A NATS client made of bytes: sends what it is told and keeps what comes back, for tests of the protocol itself. */
+/** A byte-level NATS client for protocol tests: it sends its input verbatim and records what it receives. */
 import type { Connection } from "../../src/ports/network.ts";
 import { latin1Bytes, textOf } from "../../src/nats/wire/frames.ts";
 import { excerpt } from "./assertions.ts";
@@ -7,12 +7,12 @@ import { writeWhole } from "./whole_write.ts";
 
 const encoder = new TextEncoder();
 
-/** The bytes of a text whose characters each stand for one byte. */
+/** Encodes a text with one byte per character. */
 export function bytesOf(text: string): Uint8Array<ArrayBuffer> {
   return latin1Bytes(text);
 }
 
-/** What carries the bytes: a socket of Deno's, or one of our own connections in the same dress. */
+/** The transport: a Deno socket, or one of this project's connections with the same interface. */
 export interface Pipe {
   /** `null` when the other side has closed. */
   read(into: Uint8Array): Promise<number | null>;
@@ -37,11 +37,14 @@ export class RawNatsClient {
   info: Record<string, unknown> = {};
   /** Whether the server has closed the connection. */
   closed = false;
-  /** Whether the server's pings are answered; not by who plays dead, or sends in pieces that nothing may come between. */
+  /**
+   * Whether to answer the server's pings. Turn it off to simulate a dead client, or to send pieces without
+   * interleaving.
+   */
   answersPings = true;
   readonly #connection: Pipe;
   readonly #answer = new ServerOutput();
-  /** Settles when everything is sent so far: nothing comes between the pieces of a text. */
+  /** Settles when everything so far is sent, so that nothing is interleaved with the pieces of a text. */
   #sent: Promise<void> = Promise.resolve();
   #changed: (() => void)[] = [];
   readonly #ended: Promise<void>;
@@ -65,7 +68,7 @@ export class RawNatsClient {
     return this.#answer.pings;
   }
 
-  /** What has come since INFO and was not taken: whole lines and messages, one character a byte, without the server's pings. */
+  /** The unread input since INFO: whole lines and messages, one character per byte, without the server's pings. */
   get received(): string {
     return this.#answer.text;
   }
@@ -75,7 +78,7 @@ export class RawNatsClient {
     this.info = JSON.parse(this.#answer.takeLine().slice("INFO ".length));
   }
 
-  /** Sends a text of one character a byte. A connection that is gone is no error. */
+  /** Sends a text with one byte per character. A closed connection is not an error. */
   send(text: string | Uint8Array): Promise<void> {
     const bytes = typeof text === "string" ? bytesOf(text) : text;
     return this.#sent = this.#sent.then(() => this.#write(bytes));
@@ -85,11 +88,11 @@ export class RawNatsClient {
     try {
       await writeWhole(this.#connection, bytes);
     } catch {
-      // The server may have hung up; what it said before is what tests ask for.
+      // The server may have closed the connection. Tests check what it sent before that.
     }
   }
 
-  /** Waits until what was {@link received} fits. */
+  /** Waits until {@link received} satisfies `fits`. */
   async until(fits: (received: string) => boolean): Promise<string> {
     while (!fits(this.received)) {
       if (this.closed) throw new Error(`closed after ${excerpt(this.received)}`);
@@ -98,15 +101,15 @@ export class RawNatsClient {
     return this.received;
   }
 
-  /** Waits for the server to hang up and returns everything that came. */
+  /** Waits until the server closes the connection, and returns everything received. */
   async untilClosed(): Promise<string> {
     while (!this.closed) await this.#change();
     return this.received;
   }
 
   /**
-   * Sends, then a PING; returns what came before its PONG, since the last time. Or everything, when the server hangs up.
-   * With `bytewise` each byte is in a packet of its own.
+   * Sends `text` and a PING. Returns the unread input before the PONG, or all of it if the server closes the
+   * connection. With `bytewise`, each byte is sent in its own packet.
    */
   async ask(text: string | Uint8Array, bytewise = false): Promise<string> {
     const sent = typeof text === "string" ? text : latin1(text);
@@ -161,12 +164,12 @@ export class RawNatsClient {
   }
 }
 
-/** What a server says, in whole lines and messages. */
+/** Splits a server's output into whole lines and messages. */
 class ServerOutput {
   text = "";
   /** Ends of the PONGs in {@link text}. */
   #pongs: number[] = [];
-  /** The beginning of a line or a message. */
+  /** An incomplete line or message. */
   #rest = "";
   pings = 0;
 
@@ -174,7 +177,7 @@ class ServerOutput {
     return this.#pongs.length;
   }
 
-  /** Takes in what has come and answers how many pings were in it. */
+  /** Appends a chunk and returns the number of pings in it. */
   add(chunk: string): number {
     const before = this.pings;
     const all = this.#rest + chunk;
@@ -192,7 +195,7 @@ class ServerOutput {
     return this.pings - before;
   }
 
-  /** No more comes: what was begun counts. */
+  /** Marks the end of input. An incomplete frame becomes part of the text. */
   end(): void {
     this.text += this.#rest;
     this.#rest = "";
@@ -206,7 +209,7 @@ class ServerOutput {
     return this.#takeTo(this.text.indexOf("\r\n") + 2);
   }
 
-  /** What comes before the PONG of this number, which is left out; everything when there is none. */
+  /** Takes the text before the PONG with this number and drops the PONG. Takes everything if there is no such PONG. */
   takeTo(pong: number): string {
     const end = this.#pongs[pong - 1];
     return end === undefined ? this.take() : this.#takeTo(end).slice(0, -"PONG\r\n".length);
@@ -220,7 +223,7 @@ class ServerOutput {
   }
 }
 
-/** Where the line or the message that begins at `at` ends; beyond the text when it is not whole. */
+/** Returns the end of the line or message that begins at `at`; beyond the text if it is incomplete. */
 function endOfFrame(text: string, at: number): number {
   const lineEnd = text.indexOf("\r\n", at);
   if (lineEnd < 0) return Infinity;
@@ -232,7 +235,7 @@ function latin1(bytes: Uint8Array): string {
   return textOf(bytes, 0, bytes.length);
 }
 
-/** A CONNECT that switches the chatter off. */
+/** Returns a CONNECT with verbose mode off. */
 export function quietConnect(more: object = {}): string {
   return `CONNECT ${JSON.stringify({ verbose: false, pedantic: false, ...more })}\r\n`;
 }

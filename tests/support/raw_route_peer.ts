@@ -1,9 +1,9 @@
-/** A NATS server made of bytes: the other end of a route, for tests of the route protocol itself. */
+/** A byte-level route peer, for tests of the route protocol. */
 import { RawNatsClient } from "./raw_nats_client.ts";
 
 let made = 0;
 
-/** What a peer says of itself; `more` adds to it or replaces. */
+/** Returns a peer's INFO. `more` adds or overrides fields. */
 export function peerInfo(more: Record<string, unknown> = {}): string {
   const id = `NPEER${++made}`;
   const info = {
@@ -25,7 +25,7 @@ export function peerConnect(more: Record<string, unknown> = {}): string {
   return `CONNECT ${JSON.stringify({ verbose: false, headers: true, name: "NPEER", cluster: "c1", ...more })}\r\n`;
 }
 
-/** A peer that has made itself known and heard all that is wanted there, which is in `burst`. */
+/** Returns a peer that has completed the handshake. `burst` holds the subscriptions that the server sent. */
 export async function joinMesh(
   port: number,
   more: Record<string, unknown> = {},

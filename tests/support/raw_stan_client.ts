@@ -1,6 +1,6 @@
 /**
- * STAN by hand over a NATS connection: every request and every field as the test wants it, and what comes back as it
- * came. For what the client libraries would not send, or hide.
+ * A low-level STAN client: the test sets every field of a request and sees the raw replies. It covers what the client
+ * libraries do not send or expose.
  */
 import {
   Ack,
@@ -25,7 +25,7 @@ export function bytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** A connection to NATS on which any number of STAN clients can be played. */
+/** A NATS connection that can act as any number of STAN clients. */
 export class RawStan {
   readonly #carrier: StanCarrier;
   readonly #clusterId: string;
@@ -51,7 +51,7 @@ export class RawStan {
     return `${this.#prefix}.${++this.#inboxes}`;
   }
 
-  /** The raw answer, or `undefined` when none comes. */
+  /** Returns the raw reply, or `undefined` on timeout. */
   request(subject: string, payload: Uint8Array, timeout?: number): Promise<Uint8Array | undefined> {
     return this.#carrier.request(subject, payload, timeout);
   }
@@ -67,7 +67,7 @@ export class RawStan {
     return payloads;
   }
 
-  /** By default long enough for everything that comes at once to have come. */
+  /** The default is long enough for all immediate deliveries to arrive. */
   pause(millis = 300): Promise<void> {
     return this.#carrier.pause(millis);
   }
@@ -77,7 +77,10 @@ export class RawStan {
     return this.#carrier.now();
   }
 
-  /** Registers a client with a heartbeat inbox that answers unless it is {@link deaf}; with `isThere` false nobody listens. */
+  /**
+   * Registers a client whose heartbeat inbox replies unless it is {@link deaf}. If `isThere` is false, the inbox has no
+   * subscriber.
+   */
   async connect(
     clientId: string,
     fields: Partial<ConnectRequest> = {},
@@ -135,7 +138,7 @@ export class RawStan {
     return subscription;
   }
 
-  /** The error text of an unsubscribe, or of a sub close. */
+  /** Sends an unsubscribe or a subscription close request, and returns its error text. */
   async leave(how: "unsub" | "subclose", request: Partial<UnsubscribeRequest>): Promise<string> {
     const answer = await this.request(`_STAN.${how}.${this.#clusterId}`, UnsubscribeRequest.encode(request));
     return answer === undefined ? "no answer" : SubscriptionResponse.decode(answer).error;
@@ -160,7 +163,7 @@ export class RawSubscription {
     this.#arrivals = new Arrivals(`messages of ${channel}`);
   }
 
-  /** What came since the last take. */
+  /** The messages received since the last take. */
   get messages(): readonly MsgProto[] {
     return this.#arrivals.all;
   }
@@ -181,25 +184,25 @@ export class RawSubscription {
     return this.stan.leave("subclose", { clientId: this.clientId, subject: this.channel, inbox: this.ackInbox });
   }
 
-  /** Waits until so many messages have come since the last take. */
+  /** Waits until `count` messages have arrived since the last take. */
   atLeast(count: number): Promise<void> {
     return this.#arrivals.atLeast(count);
   }
 
-  /** As {@link take}, once so many messages have come, and what should not come would have. */
+  /** As {@link take}, after `count` messages and a pause in which unexpected ones would arrive. */
   async takeJust(count: number): Promise<string> {
     await this.atLeast(count);
     await this.stan.pause();
     return this.take();
   }
 
-  /** As {@link take}, once so many messages have come. */
+  /** As {@link take}, after `count` messages have arrived. */
   async takeAtLeast(count: number): Promise<string> {
     await this.atLeast(count);
     return this.take();
   }
 
-  /** What came since the last call: sequences, redeliveries with their count as `3#1`. */
+  /** Returns the sequences received since the last call; redeliveries with their count, as `3#1`. */
   take(): string {
     return this.#arrivals.all.splice(0).map(({ sequence, redelivered, redeliveryCount }) =>
       redelivered ? `${sequence}#${redeliveryCount}` : `${sequence}`

@@ -1,9 +1,9 @@
-/** Tells when a server has dealt with what it was sent, though it may have nothing to say to it: then it reads on. */
+/** Detects that a server has processed its input, even without a reply, by observing its next read. */
 import type { Connection, Network } from "../../src/ports/network.ts";
 import { deadline } from "./deadline.ts";
 
 export class ReadingWatch {
-  /** The network for that server. */
+  /** The network to give to the server. */
   readonly network: Network;
   #last: WatchedConnection | undefined;
 
@@ -21,7 +21,7 @@ export class ReadingWatch {
     };
   }
 
-  /** Resolves when the server has dealt with so many bytes on the connection that it accepted last, or has hung up. */
+  /** Resolves when the server has processed `bytes` bytes on its newest connection, or has closed it. */
   async hasTaken(bytes: number): Promise<void> {
     const connection = this.#last!;
     while (!connection.closed && connection.taken < bytes) {
@@ -33,7 +33,7 @@ export class ReadingWatch {
 
 class WatchedConnection implements Connection {
   readonly #inner: Connection;
-  /** Bytes that were dealt with before the read that is under way. */
+  /** The bytes processed before the current read. */
   taken = 0;
   closed = false;
   #read = 0;

@@ -14,7 +14,7 @@ export class RecordingLog implements Log {
     this.tracing = tracing;
   }
 
-  /** Resolves once there are `count` lines that fit. */
+  /** Resolves once `count` lines match. */
   async untilLines(fitting: RegExp, count = 1): Promise<void> {
     const problem = () => new Error(`${fitting} was not logged ${count} times:\n${this.lines.slice(-30).join("\n")}`);
     while (this.count(fitting) < count) {
@@ -22,7 +22,7 @@ export class RecordingLog implements Log {
     }
   }
 
-  /** How many lines fit. */
+  /** Returns the number of matching lines. */
   count(fitting: RegExp): number {
     return this.lines.filter((line) => fitting.test(line)).length;
   }

@@ -1,16 +1,19 @@
 /**
- * Plays in two acts with a restart of the streaming server between them, while NATS and its clients stay. What they saw of
- * the reference is kept in `tests/golden/restart_plays.json`.
+ * Plays in two acts, with a restart of the streaming server between them while NATS and its clients stay up. The Go
+ * server's results are kept in `tests/golden/restart_plays.json`.
  */
 import { bytesOf, type RawStan } from "./raw_stan_client.ts";
 
-/** The first act answers what the second one is given, and tells what it saw through `saw`. */
+/** The first act returns the input of the second, and reports its observations through `saw`. */
 type Act = (stan: RawStan, name: string, saw: (...what: unknown[]) => void) => Promise<Act | void>;
 
-/** Ack wait of messages that a restart finds pending, seconds. */
+/** The ack wait, in seconds, of messages that are pending at the restart. */
 const ACK_WAIT = 4;
 
-/** What is due this soon goes along with what is due, as in the reference; and the clock that is asked here is a coarse one. */
+/**
+ * Messages that are due this soon are redelivered with those already due, as in the Go server. The extra millisecond
+ * covers the clock's resolution.
+ */
 const LOOK_AHEAD = 15 + 1;
 
 /** Whether the message's ack wait is over by now. */
@@ -59,7 +62,8 @@ const plays: Readonly<Record<string, Act>> = {
       const overdue = subscription.messages.filter(({ redelivered }) => redelivered).every((message) =>
         isOverdue(message, stan.now())
       );
-      // A restart may take longer than the ack wait: then the redeliveries come before the new message, and perhaps again.
+      // A restart may take longer than the ack wait: then the redeliveries come before the new message, and perhaps
+      // again.
       saw(subscription.take().split(" ").filter((each) => /^\d+(#1)?$/.test(each)).sort().join(" "), overdue);
     };
   },
@@ -170,7 +174,7 @@ const plays: Readonly<Record<string, Act>> = {
   },
 };
 
-/** Stages the first acts, calls `restart`, stages the second acts; answers what each play saw, by title. */
+/** Runs the first acts, calls `restart`, and runs the second acts. Returns the results by title. */
 export async function stageRestartPlays(
   stan: RawStan,
   restart: () => Promise<unknown>,
@@ -182,7 +186,7 @@ export async function stageRestartPlays(
       return [title, await act?.(stan, `play${i}`, (...what) => lines.push(...what))] as [string, Act | void];
     }));
   const second = await stage(Object.entries(plays));
-  // Acks are noted a moment later, except that a subscribe request writes all notes before it is answered.
+  // Acks are persisted lazily, but a subscribe request flushes them before its reply.
   await stan.connect("barrier");
   await stan.sub("barrier", "barrier");
   await restart();
@@ -192,7 +196,7 @@ export async function stageRestartPlays(
 
 export const restartGolden = new URL("../golden/restart_plays.json", import.meta.url);
 
-/** What the plays saw of the reference. */
+/** Returns the results that the Go server gave. */
 export function expectedRestartPlays(): Record<string, unknown> {
   return JSON.parse(Deno.readTextFileSync(restartGolden));
 }

@@ -16,14 +16,14 @@ export function withCluster(
   });
 }
 
-/** A quiet client that knows headers. */
+/** Connects a client with verbose mode off and header support. */
 export async function quietClient(server: NatsServer, more: object = {}): Promise<RawNatsClient> {
   const connected = await RawNatsClient.connect(server.address.port);
   await connected.ask(quietConnect({ headers: true, no_responders: true, protocol: 1, ...more }));
   return connected;
 }
 
-/** Sends and returns what came back, and whether the server hung up. */
+/** Sends `text`, and returns the response and whether the server closed the connection. */
 export async function probeRoute(port: number, text: string): Promise<[answer: string, closed: boolean]> {
   const peer = await RawNatsClient.connect(port);
   const answer = await peer.ask(text);

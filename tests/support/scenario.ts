@@ -1,4 +1,4 @@
-/** A test with real processes: it has a folder of its own, and whatever it started ends with it. */
+/** A test with real processes. It has its own folder, and everything that it starts is stopped when it ends. */
 import { type LaunchOptions, ServerProcess } from "./server_process.ts";
 import { type ClientOptions, StanClient } from "./stan_client.ts";
 
@@ -15,7 +15,7 @@ export class Scenario {
     return server;
   }
 
-  /** Starts a server that runs alone on a free port and waits until it serves. */
+  /** Starts a standalone server on a free port and waits until it is ready. */
   async server(
     args: readonly string[] = [],
     options: LaunchOptions = {},
@@ -48,8 +48,8 @@ export class Scenario {
 }
 
 /**
- * A server that all tests of a module share, by its URL: started when the first of them asks for it, killed after the last
- * one. Each test keeps to channels and clients of its own.
+ * Returns a getter for the URL of a server that all tests of a module share. The server starts on first use and is
+ * killed after the last test. Each test must use its own channels and clients.
  */
 export function sharedServer(args: readonly string[]): () => Promise<string> {
   const world = new Scenario();

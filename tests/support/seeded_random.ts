@@ -1,4 +1,4 @@
-/** Chance that repeats: the same seed gives the same numbers on every machine. */
+/** Deterministic randomness: the same seed gives the same numbers on every machine. */
 import type { Random } from "../../src/ports/random.ts";
 
 /** The generator sfc32, seeded with one number. */
@@ -17,7 +17,7 @@ export class SeededRandom implements Random {
 
   below(bound: number): number {
     if (!(bound >= 1 && bound <= 2 ** 32)) throw new RangeError(`${bound} is not a bound between 1 and 2^32`);
-    // The slight preference for small results does not matter to tests.
+    // The slight modulo bias does not matter in tests.
     return this.#next() % bound;
   }
 
@@ -25,7 +25,7 @@ export class SeededRandom implements Random {
     for (let i = 0; i < bytes.length; i++) bytes[i] = this.#next() & 0xff;
   }
 
-  /** `true` in `probability` of the cases. */
+  /** Returns `true` with the given probability. */
   chance(probability: number): boolean {
     return this.#next() < probability * 2 ** 32;
   }
@@ -40,7 +40,7 @@ export class SeededRandom implements Random {
     return items[this.below(items.length)]!;
   }
 
-  /** A generator of its own whose numbers do not depend on how many were drawn here afterwards. */
+  /** Returns an independent generator, which later draws from this one do not affect. */
   fork(): SeededRandom {
     return new SeededRandom(this.#next() * 2 ** 20 + (this.#next() >>> 12));
   }

@@ -1,4 +1,4 @@
-/** How much a test tries: little in the run of a contributor, much in the series that `deno task test:long` makes for CI. */
+/** Scales randomized tests: few rounds by default, many under `deno task test:long` in CI. */
 const isLong = Deno.env.get("TEST_SERIES") === "long";
 
 /** Rounds, seeds or runs of a property. */

@@ -1,6 +1,6 @@
 /**
- * Real processes of the server for scenarios: started, waited for by their log lines and never by a delay, and gone with
- * the scenario. The variable STREAMING_SERVER names another program with the same command line to run instead.
+ * Real server processes for scenarios. Tests wait for their log lines, never for a fixed delay, and they stop with the
+ * scenario. The variable STREAMING_SERVER names a substitute program with the same command line.
  */
 import { ENGINE_FLAGS } from "../../scripts/engine_flags.ts";
 import { deadline } from "./deadline.ts";
@@ -19,7 +19,7 @@ export function serverCommand(): readonly string[] {
 }
 
 export interface LaunchOptions {
-  /** The process's own folder, where relative paths start. */
+  /** The working directory. */
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** The program and its first arguments; {@link serverCommand} unless given. */
@@ -77,7 +77,7 @@ export class ServerProcess {
     return signal ?? code;
   }
 
-  /** Waits for a log line, the lines since `from` included. Rejects when the process ends. */
+  /** Waits for a matching log line, starting at line `from`. Rejects if the process exits first. */
   line(pattern: RegExp, { from = 0 } = {}): Promise<RegExpExecArray> {
     const found = new Promise<RegExpExecArray>((resolve, reject) => {
       this.#waiting.push({ pattern, from, resolve, reject });
@@ -99,7 +99,7 @@ export class ServerProcess {
     return `http://127.0.0.1:${port}`;
   }
 
-  /** Waits until a server that runs alone serves clients. */
+  /** Waits until a standalone server serves clients. */
   async ready(): Promise<this> {
     await this.line(/STREAM: Streaming Server is ready$/);
     return this;
@@ -115,23 +115,23 @@ export class ServerProcess {
     if (!this.#over) this.#process.kill(signal);
   }
 
-  /** Kills it (-9) and waits until it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     try {
       this.signal("SIGKILL");
     } catch {
-      // It has just ended by itself.
+      // The process has already exited.
     }
     await this.ended;
   }
 
-  /** Asks it to end and answers the exit code. */
+  /** Sends `signal` and returns the exit code. */
   terminate(signal: Deno.Signal = "SIGTERM"): Promise<number | string> {
     this.signal(signal);
     return this.exit();
   }
 
-  /** The last lines, for messages about failures. */
+  /** Returns the last lines, for failure messages. */
   tail(count = 40): string {
     return this.lines.slice(-count).join("\n");
   }

@@ -3,7 +3,7 @@ import { freePorts } from "./ports.ts";
 import type { Scenario } from "./scenario.ts";
 import type { ServerProcess } from "./server_process.ts";
 
-/** Starts them, with the cluster id `shop`; each has dialed the hub. */
+/** Starts the nodes with the cluster id `shop`. Each is configured to dial the hub. */
 export async function startShopCluster(world: Scenario, urls: readonly string[]): Promise<ServerProcess[]> {
   const names = ["a", "b", "c"];
   const ports = freePorts(3);

@@ -1,4 +1,4 @@
-/** Three hosts on a network of the test's own, as operators set them up, with a publisher on each. */
+/** Three hosts on a private test network, set up as in production, with a publisher on each. */
 import { ClusterNode } from "./cluster.ts";
 import { eventually } from "./deadline.ts";
 import { Hosts } from "./hosts.ts";
@@ -34,7 +34,7 @@ export class Site {
     return path;
   }
 
-  /** Listening to clients, and to the NATS servers of the other hosts. */
+  /** Returns the settings for client connections and for routes to the other hosts. */
   #natsSettings(name: string): string {
     const routes = NAMES.filter((other) => other !== name).map((other) => `"nats://${this.hosts.address(other)}:6222"`);
     return `port: 4222\ncluster { name: site, listen: "0.0.0.0:6222", routes: [${routes.join(", ")}] }\n`;
@@ -70,7 +70,7 @@ streaming {
     this.loners.set(name, this.world.launch([], { command: this.hosts.command(name, runScript) }));
   }
 
-  /** The only one of some hosts that leads and is done with its promotion, once there is one. */
+  /** Waits until exactly one host of `among` is leader and has completed its promotion, and returns it. */
   leader(among: readonly string[] = NAMES): Promise<string> {
     return eventually(async () => {
       const roles = await Promise.all(among.map(async (name) => (await this.nodes.get(name)!.page())?.role));
@@ -82,14 +82,14 @@ streaming {
   /** Resolves when a message that is published from now on has been acknowledged on each host. */
   async eachHostServes(): Promise<void> {
     const acks = [...this.loners.values()].map(async (loner) => {
-      // The first one may have been published before.
+      // The first ack may be for a message published before this call.
       const { index } = await nextAck(loner, loner.lines.length);
       await nextAck(loner, index + 1);
     });
     await Promise.all(acks);
   }
 
-  /** A client outside of the hosts that prefers one of them and knows all. */
+  /** Connects a client from outside the hosts. It prefers one host and can fail over to all. */
   client(id: string, preferred: number): Promise<StanClient> {
     const servers = NAMES.map((_, i) => `nats://${this.hosts.address(NAMES[(i + preferred) % NAMES.length]!)}:4222`);
     return this.world.client(servers[0]!, id, {
@@ -103,7 +103,7 @@ streaming {
     });
   }
 
-  /** Texts that the publishers beside the servers got acknowledged between two moments of the wall clock. */
+  /** Returns the texts that a host's local publisher got acknowledged between two wall-clock times. */
   acksOn(name: string, from = 0, to = Infinity): string[] {
     return this.loners.get(name)!.lines.flatMap((line) => {
       const [, time, text] = /^acked (\d+) (.*)$/.exec(line) ?? [];

@@ -1,28 +1,28 @@
 /**
- * TCP between simulated processes: bytes arrive in order after a delay, wait while their way is cut, and are lost when the
- * connection breaks. A killed process's connections end; a frozen one's stay and take what comes.
+ * TCP between simulated processes. Bytes arrive in order after a delay, wait during a partition, and are lost when the
+ * connection breaks. A killed process's connections close; a frozen one's stay open and buffer their input.
  */
 import type { Clock } from "../../src/ports/clock.ts";
 import { type Address, type Connection, type Listener, type Network, NetworkFailed } from "../../src/ports/network.ts";
 import { hostPort } from "../../src/protocol/addresses.ts";
 import type { Millis } from "../../src/protocol/units.ts";
 
-/** Runs what arrives at a process: now, later or never. */
+/** Schedules a process's input: now, later or never. */
 interface Entered {
   enter(run: () => void): void;
 }
 
-/** When it is looked first whether a way that was cut is there again. */
+/** The delay before the first check whether a partition has healed. */
 const RETRY_INTERVAL: Millis = 5;
-/** The same where what was lost is sent again ever more rarely. */
+/** The same delay when retransmissions back off. */
 const FIRST_RETRANSMISSION: Millis = 200;
 
 export class SocketNet {
   delay: (from: string, to: string) => Millis = () => 0.1;
   reaches: (from: string, to: string) => boolean = () => true;
-  /** Whether what was lost on the way is sent again after 200 ms, then after twice as long each time, as TCP does. */
+  /** Whether lost data is retransmitted after 200 ms and then with exponential backoff, as in TCP. */
   backsOff = false;
-  /** Told of everything that a process writes: of the how-manieth write on a connection that it dialled. */
+  /** Called for every write of a process. `count` numbers the writes on a connection that it dialed. */
   onWrite: ((from: string, bytes: Uint8Array, count: number) => void) | undefined;
   readonly clock: Clock;
   readonly listeners = new Map<string, SocketListener>();
@@ -34,12 +34,12 @@ export class SocketNet {
     this.clock = clock;
   }
 
-  /** What a process on a machine of its own has. */
+  /** Returns the network of a process on its own host. */
   process(name: string, clock: Clock & Entered): SocketProcess {
     return new SocketProcess(this, name, `10.0.0.${++this.#lastHost % 250 + 1}`, clock);
   }
 
-  /** Breaks the connections for which `chosen` says so, without a word to anybody but their ends. */
+  /** Resets the connections that `chosen` selects. Only their endpoints notice. */
   break(chosen: (from: string, to: string) => boolean = () => true): void {
     for (const end of [...this.open]) if (chosen(end.owner.name, end.other.owner.name)) end.reset();
   }
@@ -57,7 +57,7 @@ export class SocketProcess implements Network {
     readonly clock: Clock & Entered,
   ) {}
 
-  /** As the system does for a process that is gone. */
+  /** Closes the sockets, as the kernel does for a dead process. */
   kill(): void {
     for (const listener of [...this.net.listeners.values()]) if (listener.owner === this) listener.close();
     for (const end of [...this.net.open]) if (end.owner === this) end.close();
@@ -155,7 +155,7 @@ class SocketListener implements Listener {
 
 class SocketEnd implements Connection {
   other!: SocketEnd;
-  /** On their way to here, and when they arrive; `undefined` stands for the end. */
+  /** Incoming data in transit, with its arrival time. `undefined` marks the end of the stream. */
   readonly #coming: { readonly at: Millis; readonly bytes: Uint8Array | undefined }[] = [];
   readonly #arrived: Uint8Array[] = [];
   #hasEnded = false;
@@ -189,7 +189,7 @@ class SocketEnd implements Connection {
     if (this.#isClosed || this.#hasEnded) return Promise.reject(new NetworkFailed("EPIPE", "the connection is closed"));
     if (this.hasDialled) this.owner.net.onWrite?.(this.owner.name, bytes, ++this.#writes);
     const sent = bytes.slice();
-    // What a process writes while it stands still it will have written when it goes on.
+    // A write of a frozen process takes effect when it resumes.
     this.owner.clock.enter(() => this.other.#expect(sent));
     return Promise.resolve();
   }
@@ -202,7 +202,7 @@ class SocketEnd implements Connection {
     this.#stir();
   }
 
-  /** The connection breaks: what is on its way is lost. */
+  /** Breaks the connection. Data in transit is lost. */
   reset(): void {
     for (const end of [this, this.other]) {
       end.#coming.length = 0;

@@ -1,8 +1,8 @@
-/** Databases that the reference filled, and what it recovers from them. */
+/** Databases that the Go server wrote, and the state that it recovers from them. */
 import type { ConfiguredLimits, StoreLimits } from "../../src/store/mod.ts";
 import type { DatabaseKind } from "./database_servers.ts";
 
-/** Where they lie when they are there. */
+/** The location of the fixtures, if they are present. */
 const root = new URL("../../../shared/fixtures/sql/", import.meta.url);
 
 export interface SqlFixture {

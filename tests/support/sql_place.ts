@@ -30,19 +30,21 @@ export function connect(kind: DatabaseKind, source: string, connections = 4): Pr
 
 const TABLES = ["ServerInfo", "Clients", "Channels", "Messages", "Subscriptions", "SubsPending", "StoreLock"];
 
-/** What the Go server's scripts do. */
+/** Creates the tables, as the Go server's scripts do. */
 export async function makeTables(kind: DatabaseKind, source: string): Promise<void> {
   const database = await connect(kind, source);
   await prepareTables(portsOn(kind, database));
   await database.close();
 }
 
-/** What a store in a database stands on. */
+/** Returns the dependencies of an SQL store. */
 export function portsOn(kind: DatabaseKind, database: Database): SqlStorePorts {
   return { database, dialect: dialects[kind], clock: new VirtualClock(1_900_000_000_000_000_000n), log: silentLog };
 }
 
-/** Places in one database, which each finds empty. `source`: is asked for when the first store is used. */
+/**
+ * Returns store locations in one database, which is emptied for each. `source` is called when the first store is used.
+ */
 export function sqlPlaces(kind: DatabaseKind, source: () => Promise<string>, wrap: (store: Store) => Store) {
   return (more: Partial<StorePlace> = {}): StorePlace => {
     let isEmpty: Promise<void> | undefined;
@@ -67,7 +69,7 @@ export function sqlPlaces(kind: DatabaseKind, source: () => Promise<string>, wra
   };
 }
 
-/** A database that is connected to when it is first used. */
+/** Returns a database that connects on first use. */
 function connectedLater(connected: () => Promise<Database>): Database {
   let database: Promise<Database> | undefined;
   const there = () => database ??= connected();

@@ -1,4 +1,4 @@
-/** Tests with real servers on a real database: each has a database of its own, and none may tell the password. */
+/** Tests with real servers on a real database. Each has its own database, and no server may print the password. */
 import assert from "node:assert/strict";
 import {
   createDatabase,
@@ -9,7 +9,7 @@ import {
 } from "./database_servers.ts";
 import { type Scenario, scenario } from "./scenario.ts";
 
-/** What stands in the source and nowhere else. */
+/** Must appear in the data source name and nowhere else. */
 const PASSWORD = "p@ss:w/rd";
 
 /** `args`: the options for a server on an empty database, with the source last. */

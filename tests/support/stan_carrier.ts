@@ -1,4 +1,4 @@
-/** How raw STAN clients reach NATS, and how time passes for them: for real, or in a world that the test owns. */
+/** The transport and the clock of raw STAN clients, either real or simulated. */
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { MessageBus } from "../../src/ports/message_bus.ts";
 import type { Millis } from "../../src/protocol/units.ts";
@@ -6,10 +6,10 @@ import { PATIENCE } from "./deadline.ts";
 import type { VirtualClock } from "./virtual_clock.ts";
 
 export interface StanCarrier {
-  /** The raw answer, or `undefined` when none comes in time. */
+  /** Returns the raw reply, or `undefined` on timeout. */
   request(subject: string, payload: Uint8Array, timeout?: Millis): Promise<Uint8Array | undefined>;
   publish(subject: string, payload: Uint8Array, reply?: string): void;
-  /** The payload is the handler's own. */
+  /** The handler owns the payload. */
   subscribe(subject: string, handler: (payload: Uint8Array, reply: string) => void): void;
   pause(time: Millis): Promise<void>;
   /** Milliseconds since 1970. */
@@ -17,7 +17,7 @@ export interface StanCarrier {
   close(): Promise<void>;
 }
 
-/** By the official NATS client. */
+/** Uses the official NATS client. */
 export function libraryCarrier(nats: NatsConnection): StanCarrier {
   return {
     async request(subject, payload, timeout = PATIENCE) {
@@ -46,7 +46,7 @@ export async function carrierTo(url: string): Promise<StanCarrier> {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** By a bus in memory. */
+/** Uses an in-memory bus. */
 export function virtualCarrier(bus: MessageBus, clock: VirtualClock): StanCarrier {
   return {
     async request(subject, payload, timeout = PATIENCE) {

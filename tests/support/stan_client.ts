@@ -29,7 +29,7 @@ export interface SubscribeOptions {
   readonly maxInFlight?: number;
 }
 
-/** How long an answer to a connect request may take before another one is sent, milliseconds: some get lost when leaders change. */
+/** Milliseconds until a connect request is retried. Requests can be lost during a leader change. */
 const CONNECT_TIMEOUT = 10_000;
 
 export class StanClient {
@@ -53,7 +53,7 @@ export class StanClient {
     nc?.on("reconnect", () => this.#server = nc.currentServer.url.host);
   }
 
-  /** Rejects with the server's or the library's error; goes on trying while nobody answers, unless a time is given for that. */
+  /** Rejects with the server's or the library's error. Retries while there is no reply, unless a timeout is given. */
   static connect(url: string, clientId: string, options: ClientOptions = {}): Promise<StanClient> {
     if (options.connectTimeout !== undefined) return StanClient.#connect(url, clientId, options);
     const patient = { ...options, connectTimeout: CONNECT_TIMEOUT };
@@ -69,7 +69,7 @@ export class StanClient {
 
   static #connect(url: string, clientId: string, options: ClientOptions): Promise<StanClient> {
     const { clusterId = "test-cluster", ...rest } = options;
-    // The library would try `url` twice before it goes to another one of `servers`, each time for as long as TCP does.
+    // The library would try `url` twice, each time until TCP times out, before it moves to another of `servers`.
     if (rest.servers !== undefined) rest.servers = rest.servers.filter((server) => server !== url);
     const connected = new Promise<StanClient>((resolve, reject) => {
       const raw = stan.connect(clusterId, clientId, { url, ackTimeout: PATIENCE, ...rest });
@@ -82,7 +82,9 @@ export class StanClient {
     return deadline(connected, () => new Error(`${clientId} could not connect to ${url}`));
   }
 
-  /** Resolves with the message's guid when the server has acknowledged it; rejects with the server's text or a timeout. */
+  /**
+   * Resolves with the message's guid when the server has acknowledged it; rejects with the server's text or a timeout.
+   */
   publish(subject: string, data: string | Uint8Array): Promise<string> {
     const { nc } = internals(this.raw);
     return new Promise((resolve, reject) => {
@@ -97,14 +99,14 @@ export class StanClient {
   }
 
   /**
-   * The address of the server that the library publishes to; `undefined` while it looks for another one and keeps what is
-   * published. What is published in the instant in which it gives one up goes to that one: it throws that away.
+   * The address of the server that the library publishes to; `undefined` while it reconnects and buffers publishes. A
+   * publish in the instant of a disconnect still counts for the old server, because the library discards it.
    */
   get server(): string | undefined {
     return this.#server;
   }
 
-  /** Publishes one after the other, `count` messages whose texts count from `first`. */
+  /** Publishes `count` messages sequentially, with texts numbered from `first`. */
   async publishMany(subject: string, count: number, first = 1): Promise<void> {
     for (let i = first; i < first + count; i++) await this.publish(subject, String(i));
   }
@@ -119,7 +121,7 @@ export class StanClient {
     return deadline(subscription.accepted, () => new Error(`no answer to the subscription to ${subject}`));
   }
 
-  /** Says good-bye to the server and waits for its answer. */
+  /** Sends a close request and waits for the reply. */
   close(): Promise<void> {
     this.#closed = true;
     const closed = new Promise<void>((resolve) => {
@@ -129,7 +131,7 @@ export class StanClient {
     return deadline(closed, () => new Error(`${this.clientId} could not close`));
   }
 
-  /** Drops the connection without a word, as a crash would. Idempotent. */
+  /** Drops the connection without a close request, as a crash would. Idempotent. */
   abandon(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -139,7 +141,7 @@ export class StanClient {
   }
 }
 
-/** What the library has no calls for. */
+/** Library internals that have no public API. */
 interface Internals {
   readonly nc?: {
     readonly closed?: boolean;
@@ -193,7 +195,9 @@ export class StanSubscription implements AsyncIterable<Received> {
     return messages;
   }
 
-  /** The next `count` messages of different sequences: in a cluster any may come again, when another node begins to lead. */
+  /**
+   * Takes the next `count` messages with distinct sequences. In a cluster, a leader change may redeliver any message.
+   */
   async takeDistinct(count: number): Promise<Received[]> {
     const messages = new Map<number, Received>();
     while (messages.size < count) {
@@ -207,7 +211,7 @@ export class StanSubscription implements AsyncIterable<Received> {
     for (;;) yield await this.next();
   }
 
-  /** Ends the subscription; a durable one is forgotten. */
+  /** Ends the subscription and deletes a durable's state. */
   unsubscribe(): Promise<void> {
     return this.#end("unsubscribed", () => this.raw.unsubscribe());
   }

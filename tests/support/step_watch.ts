@@ -1,4 +1,7 @@
-/** Watches how much a figure changes within one turn of the event loop: who works in parts holds nobody up, on any machine. */
+/**
+ * Measures how much a value changes within one turn of the event loop. This shows that work is split into short steps,
+ * independently of the machine's speed.
+ */
 export class StepWatch {
   readonly #figure: () => number;
   #largest = 0;
@@ -12,7 +15,7 @@ export class StepWatch {
     this.#watching = this.#watch();
   }
 
-  /** Ends the watch and answers the largest change. */
+  /** Ends the watch and returns the largest change. */
   async end(): Promise<number> {
     this.#ended = true;
     await this.#watching;

@@ -1,6 +1,6 @@
 /**
- * Time that stands still until the test lets it pass, for a server on real sockets: nobody runs out of time while the
- * machine is busy with other things, and what has to wait long enough need not be waited for.
+ * A clock that only the test advances, for a server on real sockets. No timeout fires because the machine is busy, and
+ * long waits take no real time.
  */
 import { systemClock } from "../../src/system/mod.ts";
 import { VirtualClock } from "./virtual_clock.ts";
@@ -8,7 +8,7 @@ import { VirtualClock } from "./virtual_clock.ts";
 export class StillClock extends VirtualClock {
   readonly #system = systemClock();
 
-  /** What is put off to the end of the turn runs by itself, as everything else that sockets bring about. */
+  /** Callbacks for the end of the turn run without the test's help, as socket events do. */
   override soon(run: () => void): void {
     this.#system.soon(run);
   }

@@ -1,9 +1,9 @@
-/** Data directories that the reference wrote, and what it recovers from them. */
+/** Data directories that the Go server wrote, and the state that it recovers from them. */
 import { createHash } from "node:crypto";
 import type { ConfiguredLimits, StoreLimits } from "../../src/store/mod.ts";
 import { MemoryFiles } from "./memory_files.ts";
 
-/** Where the fixtures lie when they are there. */
+/** The location of the fixtures, if they are present. */
 const root = new URL("../../../shared/fixtures/store/", import.meta.url);
 
 /** One way of opening a fixture. */
@@ -102,14 +102,16 @@ export function readFixture(name: string): Fixture {
   return JSON.parse(Deno.readTextFileSync(new URL(`${name}/expected.json`, root)));
 }
 
-/** What a case recovers, references to other cases and fixtures followed. `undefined`: it does not recover anything. */
+/**
+ * Returns the state that a case recovers, following references to other cases and fixtures; `undefined` if it has none.
+ */
 export function stateOf(fixture: Fixture, one: FixtureCase): FixtureState | null | undefined {
   if (one.state !== undefined) return one.state;
   const other = fixture.cases.find((each) => each.name === one.state_same_as_case);
   return other === undefined ? undefined : stateOf(fixture, other);
 }
 
-/** A part of a state, taken from the fixture that it is the same as. */
+/** Resolves a part of a state that may be a reference to another fixture. */
 export function follow<T extends object>(part: T | SameAs, pick: (state: FixtureState) => T | SameAs): T {
   if (!("same_as_fixture" in part)) return part;
   const other = readFixture(part.same_as_fixture);

@@ -1,4 +1,4 @@
-/** Reads all of a store's files on its own, as a second opinion beside the store: what cannot be read is listed. */
+/** Reads all of a store's files independently of the store, as a cross-check, and lists what is unreadable. */
 import type { OpenFile } from "../../src/ports/files.ts";
 import type { RecoveredSubscription } from "../../src/ports/store.ts";
 import { MsgProto } from "../../src/protocol/client_messages.ts";
@@ -24,10 +24,10 @@ import {
 import { type Inspection, openStored, scanRecords } from "../../src/store/file/inspect.ts";
 import { ClientReplay, SubscriptionReplay } from "../../src/store/file/records/mod.ts";
 
-/** One slice as its files say. */
+/** One slice, as read from its files. */
 export interface SliceReport {
   readonly number: number;
-  /** What its index lists; without an index, what its data file holds. */
+  /** The range in its index or, without an index, in its data file. */
   readonly first: Sequence;
   readonly last: Sequence;
   readonly messages: number;
@@ -36,7 +36,7 @@ export interface SliceReport {
   readonly deadBytes: number;
 }
 
-/** Is handed each message that can be read, in the order of slices and of their entries. Return `false` to stop. */
+/** Called for each readable message, in the order of slices and their entries. Return `false` to stop. */
 export type TakeMessage = (message: MsgProto, slice: number) => boolean;
 
 /** The registered clients, as far as they can be read. */
@@ -92,7 +92,7 @@ export function inspectMessages(
   return reports;
 }
 
-/** `undefined` when `take` has had enough. */
+/** Returns `undefined` if `take` stopped the scan. */
 function inspectSlice(
   inspection: Inspection,
   path: string,

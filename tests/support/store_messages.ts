@@ -1,4 +1,4 @@
-/** Putting messages into a log and looking at what is there. */
+/** Helpers that append messages to a log and read them back. */
 import assert from "node:assert/strict";
 import type { MessageLog, RecoveredState, Store } from "../../src/ports/store.ts";
 import type { StoreLimits } from "../../src/store/mod.ts";
@@ -6,7 +6,7 @@ import type { Nanos, Sequence } from "../../src/protocol/units.ts";
 import { MsgProto } from "../../src/protocol/client_messages.ts";
 import type { ClientInfo, ServerInfo, SubscriptionState } from "../../src/protocol/stored_records.ts";
 
-/** A time to begin with: a whole second. */
+/** The base timestamp, a whole second. */
 export const START: Nanos = 1_800_000_000_000_000_000n;
 export const SECOND: Nanos = 1_000_000_000n;
 
@@ -119,7 +119,7 @@ export function limitsWith(
   return channels === undefined ? { maxChannels, global } : { maxChannels, global, channels };
 }
 
-/** As {@link start}, where nothing may be missed. */
+/** As {@link start}, but the recovery must lose nothing. */
 export async function startWhole(store: Store): Promise<RecoveredState> {
   const state = await start(store);
   assert.deepEqual(state.losses ?? [], [], "a false alarm");

@@ -10,7 +10,7 @@ import { start } from "./store_messages.ts";
 import { VirtualClock } from "./virtual_clock.ts";
 import { openFileStore, type OpenFileStoreOptions } from "../../src/store/file/file_store.ts";
 
-/** A clock that a test moves, on which the end of a turn comes by itself, and what is due a moment later. */
+/** A clock that the test advances. End-of-turn callbacks and very short timers run by themselves. */
 export class TestClock extends VirtualClock {
   override soon(run: () => void): void {
     queueMicrotask(run);
@@ -56,7 +56,7 @@ export class Place {
     return { store, foo };
   }
 
-  /** What is asked of the disk while `run` goes on, reads and openings left out, as `kind file`. */
+  /** Returns the disk calls made during `run`, except reads and opens, as `kind file`. */
   async callsOf(run: () => unknown): Promise<string[]> {
     const calls: string[] = [];
     this.files.onCall = ({ kind, path }) => {

@@ -1,6 +1,6 @@
 /**
- * A process that stores messages until it is killed: on channel `foo` of the directory that it is given, in batches, and prints
- * `flushed <sequence> <pending>` after each flush. What it writes can be told from the sequence.
+ * A process that stores batches of messages on channel `foo` of the given directory until it is killed. It prints
+ * `flushed <sequence> <pending>` after each flush. Each payload is derived from its sequence.
  */
 import { silentLog } from "../../src/ports/log.ts";
 import { openFileStore } from "../../src/store/mod.ts";

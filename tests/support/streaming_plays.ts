@@ -1,6 +1,6 @@
 /**
- * Small plays of raw STAN clients, each on channels and clients of its own, so that all can be staged at once. What they
- * saw of the reference is kept in `tests/golden/streaming_plays.json`; every server must show them the same.
+ * Short scripts (plays) for raw STAN clients. Each has its own channels and clients, so all can run concurrently. The
+ * Go server's results are kept in `tests/golden/streaming_plays.json`, and every server must match them.
  */
 import {
   ConnectResponse,
@@ -13,10 +13,10 @@ import {
 } from "../../src/protocol/client_messages.ts";
 import { bytesOf, type RawStan, RawSubscription } from "./raw_stan_client.ts";
 
-/** A play: plays on its own channels and clients, and answers what it saw. */
+/** A play uses its own channels and clients, and returns its observations. */
 type Play = (stan: RawStan, name: string) => Promise<unknown[]>;
 
-/** Waits until each subscription has got so many messages, and for what should not come; then takes them. */
+/** Waits until each subscription has its number of messages, pauses for unexpected ones, and then takes them. */
 async function takeAll(wanted: readonly (readonly [RawSubscription, number])[]): Promise<string[]> {
   for (const [subscription, count] of wanted) await subscription.atLeast(count);
   await wanted[0]![0].stan.pause();
@@ -38,7 +38,7 @@ function pubMsg(clientId: string, subject: string, guid: string): Uint8Array {
   return PubMsg.encode({ clientId, subject, guid, data: bytesOf("x") });
 }
 
-/** What the responses say without what is random in them. */
+/** Returns a response without its random fields. */
 function said(response: ConnectResponse): unknown {
   return { ...response, publicKey: undefined };
 }
@@ -297,11 +297,11 @@ const plays: Readonly<Record<string, Play>> = {
   "the response to a subscribe request comes before its messages": async (stan, name) => {
     await stan.connect(name);
     const seen: boolean[] = [];
-    const wishes = [{}, { durableName: "d" }, { queueGroup: "g" }, { queueGroup: "g", durableName: "d" }];
-    for (const [i, wish] of wishes.entries()) {
+    const variants = [{}, { durableName: "d" }, { queueGroup: "g" }, { queueGroup: "g", durableName: "d" }];
+    for (const [i, subOptions] of variants.entries()) {
       const inbox = stan.inbox();
       const arrived = stan.gather(inbox);
-      stan.send("_STAN.sub.test-cluster", subscriptionRequest(name, name, inbox, wish), inbox);
+      stan.send("_STAN.sub.test-cluster", subscriptionRequest(name, name, inbox, subOptions), inbox);
       stan.send(`_STAN.pub.test-cluster.${name}`, pubMsg(name, name, `g${i}`));
       await stan.publish(name, name);
       await arrived.atLeast(2);
@@ -376,18 +376,18 @@ const plays: Readonly<Record<string, Play>> = {
   "a durable group empties and refills": async (stan, name) => {
     await stan.connect(name);
     await stan.connect(`${name}-2`);
-    const wish = { queueGroup: "g", durableName: "d" };
-    const first = await stan.sub(name, name, wish);
-    const second = await stan.sub(`${name}-2`, name, wish);
+    const subOptions = { queueGroup: "g", durableName: "d" };
+    const first = await stan.sub(name, name, subOptions);
+    const second = await stan.sub(`${name}-2`, name, subOptions);
     await stan.publishMany(name, name, 4);
     const seen = await takeAll([[first, 2], [second, 2]]);
     first.ack(1);
     second.ack(4);
     seen.push(await first.close(), ...await takeAll([[second, 1]]), await stan.close(`${name}-2`));
     await stan.publishMany(name, name, 2);
-    const again = await stan.sub(name, name, wish);
+    const again = await stan.sub(name, name, subOptions);
     seen.push(...await takeAll([[again, 4]]), await again.unsubscribe());
-    const fresh = await stan.sub(name, name, wish);
+    const fresh = await stan.sub(name, name, subOptions);
     return [...seen, ...await takeAll([[fresh, 6]])];
   },
 
@@ -418,14 +418,14 @@ const plays: Readonly<Record<string, Play>> = {
   },
 };
 
-/** Plays about what comes before what, in which nobody waits for time to pass. */
+/** The plays that test ordering and never wait for a timer. */
 export const playsOfOrder: readonly string[] = [
   "messages come before the acks of their publishers",
   "the response to a subscribe request comes before its messages",
   "what was published before a close is stored",
 ];
 
-/** Stages all plays at once, or those of some titles; answers what each saw, by title. */
+/** Runs all plays, or those with the given titles, concurrently. Returns the results by title. */
 export async function stagePlays(
   stan: RawStan,
   titles: readonly string[] = Object.keys(plays),
@@ -442,7 +442,7 @@ function asJson(_key: string, value: unknown): unknown {
   return value instanceof Uint8Array ? `bytes ${String.fromCharCode(...value)}` : value;
 }
 
-/** What the plays saw of the reference. */
+/** Returns the results that the Go server gave. */
 export function expectedPlays(): Record<string, unknown> {
   return JSON.parse(Deno.readTextFileSync(goldenPath));
 }

@@ -1,17 +1,17 @@
-/** A wire between two servers that keeps what each of them says, one character a byte. */
+/** A TCP proxy between two servers that records both directions, one character per byte. */
 import { textOf } from "../../src/nats/wire/frames.ts";
 import { writeWhole } from "./whole_write.ts";
 
 export class Tap {
-  /** Where to dial instead of the port behind it. */
+  /** The port to dial instead of the target port. */
   readonly port: number;
-  /** What those who dialed have said, and what they were told. */
+  /** The bytes that the dialing side has sent, and those that it has received. */
   said = "";
   told = "";
   readonly #listener: Deno.Listener;
   readonly #to: number;
   readonly #connections = new Set<Deno.Conn>();
-  /** Nothing passes on these any more, not even their end. */
+  /** Connections that forward nothing any more, not even a close. */
   readonly #stalled = new Set<Deno.Conn>();
 
   constructor(to: number) {
@@ -21,18 +21,18 @@ export class Tap {
     void this.#accept();
   }
 
-  /** Forgets what it has kept. */
+  /** Clears the recording. */
   clear(): void {
     this.said = this.told = "";
   }
 
-  /** Cuts what is connected; new connections are taken. */
+  /** Closes the current connections. New ones are still accepted. */
   cut(): void {
     for (const connection of this.#connections) close(connection);
     this.#connections.clear();
   }
 
-  /** What is connected goes silent, as if the network were gone; new connections are taken. */
+  /** Makes the current connections drop all traffic, as in a network outage. New ones are still accepted. */
   stall(): void {
     for (const connection of this.#connections) this.#stalled.add(connection);
   }
@@ -72,7 +72,7 @@ export class Tap {
         await writeWhole(to, buffer.subarray(0, count));
       }
     } catch {
-      // Cut, by either side or by the test.
+      // Closed by either side or by the test.
     }
     if (this.#stalled.has(from)) return;
     close(from);

@@ -1,4 +1,4 @@
-/** Users with tokens of all kinds: a table of who is let in and what each may do, and the trial of them on any server. */
+/** A table of user JWTs with the expected login result and permissions, and a check of it on any server. */
 import { Buffer } from "node:buffer";
 import assert from "node:assert/strict";
 import { createAccount, createOperator, createUser, type KeyPair } from "@nats-io/nkeys";
@@ -8,16 +8,16 @@ import { quietConnect, RawNatsClient } from "./raw_nats_client.ts";
 const FREE = { pub: {}, sub: {}, subs: -1, data: -1, payload: -1 };
 const now = Math.floor(Date.now() / 1000);
 
-/** What a user hears upon these; `undefined`: it does not get in. */
+/** The commands that each user sends to probe its permissions. */
 const COMMANDS = "SUB ok.x 1\r\nSUB no.x 2\r\nPUB ok.x 1\r\nx\r\nPUB me.ann 1\r\nx\r\nPUB no.x 1\r\nx\r\n";
 
 interface Trial {
   readonly name: string;
   readonly jwt: string;
   readonly user: KeyPair;
-  /** Whether it signs the server's challenge. */
+  /** Whether the client signs the server's nonce. */
   readonly signs: boolean;
-  /** Permissions that are denied; `undefined`: it does not get in. */
+  /** The permissions that are denied; `undefined` if the login is refused. */
   readonly denied: readonly string[] | undefined;
 }
 
@@ -95,7 +95,7 @@ user("that is revoked", strict, undefined, { key: gone });
 user("that was revoked before its token", strict, [], { key: renewed });
 user("of an account that has revoked all", account({ revocations: { "*": now + 10 } }), undefined);
 
-/** A configuration whose operator knows all of them. */
+/** A configuration whose operator covers all of these users. */
 export const TRIED_OPERATOR = [
   `operator: ${token(operator, operator, "operator", { signing_keys: [operatorSigner.getPublicKey()] })}`,
   "resolver: MEMORY",

@@ -1,11 +1,11 @@
-/** Time that a test owns: nothing happens until it says so, and hours pass in milliseconds. */
+/** Virtual time: nothing happens until the test advances it, and hours pass in milliseconds. */
 import type { Cancel, Clock } from "../../src/ports/clock.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../src/protocol/units.ts";
 import { runMicrotasks } from "./microtasks.ts";
 
 interface Timer {
   readonly at: Millis;
-  /** Timers of one instant wake in the order in which they were set. */
+  /** Timers with the same deadline fire in the order in which they were set. */
   readonly order: number;
   wake: (() => void) | undefined;
 }
@@ -56,7 +56,7 @@ export class VirtualClock implements Clock {
     return this.#timers[0]?.at;
   }
 
-  /** Runs what was put off to the end of the turn and every timer that is due, synchronously. Answers whether there was anything. */
+  /** Synchronously runs the end-of-turn callbacks and all due timers. Returns whether there were any. */
   runDue(): boolean {
     let ran = false;
     for (;;) {
@@ -77,12 +77,12 @@ export class VirtualClock implements Clock {
     } while (this.runDue());
   }
 
-  /** As {@link settle}, at once; only inside `inMacrotask`. */
+  /** As {@link settle}, but synchronous. Works only inside `inMacrotask`. */
   settleNow(): void {
     do runMicrotasks(); while (this.runDue());
   }
 
-  /** Goes on to the next instant at which something is due, but not beyond `limit`, and settles there. Only inside `inMacrotask`. */
+  /** Advances to the next deadline, but not beyond `limit`, and settles there. Works only inside `inMacrotask`. */
   step(limit: Millis): void {
     this.#now = Math.max(this.#now, Math.min(this.nextAt ?? limit, limit));
     this.settleNow();
@@ -148,13 +148,10 @@ function earlier(a: Timer, b: Timer): boolean {
   return a.at < b.at || (a.at === b.at && a.order < b.order);
 }
 
-/**
- * One process's view of a shared clock: it can be stopped for good, frozen and thawed, runs at a speed of its own, and
- * has wall time of its own.
- */
+/** One process's view of a shared clock. It can be killed, frozen and thawed, and has its own speed and wall time. */
 export class ProcessClock implements Clock {
   readonly #world: Clock;
-  /** What the world's clock and this one showed when the speed was set. */
+  /** The readings of the shared clock and of this one when the speed was set. */
   #since: Millis = 0;
   #origin: Millis = 0;
   #speed = 1;
@@ -182,12 +179,15 @@ export class ProcessClock implements Clock {
     this.#wallOffset += by;
   }
 
-  /** Wall time stands still, or goes on. */
+  /** Stops or resumes wall time. */
   stopWall(stopped: boolean): void {
     this.#wallStopped = stopped ? this.wall() : undefined;
   }
 
-  /** From now on time passes here at `speed` times that of the world; before anything was timed, this clock may `show` something else. */
+  /**
+   * Runs this clock at `speed` times the shared clock from now on. Before any timer is set, `show` may change its
+   * reading.
+   */
   pace(speed: number, show: Millis = this.now()): void {
     this.#origin = show;
     this.#since = this.#world.now();
@@ -196,7 +196,7 @@ export class ProcessClock implements Clock {
 
   wakeAt(at: Millis, wake: () => void): Cancel {
     let cancelled = false;
-    // A little later, so that what was rounded does not wake before its time.
+    // A small margin keeps rounding from firing the timer early.
     const time = this.#speed === 1 && this.#since === 0 && this.#origin === 0
       ? at
       : this.#since + (at - this.#origin) / this.#speed + 1e-6;
@@ -211,7 +211,7 @@ export class ProcessClock implements Clock {
     this.#world.soon(() => this.enter(run));
   }
 
-  /** Runs something of this process: at once, when it is thawed, or never. */
+  /** Runs a callback of this process: at once, after a thaw, or never if it was killed. */
   enter(run: () => void): void {
     if (this.#dead) return;
     if (this.#frozen !== undefined) return void this.#frozen.push(run);

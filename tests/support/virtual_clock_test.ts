@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ProcessClock, VirtualClock } from "./virtual_clock.ts";
 import { SeededRandom } from "./seeded_random.ts";
 
-Deno.test("timers wake in the order of their times, then of their setting", async () => {
+Deno.test("timers fire by deadline, then in the order in which they were set", async () => {
   const clock = new VirtualClock();
   const woken: string[] = [];
   const random = new SeededRandom(1);
@@ -61,7 +61,7 @@ Deno.test("wall time follows, and may be shifted", async () => {
   assert.equal(clock.wall(), 1_001_499_500n);
 });
 
-Deno.test("until() stops at the instant when the condition holds, and gives up in the end", async () => {
+Deno.test("until() stops as soon as the condition holds, and times out otherwise", async () => {
   const clock = new VirtualClock();
   let ticks = 0;
   const tick = () => {
@@ -93,7 +93,7 @@ Deno.test("a killed process never wakes; a frozen one wakes when thawed", async 
   assert.deepEqual(woken, ["first", "second"]);
 });
 
-Deno.test("a process's clock goes at a speed of its own, and nothing wakes before its time", async () => {
+Deno.test("a process's clock has its own speed, and no timer fires early", async () => {
   const world = new VirtualClock();
   const clock = new ProcessClock(world);
   clock.pace(1.1, 500);
@@ -106,7 +106,7 @@ Deno.test("a process's clock goes at a speed of its own, and nothing wakes befor
   assert.ok(woken.every((late) => late >= 0 && late < 0.001), woken.join());
 });
 
-Deno.test("wall time of a process can stand still", async () => {
+Deno.test("a process's wall time can be stopped", async () => {
   const world = new VirtualClock();
   const clock = new ProcessClock(world);
   clock.stopWall(true);

@@ -1,4 +1,4 @@
-/** Whole servers as their command lines make them, on time, a network and disks that the test owns. */
+/** Whole servers, built from their command lines, on a virtual clock, network and disks. */
 import { effectiveOptions, parseCommandLine } from "../../src/config/mod.ts";
 import { builtIns } from "../../src/compose/built_ins.ts";
 import type { Millis } from "../../src/protocol/units.ts";
@@ -11,7 +11,7 @@ import { RecordingLog } from "./recording_log.ts";
 import { SeededRandom } from "./seeded_random.ts";
 import { ProcessClock, VirtualClock } from "./virtual_clock.ts";
 
-/** More than anything lasts here, milliseconds. */
+/** The timeout of every wait here, in milliseconds. */
 const MOST: Millis = 600_000;
 
 export class VirtualServers {
@@ -27,7 +27,7 @@ export class VirtualServers {
     return new VirtualServer(this, name, args, disk, config);
   }
 
-  /** Lets time pass until something has come to its end. */
+  /** Advances time until the promise settles. */
   async pass<T>(something: Promise<T>): Promise<T> {
     let over = false;
     const end = () => void (over = true);
@@ -39,7 +39,7 @@ export class VirtualServers {
 
 export class VirtualServer {
   readonly log: RecordingLog;
-  /** Resolves when it serves, or has begun to wait for its cluster. */
+  /** Resolves when the server is ready, or has begun to wait for its cluster. */
   readonly started: Promise<RunningServer>;
   readonly #clock: ProcessClock;
   readonly #disk: MemoryFiles;

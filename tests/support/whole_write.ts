@@ -1,4 +1,4 @@
-/** Writes all of `bytes`: a socket whose buffer is full takes a part of them, and says so. */
+/** Writes all of `bytes`. A single write may be partial when the socket's buffer is full. */
 export async function writeWhole(
   to: { write(bytes: Uint8Array): Promise<number> },
   bytes: Uint8Array,
