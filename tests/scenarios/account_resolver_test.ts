@@ -1,4 +1,4 @@
-/** Accounts' tokens that the servers of a cluster keep on their disks, as `nsc push` sends them. */
+/** Account JWTs that the servers of a cluster store on disk, as `nsc push` sends them. */
 import assert from "node:assert/strict";
 import { createAccount } from "@nats-io/nkeys";
 import { token } from "../support/nats_credentials.ts";
@@ -11,7 +11,7 @@ import { connectAs, Operator } from "../support/operator.ts";
 import type { NatsServer } from "../../src/nats/embedded/mod.ts";
 import type { RawNatsClient } from "../support/raw_nats_client.ts";
 
-/** Starts a server with a folder of its own; `peer`: another one of its cluster. */
+/** Starts a server with its own folder. `peer` is another server of its cluster. */
 function start(operator: Operator, dir: string, peer?: NatsServer): Promise<NatsServer> {
   const resolver = `resolver { type: full, dir: "${dir}", allow_delete: true, interval: "1s", timeout: "1s" }`;
   const routes = peer === undefined ? [] : [`nats-route://127.0.0.1:${routePort(peer)}`];
@@ -21,14 +21,14 @@ function start(operator: Operator, dir: string, peer?: NatsServer): Promise<Nats
   });
 }
 
-/** What a server answers in the system account. */
+/** Sends a request in the system account and returns the reply. */
 async function ask(system: RawNatsClient, subject: string, text: string): Promise<string> {
   await system.ask("SUB in 9\r\n");
   await system.send(`PUB ${subject} in ${text.length}\r\n${text}\r\n`);
   return await system.until((received) => received.includes("MSG in 9")).then(() => system.ask("UNSUB 9\r\n"));
 }
 
-Deno.test("accounts are sent to one server, found by others, kept over a restart, changed and removed", async () => {
+Deno.test("accounts are pushed, found by other servers, kept across a restart, updated and removed", async () => {
   const [operator, shop] = [new Operator(), createAccount()];
   const folder = await Deno.makeTempDir();
   const one = await start(operator, `${folder}/1`);
@@ -52,7 +52,7 @@ Deno.test("accounts are sent to one server, found by others, kept over a restart
   assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", stranger), /"code":500.*not signed by a trusted operator/);
   assert.match(await ask(system, "$SYS.REQ.CLAIMS.UPDATE", "../../x"), /"code":500/);
 
-  // Whoever is there is sent away once the account's token says so.
+  // A connected client is disconnected once the account's JWT no longer admits it.
   const present = await connectAs(two.address.port, shop);
   const revocations = { "*": Math.floor(Date.now() / 1_000) + 10 };
   await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop, { revocations }, { iat: Date.now() / 1_000 + 1 }));
@@ -66,15 +66,15 @@ Deno.test("accounts are sent to one server, found by others, kept over a restart
   assert.equal(await isIn(again), true);
   const accounts = [shop.getPublicKey()];
   const clerk = await connectAs(again.address.port, operator.systemAccount);
-  const wish = token(operator.key, operator.key, "generic", { accounts });
-  assert.match(await ask(clerk, "$SYS.REQ.CLAIMS.DELETE", wish), /deleted 1 accounts/);
+  const deleteRequest = token(operator.key, operator.key, "generic", { accounts });
+  assert.match(await ask(clerk, "$SYS.REQ.CLAIMS.DELETE", deleteRequest), /deleted 1 accounts/);
   assert.equal(await isIn(again), false);
   await clerk.close();
   await closeAll(again);
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("servers of a cluster tell each other of accounts that came while one was away", async () => {
+Deno.test("servers of a cluster exchange the accounts that were pushed while one was down", async () => {
   const [operator, shop] = [new Operator(), createAccount()];
   const folder = await Deno.makeTempDir();
   const one = await start(operator, `${folder}/1`);
@@ -88,7 +88,7 @@ Deno.test("servers of a cluster tell each other of accounts that came while one 
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("a web server that has the accounts is asked for each once, over TLS where it wants that", async () => {
+Deno.test("a URL resolver is queried once per account, over TLS if required", async () => {
   const [operator, shop] = [new Operator(), createAccount()];
   const keys = { cert: serverIdentity.certificate, key: serverIdentity.key };
   const trust = `resolver_tls { ca_file: "${certificatePath("authority.pem")}" }`;

@@ -1,4 +1,4 @@
-/** Accounts of a configuration file that share streams and services: who may talk to whom, alone, in a mesh and after a reload. */
+/** Imports and exports between configured accounts: on one server, in a mesh and after a reload. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
@@ -19,7 +19,7 @@ async function client({ address }: NatsServer, user: string, more: object = {}):
   return connected;
 }
 
-Deno.test("accounts get of each other what they export and import, and nothing else", async () => {
+Deno.test("accounts share only what they export and import", async () => {
   const one = await startEmbedded({
     ...{ ...optionsFrom(TRIED_ACCOUNTS), host: "127.0.0.1", port: 0 },
     cluster: { name: "c1", host: "127.0.0.1", port: 0 },
@@ -48,7 +48,7 @@ scenario("streaming serves clients of other accounts, as the documentation says"
   for (const subscription of [here, there]) {
     assert.deepEqual((await subscription.take(3)).map(({ text }) => text), ["1", "2", "3"]);
   }
-  // Long enough for heartbeats that are not answered, and for messages that are not acknowledged.
+  // Long enough for missed heartbeats and ack timeouts to show.
   await shop.publishMany("orders", 50, 4);
   await new Promise((resolve) => setTimeout(resolve, 500));
   await office.publishMany("orders", 1, 54);
@@ -57,7 +57,7 @@ scenario("streaming serves clients of other accounts, as the documentation says"
   await Promise.all([office.close(), shop.close()]);
 });
 
-Deno.test("a leaf node has what the account that it gets into imports", async () => {
+Deno.test("a leaf node gets the imports of its account", async () => {
   const { accounts = [] } = optionsFrom(`accounts {
     A { users: [{ user: a, password: a }], exports: [{ stream: "news.>" }, { service: ask }] }
     B { imports: [
@@ -94,7 +94,7 @@ const SERVICE = (more = "") =>
   B { users: [{ user: b, password: b }], imports: [{ service: { account: A, subject: ask } }] }
 }`;
 
-Deno.test("who asks another account hears at once that nobody answers there", async () => {
+Deno.test("a request to another account without a responder fails at once", async () => {
   await withConfigured(SERVICE(), async (server) => {
     const b = await client(server, "b");
     assert.match(await b.ask("SUB in 1\r\nPUB ask in 0\r\n\r\n"), /HMSG in 1 16 16\r\nNATS\/1\.0 503/);
@@ -102,7 +102,7 @@ Deno.test("who asks another account hears at once that nobody answers there", as
   });
 });
 
-Deno.test("answers come under the subject where they are asked for, unless they are to be shown under another", async () => {
+Deno.test("replies arrive on the request's reply subject, unless another subject is to be shown", async () => {
   const options = optionsFrom(`accounts {
     A { exports: [{ service: "s", response_type: stream }], users: [{ user: a, password: a }] }
     B { imports: [{ service: { account: A, subject: "s" } }], users: [{ user: b, password: b }] }
@@ -138,7 +138,7 @@ Deno.test("members of a queue group in two accounts share a stream's messages", 
   });
 });
 
-Deno.test("a subscription to another account's stream ends where the client says", async () => {
+Deno.test("a subscription to another account's stream honours the client's unsubscribe", async () => {
   const text = `accounts {
     A { users: [{ user: a, password: a }], exports: [{ stream: news }] }
     B { users: [{ user: b, password: b }], imports: [{ stream: { account: A, subject: news } }] }
@@ -158,7 +158,7 @@ Deno.test("a subscription to another account's stream ends where the client says
   });
 });
 
-Deno.test("a reload adds and removes imports under clients that stay", async () => {
+Deno.test("a reload adds and removes imports while clients stay connected", async () => {
   const imports = (what: string) =>
     `accounts {
     A { users: [{ user: a, password: a }], exports: [{ stream: "news.*" }, { service: ask }] }
@@ -184,7 +184,7 @@ Deno.test("a reload adds and removes imports under clients that stay", async () 
   });
 });
 
-Deno.test("what is published goes where the mappings say, by weight, of other accounts' requests as well", async () => {
+Deno.test("weighted mappings apply to publishes, and to requests from other accounts", async () => {
   await withConfigured(TRIED_MAPPINGS, (server) => tryMappings(server.address.port));
   const text = (weight: number) =>
     `accounts {
@@ -212,7 +212,7 @@ Deno.test("what is published goes where the mappings say, by weight, of other ac
   });
 });
 
-Deno.test("a service hears who asks, and of how long its answers took; a client cannot pretend to be another", async () => {
+Deno.test("a service gets the requester's identity and latency reports, which clients cannot spoof", async () => {
   const text = `accounts {
     A { users: [{ user: a, password: a }], exports: [{ service: ask, latency: { subject: took, sampling: "100%" } }, { service: own }] }
     B {
@@ -256,7 +256,7 @@ Deno.test("a service hears who asks, and of how long its answers took; a client 
   });
 });
 
-Deno.test("reports tell as well why a request was not answered, and which headers asked for them", async () => {
+Deno.test("latency reports include why a request got no reply, and the headers that requested them", async () => {
   const text = `accounts {
     A { users: [{ user: a, password: a }], exports: [
       { service: ask, latency: { subject: took, sampling: headers }, response_threshold: "50ms" }
@@ -295,7 +295,7 @@ Deno.test("reports tell as well why a request was not answered, and which header
   });
 });
 
-Deno.test("the report of an answer from another server says who gave it, and how long it took there", async () => {
+Deno.test("the latency report of a remote reply names the responder and its service time", async () => {
   const text = `accounts {
     A { users: [{ user: a, password: a }], exports: [{ service: ask, latency: took }] }
     B { users: [{ user: b, password: b }], imports: [{ service: { account: A, subject: ask } }] }

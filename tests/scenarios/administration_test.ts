@@ -1,4 +1,4 @@
-/** Operators' commands on servers that run, with unmodified clients connected, and leaders killed in between. */
+/** Admin commands on running servers, with unmodified clients connected and leaders killed in between. */
 import assert from "node:assert/strict";
 import { certificatePath } from "../support/certificates.ts";
 import { Cluster } from "../support/cluster.ts";
@@ -11,37 +11,40 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
   for (let i = from; i <= to; i++) await client.publish(channel, `${i}`);
 }
 
-scenario("messages and channels are removed from a server alone, for good, while clients go on", async (world) => {
-  const args = ["-store", "file", "-dir", "data"];
-  const { server, url } = await world.server(args);
-  const run = adminClientOf(url);
-  const client = await world.client(url, "me");
-  await publish(client, "orders", 1, 10);
-  await publish(client, "old", 1, 3);
-  const subscription = await client.subscribe("orders", { start: "first", durable: "d" });
-  await subscription.take(10);
+scenario(
+  "messages and channels are permanently removed from a standalone server while clients keep working",
+  async (world) => {
+    const args = ["-store", "file", "-dir", "data"];
+    const { server, url } = await world.server(args);
+    const run = adminClientOf(url);
+    const client = await world.client(url, "me");
+    await publish(client, "orders", 1, 10);
+    await publish(client, "old", 1, 3);
+    const subscription = await client.subscribe("orders", { start: "first", durable: "d" });
+    await subscription.take(10);
 
-  const listed = (await run("channel", "ls", "--json")).json;
-  assert.deepEqual(listed.map(({ name, msgs }: { name: string; msgs: number }) => [name, msgs]), [["old", 3], [
-    "orders",
-    10,
-  ]]);
-  assert.match((await run("channel", "ls")).output, /^CHANNEL +MESSAGES.*\nold +3 .*\norders +10 /);
-  assert.equal((await run("channel", "purge", "orders", "--up-to", "7", "--yes", "--json")).json.first_seq, 8);
-  assert.match((await run("channel", "purge", "orders", "--older-than", "24h", "--yes")).output, /no such messages/);
-  await publish(client, "orders", 11, 11);
-  assert.deepEqual((await subscription.take(1)).map(({ sequence }) => sequence), [11]);
-  await run("channel", "rm", "old", "--yes");
-  const inUse = await order(["channel", "rm", "orders", "--yes", "-nats_server", url]);
-  assert.deepEqual([inUse.code, /channel "orders" is in use: 1 client is subscribed/.test(inUse.errors)], [1, true]);
+    const listed = (await run("channel", "ls", "--json")).json;
+    assert.deepEqual(listed.map(({ name, msgs }: { name: string; msgs: number }) => [name, msgs]), [["old", 3], [
+      "orders",
+      10,
+    ]]);
+    assert.match((await run("channel", "ls")).output, /^CHANNEL +MESSAGES.*\nold +3 .*\norders +10 /);
+    assert.equal((await run("channel", "purge", "orders", "--up-to", "7", "--yes", "--json")).json.first_seq, 8);
+    assert.match((await run("channel", "purge", "orders", "--older-than", "24h", "--yes")).output, /no such messages/);
+    await publish(client, "orders", 11, 11);
+    assert.deepEqual((await subscription.take(1)).map(({ sequence }) => sequence), [11]);
+    await run("channel", "rm", "old", "--yes");
+    const inUse = await order(["channel", "rm", "orders", "--yes", "-nats_server", url]);
+    assert.deepEqual([inUse.code, /channel "orders" is in use: 1 client is subscribed/.test(inUse.errors)], [1, true]);
 
-  await server.kill();
-  const again = await world.server(args);
-  const { json } = await adminClientOf(again.url)("channel", "ls", "--json");
-  assert.deepEqual([json.length, json[0].name, json[0].first_seq, json[0].last_seq], [1, "orders", 8, 11]);
-});
+    await server.kill();
+    const again = await world.server(args);
+    const { json } = await adminClientOf(again.url)("channel", "ls", "--json");
+    assert.deepEqual([json.length, json[0].name, json[0].first_seq, json[0].last_seq], [1, "orders", 8, 11]);
+  },
+);
 
-scenario("orders are carried out once, whoever leads when a leader is killed meanwhile", async (world) => {
+scenario("admin commands run exactly once when the leader is killed meanwhile", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const run = adminClientOf(cluster.url);
   const client = await world.client(cluster.url, "me");
@@ -71,7 +74,7 @@ scenario("orders are carried out once, whoever leads when a leader is killed mea
   await resetting;
   cluster.start(leader.id);
   await publish(client, "orders", 21, 21);
-  // What the leader that died had no acknowledgement of comes again before.
+  // Messages whose acks the dead leader had not received are redelivered first.
   while ((await subscription.take(1))[0]!.sequence !== 21);
   const resumed = await (await world.client(cluster.url, "away")).subscribe("orders", { durable: "d" });
   assert.equal((await resumed.take(1))[0]!.sequence, 18);
@@ -91,7 +94,7 @@ scenario("orders are carried out once, whoever leads when a leader is killed mea
   assert.match(alone.errors, /the cluster has no node x/);
 });
 
-scenario("every command is answered though the leader is killed when it is given", async (world) => {
+scenario("every admin command gets a reply even if the leader is killed as it is sent", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const run = adminClientOf(cluster.url);
   const me = await world.client(cluster.url, "me");
@@ -137,7 +140,7 @@ scenario("every command is answered though the leader is killed when it is given
   const [kept, ...more] = (await run("sub", "ls", "orders", "--json")).json;
   assert.deepEqual([kept.durable_name, kept.last_sent, more], ["kept", 8, []]);
 
-  // The machine that failed is taken out while the next leader fails, too, and comes in again.
+  // The failed node is removed while the next leader fails too, and then rejoins.
   cluster.start(first.id);
   const second = await cluster.leader();
   const [third] = ["a", "b", "c"].filter((id) => id !== first.id && id !== second.id) as [string];
@@ -157,7 +160,7 @@ scenario("every command is answered though the leader is killed when it is given
   assert.match(nobody.errors, /nobody answers for cluster "test-cluster": it has no leader/);
 });
 
-scenario("subscriptions go on from another message, or end, and clients are closed", async (world) => {
+scenario("subscriptions are repositioned or removed, and clients are closed", async (world) => {
   const { url } = await world.server();
   const run = adminClientOf(url);
   const client = await world.client(url, "me");
@@ -188,7 +191,7 @@ scenario("subscriptions go on from another message, or end, and clients are clos
   assert.deepEqual((await run("client", "ls", "--json")).json.map(({ id }: { id: string }) => id), ["away"]);
 });
 
-scenario("an application's permissions do not make it an operator; the server's own file does", async (world) => {
+scenario("an application's permissions do not allow admin commands; the server's own file does", async (world) => {
   Deno.writeTextFileSync(
     `${world.folder}/server.conf`,
     `authorization {
@@ -226,29 +229,32 @@ scenario("an application's permissions do not make it an operator; the server's 
   assert.equal(removed.output, "channel orders is removed\n");
 });
 
-scenario("commands reach a server with TLS by its own file, whoever vouches for its certificate", async (world) => {
-  const tls = (name: string, more = "") => {
-    const file = `${world.folder}/${name}.conf`;
-    const [certificate, key] = [certificatePath(`${name}.pem`), certificatePath(`${name}.key`)];
-    Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}"${more} }`);
-    return file;
-  };
-  const authority = certificatePath("authority.pem");
-  // The first one is for another host's name, the second one asks for certificates.
-  for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {
-    const { url } = await world.server(["-c", file]);
-    const port = new URL(url).port;
-    assert.equal((await order(["channel", "ls", "-c", file, "-p", port])).output, "there are no channels\n");
-    const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
-    assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
-    assert.equal(other.code, 2);
-  }
-  const { url } = await world.server(["-c", tls("server")]);
-  const byAuthority = ["-secure", "-tls_client_cacert", authority, "-p", new URL(url).port];
-  assert.equal((await order(["channel", "ls", ...byAuthority])).output, "there are no channels\n");
-});
+scenario(
+  "commands reach a TLS server through its configuration file, whichever CA signed its certificate",
+  async (world) => {
+    const tls = (name: string, more = "") => {
+      const file = `${world.folder}/${name}.conf`;
+      const [certificate, key] = [certificatePath(`${name}.pem`), certificatePath(`${name}.key`)];
+      Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}"${more} }`);
+      return file;
+    };
+    const authority = certificatePath("authority.pem");
+    // The first certificate is for another host name. The second configuration requires client certificates.
+    for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {
+      const { url } = await world.server(["-c", file]);
+      const port = new URL(url).port;
+      assert.equal((await order(["channel", "ls", "-c", file, "-p", port])).output, "there are no channels\n");
+      const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
+      assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
+      assert.equal(other.code, 2);
+    }
+    const { url } = await world.server(["-c", tls("server")]);
+    const byAuthority = ["-secure", "-tls_client_cacert", authority, "-p", new URL(url).port];
+    assert.equal((await order(["channel", "ls", ...byAuthority])).output, "there are no channels\n");
+  },
+);
 
-scenario("what cannot be done is refused with the reason, and changes nothing", async (world) => {
+scenario("an impossible command is refused with the reason, and changes nothing", async (world) => {
   Deno.writeTextFileSync(
     `${world.folder}/server.conf`,
     `authorization { users: [

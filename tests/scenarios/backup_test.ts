@@ -1,4 +1,4 @@
-/** Channels are copied while servers run, and come back in other clusters or under other names. */
+/** Channels are backed up from running servers, and restored in other clusters or under other names. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
@@ -11,7 +11,7 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
   for (let i = from; i <= to; i++) await client.publish(channel, `${i}`);
 }
 
-scenario("a channel comes back with its numbering, times, durables and groups where they were", async (world) => {
+scenario("a restored channel keeps its sequences, timestamps, durables and groups", async (world) => {
   const { url } = await world.server(["-store", "file", "-dir", "data", "-encrypt", "-encryption_key", "the source's"]);
   const run = adminClientOf(url);
   const client = await world.client(url, "me");
@@ -62,7 +62,7 @@ scenario("a channel comes back with its numbering, times, durables and groups wh
   }
 });
 
-scenario("a backup and its return survive leaders that are killed meanwhile", async (world) => {
+scenario("backup and restore survive the kill of leaders", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const run = adminClientOf(cluster.url);
   const client = await world.client(cluster.url, "me");
@@ -95,7 +95,7 @@ scenario("a backup and its return survive leaders that are killed meanwhile", as
   assert.deepEqual([durable.client_id, durable.last_sent, durable.is_offline], ["me", 60, true]);
 });
 
-scenario("a server alone that is killed meanwhile goes on with both when it is back", async (world) => {
+scenario("backup and restore resume after a standalone server is killed and restarted", async (world) => {
   const port = freePort();
   const url = `nats://127.0.0.1:${port}`;
   const start = () => world.launch(["-a", "127.0.0.1", "-p", `${port}`, "-store", "file", "-dir", "data"]).ready();
@@ -161,7 +161,7 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
   assert.deepEqual(left.filter((name) => /unfinished|backup2/.test(name)), []);
 });
 
-scenario("what NATS cannot carry is told, with the remedy", async (world) => {
+scenario("data that NATS cannot carry is reported, with the remedy", async (world) => {
   Deno.writeTextFileSync(`${world.folder}/small.conf`, "max_payload: 4096");
   const { url } = await world.server(["-c", "small.conf"]);
   const client = await world.client(url, "me");
@@ -173,7 +173,7 @@ scenario("what NATS cannot carry is told, with the remedy", async (world) => {
   for (const message of messages) if (message.sequence % 2 === 0) message.ack();
   const { code, errors } = await eventually(async () => {
     const done = await order(["backup", `${world.folder}/backup`, "-nats_server", url]);
-    // Acks are on their way until then.
+    // Acks are in flight until then.
     return done.code === 0 ? undefined : done;
   }, "a durable with many gaps");
   assert.equal(code, 1);

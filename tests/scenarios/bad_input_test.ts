@@ -1,4 +1,4 @@
-/** What an operator can get wrong: each case a clear error, the right exit code, and nothing written. */
+/** Operator mistakes: each must give a clear error and the right exit code, and write nothing. */
 import assert from "node:assert/strict";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
@@ -111,7 +111,7 @@ scenario("a configuration file that is missing or broken is named with the place
   assert.equal(broken.code, 1);
 });
 
-scenario("NATS that cannot be reached is said at the start", async (world) => {
+scenario("an unreachable NATS server is reported at start-up", async (world) => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = listener.addr;
   listener.close();

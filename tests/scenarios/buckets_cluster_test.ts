@@ -1,11 +1,11 @@
-/** A bucket on three nodes, of which one after the other is killed. */
+/** A bucket on three nodes, which are killed one after another. */
 import assert from "node:assert/strict";
 import { type KV, Kvm } from "@nats-io/kv";
 import { JetStreamHosts } from "../support/jetstream_hosts.ts";
 import { scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
 
-/** The answer is lost where the client's own node was killed: then the bucket says whether the value is there. */
+/** The reply is lost if the client's own node was killed. A read then shows whether the value was written. */
 async function raise(bucket: KV, value: string, revision: number): Promise<number> {
   while (true) {
     try {
@@ -17,12 +17,12 @@ async function raise(bucket: KV, value: string, revision: number): Promise<numbe
   }
 }
 
-/** As often as it takes: an answer is lost with the client's own node. */
+/** Retries until it succeeds, because a reply is lost when the client's own node dies. */
 async function insist(act: () => Promise<unknown>): Promise<void> {
   while (!await act().then(() => true, () => false));
 }
 
-scenario("a bucket knows the same keys and revisions whichever node leads", async (world) => {
+scenario("a bucket has the same keys and revisions whichever node leads", async (world) => {
   const hosts = new JetStreamHosts(world);
   const { js } = await hosts.connect(world);
   const bucket = await new Kvm(js).create("counts", { history: 3, replicas: 3 });

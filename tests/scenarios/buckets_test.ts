@@ -1,4 +1,4 @@
-/** Streams of many subjects, and what official clients build on them: buckets of keys, and of objects. */
+/** Indexed streams, and the KV buckets and object stores that the official clients build on them. */
 import assert from "node:assert/strict";
 import {
   AckPolicy,
@@ -27,7 +27,7 @@ async function keysOf(bucket: { keys(): Promise<AsyncIterable<string>> }): Promi
   return (await Array.fromAsync(await bucket.keys())).sort();
 }
 
-scenario("keys and objects are the same after a server alone was killed", async (world) => {
+scenario("keys and objects are the same after a standalone server was killed", async (world) => {
   const { server, url } = await world.server(ARGS);
   const nc = await connected(world, url);
   const bucket = await new Kvm(nc).create("prices", { history: 2 });
@@ -57,7 +57,7 @@ scenario("keys and objects are the same after a server alone was killed", async 
   assert.equal(await bucket.update("tea", "4", 3), 8);
 });
 
-scenario("whoever watches a bucket hears of each change at once", async (world) => {
+scenario("a bucket's watcher gets each change at once", async (world) => {
   const { url } = await world.server(["-js"]);
   const bucket = await new Kvm(await connected(world, url)).create("lamps");
   await bucket.put("hall", "on");
@@ -76,7 +76,7 @@ scenario("whoever watches a bucket hears of each change at once", async (world) 
   assert.deepEqual(heard, ["hall PUT", "hall PUT", "hall DEL"]);
 });
 
-scenario("a stream gathers subjects, and its consumers take those that they want", async (world) => {
+scenario("a stream captures subjects, and its consumers filter them", async (world) => {
   const { url } = await world.server(["-js"]);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -105,7 +105,7 @@ scenario("a stream gathers subjects, and its consumers take those that they want
   assert.equal((await manager.streams.getMessage("orders", { last_by_subj: "orders.de.*" }))?.seq, 3);
 });
 
-scenario("a channel and a stream of many subjects keep out of each other's way", async (world) => {
+scenario("a channel and an indexed stream do not interfere", async (world) => {
   const { url } = await world.server(["-js"]);
   const manager = await jetstreamManager(await connected(world, url));
   const client = await world.client(url, "old");
@@ -117,7 +117,7 @@ scenario("a channel and a stream of many subjects keep out of each other's way",
   await assert.rejects(client.subscribe("$JS.new"), /which is no channel/);
 });
 
-scenario("messages of a work queue go with their acks, and others are there after a kill", async (world) => {
+scenario("acks remove a work queue's messages, and the others survive a kill", async (world) => {
   const { server, url } = await world.server(ARGS);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -141,7 +141,7 @@ scenario("messages of a work queue go with their acks, and others are there afte
   assert.deepEqual(left.map(({ seq }) => seq).sort(), [2, 6]);
 });
 
-scenario("a stream writes subjects anew, tells plain subscribers, and limits its consumers", async (world) => {
+scenario("a stream transforms subjects, republishes to core subscribers, and limits its consumers", async (world) => {
   const { url } = await world.server(["-js"]);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -169,7 +169,7 @@ scenario("a stream writes subjects anew, tells plain subscribers, and limits its
   await assert.rejects(manager.consumers.add("orders", greedy), /exceeds system limit of 7/);
 });
 
-scenario("a consumer that is paused gets nothing until its time has come", async (world) => {
+scenario("a paused consumer gets nothing until the pause ends", async (world) => {
   const { url } = await world.server(["-js"]);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -187,7 +187,7 @@ scenario("a consumer that is paused gets nothing until its time has come", async
   assert.equal((await manager.consumers.info("jobs", "w")).paused, undefined);
 });
 
-scenario("a message goes when its publisher said, also after a kill", async (world) => {
+scenario("a message expires by its own TTL, also after a kill", async (world) => {
   const { server, url } = await world.server(ARGS);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -208,7 +208,7 @@ scenario("a message goes when its publisher said, also after a kill", async (wor
   assert.deepEqual(await left(), ["notes.ever", "notes.long"]);
 });
 
-scenario("who watches a bucket learns that a value's time is up, once, also after a kill", async (world) => {
+scenario("a bucket's watcher learns of an expired value once, also after a kill", async (world) => {
   const { server, url } = await world.server(ARGS);
   const nc = await connected(world, url);
   const bucket = await new Kvm(nc).create("sessions", { ttl: 1_500, markerTTL: 60_000, history: 5 });
@@ -224,7 +224,7 @@ scenario("who watches a bucket learns that a value's time is up, once, also afte
   await server.kill();
   await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   assert.deepEqual(seen.slice(0, 3), ["PUT owner", "PUT guest", "PURGE guest"]);
-  // What the first client publishes while it connects anew may be lost.
+  // The first client may lose what it publishes while it reconnects.
   const another = await connected(world, url);
   const same = await new Kvm(another).open("sessions");
   assert.equal((await jetstream(another).publish("$KV.sessions.new", "3")).seq, 4);
@@ -232,7 +232,7 @@ scenario("who watches a bucket learns that a value's time is up, once, also afte
   assert.equal((await same.get("guest"))?.operation, "PURGE");
 });
 
-scenario("messages are got directly, one by one or in batches that end with a status", async (world) => {
+scenario("direct gets return single messages, or batches that end with a status", async (world) => {
   const { url } = await world.server(["-js"]);
   const nc = await connected(world, url);
   const manager = await jetstreamManager(nc);
@@ -262,7 +262,7 @@ scenario("messages are got directly, one by one or in batches that end with a st
 });
 
 for (const store of ["memory", "file"]) {
-  scenario(`values that were replaced give back their room, beside one that stays: ${store}`, async (world) => {
+  scenario(`replaced values free their disk space, next to one that stays: ${store}`, async (world) => {
     const args = ["-js", "-store", store, "-dir", "data", "-m", "-1", "-file_slice_max_msgs", "300"];
     const { server, url } = await world.server(args);
     const nc = await connected(world, url);

@@ -1,4 +1,4 @@
-/** Certificates that are of no use: said where the operator looks, and as early as it can be known. */
+/** Unusable certificates are reported where the operator looks, and as early as possible. */
 import assert from "node:assert/strict";
 import { certificatePath } from "../support/certificates.ts";
 import { RecordingLog } from "../support/recording_log.ts";
@@ -16,7 +16,7 @@ function parsed(text: string, args: readonly string[] = []) {
 const pair = (certificate: string, key: string) =>
   `cert_file: "${certificatePath(certificate)}", key_file: "${certificatePath(key)}"`;
 
-Deno.test("a start is refused with a key that no client could be served with", () => {
+Deno.test("start-up fails with a key that cannot serve any client", () => {
   const short = /error parsing X509 certificate\/key pair: the RSA key has 1024 bits, and this server needs 2048/;
   const other = /error parsing X509 certificate\/key pair: tls: private key does not match public key/;
   const cluster = (tls: string) => `streaming { }\ncluster { listen: "127.0.0.1:-1", tls { ${tls} } }`;
@@ -35,7 +35,7 @@ Deno.test("a start is refused with a key that no client could be served with", (
   }
 });
 
-Deno.test("a certificate that has expired is told of at the start, for clients, servers and their authorities", async () => {
+Deno.test("an expired client, server or CA certificate is reported at start-up", async () => {
   const authority = `ca_file: "${certificatePath("expired.pem")}"`;
   const tls = `tls { ${pair("expired.pem", "odd.key")}, ${authority} }`;
   const result = parsed(`streaming { }\n${tls}\ncluster { listen: "127.0.0.1:-1", name: c, ${tls} }`);

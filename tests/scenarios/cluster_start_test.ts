@@ -1,4 +1,4 @@
-/** What a node says when it cannot be part of a cluster as it is, and what its pages say when it is. */
+/** The errors of a node that cannot join a cluster, and the monitoring pages of one that has joined. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
@@ -14,7 +14,7 @@ function contents(folder: string): Record<string, string> {
   return found;
 }
 
-scenario("what cannot be clustered is refused with the text alone, and exit code 1", async (world) => {
+scenario("an invalid cluster configuration is refused with only the error text, and exit code 1", async (world) => {
   const cases = [
     [["-clustered"], "stan: clustering mode not supported with MEMORY store type\n"],
     [
@@ -30,7 +30,7 @@ scenario("what cannot be clustered is refused with the text alone, and exit code
   assert.deepEqual([...Deno.readDirSync(world.folder)], []);
 });
 
-scenario("the store of a server alone is not started clustered, and stays as it is", async (world) => {
+scenario("the store of a standalone server is not started clustered, and stays as it is", async (world) => {
   const alone = await world.server(["-store", "file", "-dir", "store"]);
   const client = await world.client(alone.url, "me");
   await client.publishMany("foo", 3);
@@ -69,7 +69,7 @@ scenario(
   },
 );
 
-scenario("a peer with a comma is warned of", async (world) => {
+scenario("a peer name with a comma causes a warning", async (world) => {
   const cluster = await Cluster.over(world, "embedded");
   Deno.writeTextFileSync(
     `${world.folder}/file.conf`,

@@ -43,7 +43,7 @@ for (const carrier of carriers) {
 
 const SERVED = 10;
 
-/** A client finds what it finds at one server, and each node has it. */
+/** Checks that a client sees the same behaviour as on a standalone server, and that each node has the data. */
 async function serves(world: Scenario, cluster: Cluster): Promise<void> {
   const client = await world.client(cluster.url, "me");
   const durable = await client.subscribe("bar", { durable: "d", start: "first", manualAcks: true });
@@ -89,7 +89,7 @@ scenario("a node without a name joins, is given one, and keeps it", async (world
   assert.equal(new Set(ids).size, 4);
 });
 
-scenario("all nodes killed at once come back with everything", async (world) => {
+scenario("all nodes killed at once recover everything", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const client = await world.client(cluster.url, "me");
   const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true, maxInFlight: 3 });
@@ -108,7 +108,7 @@ scenario("all nodes killed at once come back with everything", async (world) => 
   for (const pending of [1, 3, 4]) assert.ok(seen.has(pending), `${pending} was not delivered again`);
 });
 
-scenario("a durable that is resumed right after a fail-over gets what is pending first, at once", async (world) => {
+scenario("a durable that resumes right after a failover gets its pending messages first, at once", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const client = await world.client(cluster.url, "me");
   const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
@@ -136,7 +136,7 @@ interface ChannelPage {
   readonly subscriptions: readonly { readonly last_sent: number; readonly pending_count: number }[];
 }
 
-/** Publishes one message after the other, again when the outcome is unknown, until told to stop. */
+/** Publishes sequentially until stopped, and retries when the outcome is unknown. */
 function publish(client: StanClient, acked: Set<string>): () => Promise<void> {
   let stopped = false;
   const running = (async () => {
@@ -153,7 +153,7 @@ function publish(client: StanClient, acked: Set<string>): () => Promise<void> {
   };
 }
 
-/** Reads the channel from its beginning: no gap in the sequences, and every acknowledged text. */
+/** Reads the whole channel, and checks that it has no sequence gap and every acknowledged text. */
 async function everythingIsThere(world: Scenario, url: string, acked: ReadonlySet<string>): Promise<void> {
   const reader = await world.client(url, "reader");
   const subscription = await reader.subscribe("foo", { start: "first", maxInFlight: 10_000 });

@@ -1,4 +1,4 @@
-/** Real processes with the configuration fixtures log what the reference logged with them, in the same order. */
+/** Real processes with the configuration fixtures log what the Go server logged with them, in the same order. */
 import assert from "node:assert/strict";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
@@ -12,7 +12,7 @@ interface Run {
   readonly log?: readonly string[];
 }
 
-/** Fixtures that start without a port of their own choosing, one for each part of the start-up lines. */
+/** Fixtures that do not choose their own port, one for each section of the start-up log. */
 const starting = [
   "minimal",
   "store-limits",
@@ -55,7 +55,7 @@ function copyFixture(world: Scenario, name: string): string[] {
   return [`${name}.conf`, "include-parts"];
 }
 
-/** What differs from start to start, and what a busy machine brings about. */
+/** Lines that differ from start to start, or that a busy machine causes. */
 const varying =
   /the disk took \d+ ms to sync$|ServerID: |Go version: |Git commit: |Build date: |Starting nats-server$| {2}(?:Version|Git|ID): |unknown streaming option|^\[DBG\] /;
 
@@ -69,7 +69,7 @@ function comparable(lines: readonly string[]): string[] {
 }
 
 for (const name of starting) {
-  scenario(`fixture ${name} starts with the lines of the reference`, async (world) => {
+  scenario(`fixture ${name} starts with the Go server's log lines`, async (world) => {
     copyFixture(world, name);
     const { args, env, log = [] } = runOf(name);
     const process = world.launch([...args, "-p", "-1", "-a", "127.0.0.1"], env === undefined ? {} : { env });
@@ -81,7 +81,7 @@ for (const name of starting) {
 }
 
 for (const name of refused) {
-  scenario(`fixture ${name} is refused as by the reference, and leaves nothing behind`, async (world) => {
+  scenario(`fixture ${name} is refused as by the Go server, and leaves nothing behind`, async (world) => {
     const copied = copyFixture(world, name);
     const { args, log = [], exit_code: code } = runOf(name);
     const process = world.launch([...args, "-p", "-1", "-a", "127.0.0.1"]);

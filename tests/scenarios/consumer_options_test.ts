@@ -1,4 +1,6 @@
-/** Consumer options and updates that the differential test does not reach, or reaches only with nats-server installed. */
+/**
+ * Consumer options and updates that the differential test does not reach, or reaches only with nats-server installed.
+ */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";

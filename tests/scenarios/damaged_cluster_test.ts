@@ -1,4 +1,4 @@
-/** Turned bits and a lost file on nodes of a cluster: no subscriber notices, and the nodes have everything again. */
+/** Flipped bits and a lost file on cluster nodes: subscribers notice nothing, and the nodes repair their stores. */
 import assert from "node:assert/strict";
 import { Cluster, type ClusterNode } from "../support/cluster.ts";
 import { spoil } from "../support/damage.ts";
@@ -7,14 +7,14 @@ import { scenario } from "../support/scenario.ts";
 
 const SEQUENCES = Array.from({ length: 12 }, (_, i) => i + 1);
 
-/** How many of the messages stand in the files of a channel. */
+/** Counts the messages that are present in a channel's files. */
 function countIn(folder: string): number {
   const files = [...Deno.readDirSync(folder)].filter(({ name }) => name.endsWith(".dat"));
   const text = files.map(({ name }) => new TextDecoder("latin1").decode(Deno.readFileSync(`${folder}/${name}`))).join();
   return SEQUENCES.filter((sequence) => text.includes(`message ${sequence};`)).length;
 }
 
-scenario("bits turn on all nodes, and one loses a file: they get the messages from each other", async (world) => {
+scenario("nodes with flipped bits or a lost file fetch the messages from each other", async (world) => {
   const cluster = await Cluster.over(world, "embedded");
   const args = (id: string) => ["-cluster_node_id", id, "-file_slice_max_msgs", "5"];
   const founder = cluster.start("a", "-cluster_bootstrap", ...args("a"));
@@ -23,7 +23,7 @@ scenario("bits turn on all nodes, and one loses a file: they get the messages fr
   for (const sequence of SEQUENCES) await client.publish("foo", `message ${sequence};`);
   await client.close();
   await founder.process.terminate("SIGTERM");
-  // Ends the log of all this: from now on only stores have the messages.
+  // This discards the Raft log, so from now on only the stores have the messages.
   const forced = world.launch(["-cluster_force_members", "a", ...founder.process.args]);
   assert.equal(await forced.exit(), 0, forced.tail());
   cluster.start("a");
@@ -49,9 +49,9 @@ scenario("bits turn on all nodes, and one loses a file: they get the messages fr
     received.map(({ sequence, text }) => `${sequence} ${text}`),
     SEQUENCES.map((sequence) => `${sequence} message ${sequence};`),
   );
-  const mended = /ERR.* channel "foo": message \d cannot be read: .*Another node has it/;
+  const repaired = /ERR.* channel "foo": message \d cannot be read: .*Another node has it/;
   const reader = await eventually(
-    () => [...cluster.nodes.values()].find(({ process }) => process.lines.some((line) => mended.test(line))),
+    () => [...cluster.nodes.values()].find(({ process }) => process.lines.some((line) => repaired.test(line))),
     "a node that names its message",
   );
   await has(reader, 12);

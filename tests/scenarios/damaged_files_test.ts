@@ -1,4 +1,4 @@
-/** Bits that turned on a disk, and files that are gone: what a server alone still gives out, and what it says of the rest. */
+/** Flipped bits and lost files: what a standalone server still delivers, and how it reports the rest. */
 import assert from "node:assert/strict";
 import { spoil } from "../support/damage.ts";
 import { eventually } from "../support/deadline.ts";

@@ -1,4 +1,4 @@
-/** Messages that nobody can handle, under unmodified clients. */
+/** Poison messages and dead letters, with unmodified clients. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { buryAll, killWhileBurying, LIMITS, readLetters as read } from "../support/dead_letters.ts";
@@ -6,7 +6,7 @@ import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-scenario("a message that a durable never acknowledges ends in the dead-letter channel, as it was", async (world) => {
+scenario("a message that a durable never acknowledges goes to the dead-letter channel unchanged", async (world) => {
   const { server, url } = await world.server(["-store", "file", "-dir", "store", ...LIMITS]);
   const client = await world.client(url, "me");
   const durable = await client.subscribe("orders", { durable: "bills", start: "first", manualAcks: true });
@@ -30,7 +30,7 @@ scenario("a message that a durable never acknowledges ends in the dead-letter ch
   assert.deepEqual((await rest.take(2)).map(({ text }) => text), ["poison", "the end"]);
 });
 
-scenario("a letter is delivered that is as large as NATS takes", async (world) => {
+scenario("a dead letter of the maximum NATS payload is delivered", async (world) => {
   const { url } = await world.server(["-store", "memory", ...LIMITS]);
   const client = await world.client(url, "me");
   await client.subscribe("orders", { manualAcks: true });
@@ -40,11 +40,11 @@ scenario("a letter is delivered that is as large as NATS takes", async (world) =
   assert.equal((await letters.next()).text, large);
 });
 
-scenario("kill -9 while letters are written neither loses nor doubles one", async (world) => {
+scenario("kill -9 while dead letters are written neither loses nor duplicates one", async (world) => {
   await killWhileBurying(world, ["-store", "file", "-dir", "store"]);
 });
 
-scenario("nor does a change of leader", async (world) => {
+scenario("a leader change neither loses nor duplicates a dead letter", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded", {}, ...LIMITS);
   await buryAll(world, () => cluster.url, async () => {
     for (let kills = 0; kills < 3; kills++) {
@@ -57,7 +57,7 @@ scenario("nor does a change of leader", async (world) => {
   });
 });
 
-/** Leaves so many letters in the channel "dead", which came from the channels "orders" and "bills" in turn. */
+/** Leaves `count` dead letters in the channel "dead", alternately from the channels "orders" and "bills". */
 async function leaveLetters(world: Scenario, url: string, count: number): Promise<void> {
   const client = await world.client(url, "victim");
   for (const channel of ["orders", "bills"]) await client.subscribe(channel, { manualAcks: true });
@@ -69,7 +69,7 @@ async function leaveLetters(world: Scenario, url: string, count: number): Promis
   await client.close();
 }
 
-scenario("operators look at letters, and put them back", async (world) => {
+scenario("operators list dead letters and requeue them", async (world) => {
   const { url } = await world.server(["-store", "memory", ...LIMITS]);
   const run = adminClientOf(url);
   await leaveLetters(world, url, 5);
@@ -88,7 +88,7 @@ scenario("operators look at letters, and put them back", async (world) => {
   assert.match(refused.errors, /message 6 of channel "dead" is no dead letter, and letters go back in their order/);
 });
 
-scenario("letters that are put back while the server is killed are there once", async (world) => {
+scenario("dead letters that are requeued while the server is killed are stored once", async (world) => {
   const args = ["-store", "file", "-dir", "store", ...LIMITS];
   let { server, url } = await world.server(args);
   const port = new URL(url).port;

@@ -1,6 +1,6 @@
 /**
- * What comes with the server for running it somewhere: containers, service managers and Kubernetes start it with options that
- * it takes, and dashboard and alert rules ask for metrics that it has.
+ * The deployment files: containers, service managers and Kubernetes start the server with valid options, and the
+ * dashboard and alert rules use metrics that exist.
  */
 import assert from "node:assert/strict";
 import { STORES } from "../../src/compose/parts.ts";
@@ -23,7 +23,7 @@ function deployed(path: string): string {
   return Deno.readTextFileSync(new URL(path, folder));
 }
 
-/** What a start with these arguments comes to; fails where it is refused or warned of. */
+/** Returns the options for these arguments. Fails on any error or warning. */
 function optionsOf(args: readonly string[], config = "", env: Readonly<Record<string, string>> = {}): Options {
   const parsed = parseCommandLine([...args], { read: () => config, env: (name) => env[name] });
   if (parsed.kind !== "run") {
@@ -54,8 +54,8 @@ Deno.test("the container takes the arguments of the official image, and listens 
   assert.equal(`${nats.port} ${nats.httpPort}`, ports);
 });
 
-scenario("the container's health check asks where the server listens, whatever names the port", async (world) => {
-  // Nothing listens there: a check that knows the port fails, and one that knows none succeeds.
+scenario("the container's health check finds the server's port however it is configured", async (world) => {
+  // Nothing listens there, so a check that knows the port fails, and one that knows none succeeds.
   const [port] = freePorts(1);
   const check = decodeURIComponent(new URL("container/healthcheck.sh", folder).pathname);
   Deno.writeTextFileSync(`${world.folder}/first.sh`, `bash ${check} 2>/dev/null`);
@@ -73,13 +73,13 @@ scenario("the container's health check asks where the server listens, whatever n
   assert.equal(await checked("-sc other.conf"), true);
 }, { ignore: !canMount() });
 
-Deno.test("wherever memory may be limited the engine is told to go by that", () => {
+Deno.test("every deployment that may limit memory tells V8 to respect the limit", () => {
   for (const path of ["container/Dockerfile", "systemd/nats-streaming.service", "../npm/nats-streaming-server.cjs"]) {
     assert.match(deployed(path), /DENO_USE_CGROUPS\b.*1/, path);
   }
 });
 
-Deno.test("wherever the environment is ours to set, a busy server looks for input as often", () => {
+Deno.test("every deployment that sets the environment makes a busy server poll for input equally often", () => {
   const [[name, value]] = Object.entries(RUNTIME_ENVIRONMENT) as [[string, string]];
   const places = ["container/Dockerfile", "systemd/nats-streaming.service", "windows/nats-streaming.xml"];
   for (const path of [...places, "../npm/nats-streaming-server.cjs", "../../deno.json"]) {
@@ -105,7 +105,7 @@ interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string };
 }
 
-/** What the Kubernetes manifest says of the nodes. */
+/** Returns the node settings from the Kubernetes manifest. */
 function kubernetes() {
   const documents = parseAllDocuments(deployed("kubernetes/nats-streaming.yaml")).map((document) => {
     assert.deepEqual(document.errors, []);
@@ -153,7 +153,7 @@ networkScenario(
     const { config, pods, nodes, pages, volume } = kubernetes();
     const names = ["a", "b", "c"];
     const hosts = await Hosts.make(names);
-    // One name for three addresses, as the cluster's name server has it. This file is seen on the test's network alone.
+    // One name resolves to three addresses, as in the cluster's DNS. This file is visible only on the test's network.
     const file = `${world.folder}/hosts`;
     Deno.writeTextFileSync(file, names.map((name) => `${hosts.address(name)} ${nodes.metadata.name}\n`).join(""));
     const { success } = await new Deno.Command("mount", { args: ["--bind", file, "/etc/hosts"] }).output();
@@ -186,14 +186,14 @@ networkScenario(
 const rules = new URL("prometheus/alerts.yml", folder);
 const dashboard = JSON.parse(Deno.readTextFileSync(new URL("grafana/nats-streaming.json", folder)));
 
-/** What Prometheus adds. */
+/** The labels that Prometheus adds. */
 const ADDED = ["job", "instance"];
 
 function alertExpressions(): string[] {
   return [...Deno.readTextFileSync(rules).matchAll(/^ +expr: (.*)$/gm)].map(([, expression]) => expression!);
 }
 
-/** With what Grafana puts in for its variables. */
+/** Returns the dashboard's expressions with Grafana's variables substituted. */
 function dashboardExpressions(): string[] {
   const panels: { targets?: { expr: string }[] }[] = dashboard.panels;
   return panels.flatMap(({ targets = [] }) => targets).map(({ expr }) =>
@@ -212,12 +212,12 @@ function labelsByName(texts: readonly string[]): Map<string, Set<string>> {
   return found;
 }
 
-scenario("dashboard and alert rules ask for metrics and labels that a cluster gives", async (world) => {
+scenario("dashboard and alert rules use only metrics and labels that a cluster exports", async (world) => {
   const limits = ["-max_deliver", "5", "-dead_letter", "dead"];
   const cluster = await Cluster.ofThree(world, "embedded", {}, ...Cluster.steady(world), ...limits);
   const client = await world.client(cluster.url, "me");
   await client.subscribe("foo", { durable: "dur" });
-  // The nodes use another NATS server: metrics of an embedded one come from a server that has it.
+  // The nodes use an external NATS server, so the embedded server's metrics come from a separate server.
   const [port] = freePorts(1);
   await world.server(["-cid", "alone", "-m", String(port)]);
   const urls = [...[...cluster.nodes.values()].map(({ monitorUrl }) => monitorUrl), `http://127.0.0.1:${port}`];
@@ -240,7 +240,7 @@ scenario("dashboard and alert rules ask for metrics and labels that a cluster gi
   await testRules([{ name: "all is well", ...series(samples), ...firing(() => false) }]);
 });
 
-/** Runs `promtool` on a file with this in it, where it is installed. */
+/** Runs `promtool`, if it is installed, on a file with this content. */
 async function promtool(command: readonly string[], content: unknown): Promise<void> {
   const program = findProgram("promtool", { remedy: "Debian has it in its package prometheus" });
   if (program === undefined) return;
@@ -254,14 +254,14 @@ async function promtool(command: readonly string[], content: unknown): Promise<v
   }
 }
 
-Deno.test("Prometheus understands all rules and all that the dashboard asks", async () => {
+Deno.test("Prometheus accepts all rules and dashboard queries", async () => {
   const records = dashboardExpressions().map((expr, i) => ({ record: `panel_${i}`, expr }));
   await promtool(["check", "rules", decodeURIComponent(rules.pathname)], {
     groups: [{ name: "panels", rules: records }],
   });
 });
 
-/** Samples of a test of rules: a metric's value, or one for each minute. */
+/** Builds the input series of a rule test: a constant value, or one per minute. */
 function series(lines: readonly string[]) {
   return {
     interval: "1m",
@@ -276,7 +276,7 @@ function alertNames(): string[] {
   return [...Deno.readTextFileSync(rules).matchAll(/- alert: (\w+)/g)].map(([, name]) => name!);
 }
 
-/** Which alerts are to fire after half an hour, and that no others do. */
+/** Expects exactly these alerts to fire after half an hour. */
 function firing(expected: (name: string) => boolean) {
   return {
     promql_expr_test: alertNames().map((name) => ({
@@ -292,7 +292,7 @@ function testRules(tests: readonly unknown[]): Promise<void> {
   return promtool(["test", "rules"], { ...evaluated, tests });
 }
 
-/** What each alert is raised by: two nodes tell of the same channel, one of them late. */
+/** The samples that raise each alert. Two nodes report the same channel, and one of them lags. */
 const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingServerDown: ['up{job="nats-streaming"} 0'],
   StreamingServerFailed: ['nss_server_info{state="FAILED"} 1'],
@@ -332,7 +332,7 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingFilesNearLimit: ["nss_server_open_fds 1000", "nss_server_max_fds 1024"],
 };
 
-/** What raises none. */
+/** Samples that raise no alert. */
 const quiet = [
   // Without a limit, and far from one.
   ["nss_server_channels 95", "nss_server_max_channels 0"],
@@ -345,7 +345,7 @@ const quiet = [
   ['nss_server_refused_msgs_total{reason="invalid"} 0+1x60'],
 ];
 
-Deno.test("each alert is raised by what it is for, and by nothing else", async () => {
+Deno.test("each alert fires on its own condition and on no other", async () => {
   assert.deepEqual(Object.keys(raisedBy), alertNames());
   await testRules([
     ...Object.entries(raisedBy).map(([raised, lines]) => ({

@@ -1,4 +1,4 @@
-/** A cluster's node that is started without -clustered after a crash, as operators do when nothing else helps at once. */
+/** A cluster node that is started without -clustered after a crash, as operators do in an emergency. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { scenario } from "../support/scenario.ts";
@@ -38,7 +38,7 @@ scenario(
     assert.equal((await (await reader.subscribe("foo", { start: "last" })).next()).sequence, COUNT + 1);
     await first.server.kill();
 
-    // With the others it could not keep what they do not know.
+    // Rejoining the cluster would lose the data that the other nodes do not have.
     const refused = world.launch(leader.process.args);
     assert.equal(await refused.exit(), 1);
     assert.match(
@@ -56,7 +56,7 @@ scenario(
   },
 );
 
-scenario("a node that was started alone by mistake, and stored nothing, is a node as before", async (world) => {
+scenario("a node that was started standalone by mistake, and stored nothing, rejoins its cluster", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded");
   const client = await world.client(cluster.url, "me");
   await client.publishMany("foo", 10);

@@ -37,7 +37,7 @@ function at(server: RealNatsServer, rest: Partial<ClientBusOptions> = {}): Clien
   return { servers: [`nats://127.0.0.1:${server.port}`], name: "_NSS-test-cluster-send", ...rest };
 }
 
-/** Connects, proves that messages pass, closes. */
+/** Connects, checks that messages are delivered, and closes. */
 async function works(options: ClientBusOptions): Promise<void> {
   const bus = await connectBus(options, ports);
   try {
@@ -55,7 +55,7 @@ function refused(options: ClientBusOptions, message: string | RegExp, code: stri
   return assert.rejects(connectBus(options, ports).then((bus) => bus.close()), { name: "NatsFailed", message, code });
 }
 
-/** Resolves with what the connection's listener is told next. */
+/** Resolves with the next change of the connection's state. */
 function nextChange(bus: MessageBus): Promise<boolean> {
   return new Promise((resolve) => bus.onConnection(resolve));
 }
@@ -64,7 +64,7 @@ Deno.test({ name: "users, in options and in URLs; a wrong one is refused", ignor
   await withServer(`authorization { users: [{ user: "me@x", password: "s:e/cret" }] }`, async (server) => {
     await works(at(server, { user: "me@x", password: "s:e/cret" }));
     await works(at(server, { servers: [`nats://me%40x:s%3Ae%2Fcret@127.0.0.1:${server.port}`] }));
-    // What stands in the URL goes first.
+    // Credentials in the URL take precedence.
     await works(
       at(server, { servers: [`nats://me%40x:s%3Ae%2Fcret@127.0.0.1:${server.port}`], user: "no", password: "no" }),
     );
@@ -125,7 +125,7 @@ Deno.test({ name: "mutual TLS: our certificate is shown; without one the server 
   const config = `tls { ${serverTls}, ca_file: "${certificatePath("authority.pem")}", verify: true }`;
   await withServer(config, async (server) => {
     await works(at(server, { tls: { authorities: authority, ...clientIdentity } }));
-    // The server's alert, unless its closing the connection overtakes it.
+    // The server's TLS alert, unless the connection reset arrives first.
     const refusal = /^(remote error: tls: .*|nats: .*(reset|EOF).*)$/;
     await assert.rejects(connectBus(at(server, { tls: { authorities: authority } }), ports), {
       name: "NatsFailed",
@@ -200,7 +200,7 @@ Deno.test({ name: "the server restarts: refused while it is down, then everythin
     );
     const where = `NATS Server at "nats://127.0.0.1:${first.port}"`;
     assert.equal(lines.pop(), `connection "_NSS-test-cluster-send" reconnected to ${where}`);
-    // However many tries there were, each reason is told once.
+    // Each reason is logged once, regardless of the number of attempts.
     assert.equal(new Set(lines).size, lines.length);
     for (const line of lines) {
       assert.equal(line.startsWith(`connection "_NSS-test-cluster-send" failed to connect to ${where}: `), true);

@@ -9,7 +9,7 @@ import { freePort } from "../support/ports.ts";
 
 const ignore = natsServerPath === undefined;
 
-/** The reference's line once it serves. */
+/** The Go server's line once it serves. */
 const ready = /STREAM: Streaming Server is ready$/;
 
 async function nats(world: Scenario, config = "", port?: number) {
@@ -25,7 +25,7 @@ function launch(world: Scenario, name: string, streaming: string): ServerProcess
   return world.launch(["-c", file]);
 }
 
-scenario("users, a token, an nkey and credentials are what the server says they are", async (world) => {
+scenario("the server logs in with a user, a token, an nkey or credentials", async (world) => {
   const { seed, publicKey } = makeUserKey();
   const users = await nats(world, `authorization { users: [{ user: me, password: pw }, { nkey: ${publicKey} }] }`);
   const token = await nats(world, `authorization { token: s3cr3t }`);
@@ -42,7 +42,7 @@ scenario("users, a token, an nkey and credentials are what the server says they 
     launch(world, "by-creds", `${to(operator.port)} credentials: "${world.folder}/user.creds"`),
   ];
   for (const server of servers) await server.line(ready);
-  // What the flags say comes before the file.
+  // Flags take precedence over the file.
   const flags = ["-nats_server", `nats://127.0.0.1:${users.port}`, "-cid", "by-flags", "-user", "me", "-pass", "pw"];
   await world.launch(flags).line(ready);
   const refused = launch(world, "refused", `${to(users.port)} username: me, password: wrong`);
@@ -50,7 +50,7 @@ scenario("users, a token, an nkey and credentials are what the server says they 
   assert.equal(await refused.exit(), 1);
 }, { ignore });
 
-scenario("mutual TLS; without the authority the start fails and says why", async (world) => {
+scenario("mutual TLS; without the CA, start-up fails with the reason", async (world) => {
   const [cert, key, ca] = ["server.pem", "server.key", "authority.pem"].map(certificatePath);
   const server = await nats(world, `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`);
   const url = `nats_server_url: "nats://127.0.0.1:${server.port}"\n`;

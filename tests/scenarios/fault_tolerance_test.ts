@@ -40,7 +40,7 @@ async function heartbeats(url: string, count: number): Promise<void> {
   await nats.close();
 }
 
-/** The one that serves, once it does. */
+/** Waits until a member is active, and returns it. */
 function active(members: readonly Member[]): Promise<Member> {
   return Promise.any(members.map(async (each) => {
     await each.process.line(/Streaming Server is ready$/);
@@ -69,7 +69,7 @@ scenario(
       const page = await (await fetch(`${first.monitor}/streaming/channelsz?channel=foo&subs=1`)).json();
       return page.subscriptions[0].pending_count === 40 || undefined;
     }, "60 acks to be taken in");
-    // Acks are noted a moment later, except that a subscribe request writes all notes before it is answered.
+    // Acks are persisted lazily, but a subscribe request flushes them before its reply.
     await client.subscribe("barrier");
 
     const rest = members.filter((each) => each !== first);
@@ -104,7 +104,7 @@ scenario("a standby is stopped cleanly and has touched nothing", async (world) =
   await again.process.line(/Server is active$/);
 });
 
-scenario("an active server that is paused comes back as the active one", async (world) => {
+scenario("a paused active server is still active when it resumes", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const first = member(world, url);
   await first.process.ready();
@@ -133,7 +133,7 @@ scenario("the cluster id of the store is compared at activation, which then fail
   );
 });
 
-scenario("modes that do not go with fault tolerance are refused", async (world) => {
+scenario("modes that are incompatible with fault tolerance are refused", async (world) => {
   const memory = world.launch(["-p", "-1", "-a", "127.0.0.1", "-store", "memory", "-ft_group", "ft"]);
   assert.equal(await memory.exit(), 1);
   assert.match(memory.tail(), /\[FTL\] STREAM: Failed to start: ft: only FILE or SQL stores supported in FT mode$/m);
@@ -155,7 +155,7 @@ scenario("a server of another group, and one with another directory, do not beco
   const empty = member(world, url, { dir: "empty" });
   await empty.process.line(/Starting in standby mode$/);
   await eventually(async () => await state(empty) === "FT_STANDBY" || undefined, "the standby's page");
-  // It has to hear of the store that the active server has. The first heartbeat may have come before it listened.
+  // The server must learn which store the active one has. The first heartbeat may have come before it subscribed.
   await heartbeats(url, 2);
   await first.process.kill();
   assert.equal(await empty.process.exit(), 1);
@@ -165,7 +165,7 @@ scenario("a server of another group, and one with another directory, do not beco
   );
 });
 
-scenario("a server alone on the store of an active one is refused", async (world) => {
+scenario("a standalone server on the store of an active one is refused", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   await member(world, url).process.ready();
   const alone = world.launch(["-store", "file", "-dir", "store", "-p", "-1", "-a", "127.0.0.1"]);
@@ -173,7 +173,7 @@ scenario("a server alone on the store of an active one is refused", async (world
   assert.match(alone.tail(), /\[FTL\] STREAM: Failed to start: store directory "store" is in use by another process/);
 });
 
-scenario("an active server whose store another one has taken writes nothing and ends", async (world) => {
+scenario("an active server whose store was taken over writes nothing and exits", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const first = member(world, url);
   await first.process.ready();
@@ -190,25 +190,29 @@ scenario("an active server whose store another one has taken writes nothing and 
   );
 });
 
-scenario("while NATS is away the standby stays one, and the active server goes on afterwards", async (world) => {
-  const nats = await startNatsServer();
-  world.finally(() => nats.stop());
-  const url = `nats://127.0.0.1:${nats.port}`;
-  const first = member(world, url);
-  await first.process.ready();
-  const standby = member(world, url);
-  await standby.process.line(/Starting in standby mode$/);
-  await nats.stop();
-  await first.process.line(/Unable to send FT heartbeat: nats: outbound buffer limit exceeded$/);
-  await standby.process.line(/unable to get store lock at this time, going back to standby$/);
-  const again = await startNatsServer({ port: nats.port });
-  world.finally(() => again.stop());
-  // Each connection comes back by itself: requests of clients arrive on the general one.
-  const back = (role: string) => new RegExp(`"_NSS-test-cluster-${role}" reconnected to NATS`);
-  await first.process.line(back("general"));
-  await Promise.all([first, standby].map(({ process }) => process.line(back("ft"))));
-  const client = await world.client(url, "me");
-  await client.publish("foo", "still here");
-  assert.equal(await state(first), "FT_ACTIVE");
-  assert.equal(await state(standby), "FT_STANDBY");
-}, { ignore: natsServerPath === undefined });
+scenario(
+  "during a NATS outage the standby stays a standby, and the active server resumes afterwards",
+  async (world) => {
+    const nats = await startNatsServer();
+    world.finally(() => nats.stop());
+    const url = `nats://127.0.0.1:${nats.port}`;
+    const first = member(world, url);
+    await first.process.ready();
+    const standby = member(world, url);
+    await standby.process.line(/Starting in standby mode$/);
+    await nats.stop();
+    await first.process.line(/Unable to send FT heartbeat: nats: outbound buffer limit exceeded$/);
+    await standby.process.line(/unable to get store lock at this time, going back to standby$/);
+    const again = await startNatsServer({ port: nats.port });
+    world.finally(() => again.stop());
+    // Each connection reconnects separately. Client requests arrive on the general one.
+    const back = (role: string) => new RegExp(`"_NSS-test-cluster-${role}" reconnected to NATS`);
+    await first.process.line(back("general"));
+    await Promise.all([first, standby].map(({ process }) => process.line(back("ft"))));
+    const client = await world.client(url, "me");
+    await client.publish("foo", "still here");
+    assert.equal(await state(first), "FT_ACTIVE");
+    assert.equal(await state(standby), "FT_STANDBY");
+  },
+  { ignore: natsServerPath === undefined },
+);

@@ -1,4 +1,4 @@
-/** What leaves in one write, so that it is there when a client has its answer: counted on a network in memory. */
+/** Checks on an in-memory network which frames share one write, so that a client has them together with its reply. */
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../support/memory_files.ts";
 import { MemoryNetwork } from "../support/memory_network.ts";
@@ -22,11 +22,11 @@ import { serve } from "../../src/compose/serve.ts";
 
 const HOST = "10.0.0.1";
 
-/** One STAN client on one connection; it sees each write of the server by itself. */
+/** One STAN client on one connection. It sees each write of the server separately. */
 interface Client {
-  /** Sends protocol text and answers the writes that come of it: `a` for an answer, `m` for a message, `P` for a PONG. */
+  /** Sends protocol text and returns the resulting writes: `a` for a reply, `m` for a message, `P` for a PONG. */
   say(text: string): Promise<string[]>;
-  /** The last answer to a request. */
+  /** Returns the last reply to a request. */
   answer(): Uint8Array;
 }
 
@@ -93,7 +93,7 @@ function bytes(text: string): Uint8Array {
 }
 
 for (const [store, args] of Object.entries({ memory: [], file: ["-store", "file", "-dir", "d"] })) {
-  Deno.test(`the first messages leave in one write with the answer to the subscribe request (${store})`, async () => {
+  Deno.test(`the first messages share one write with the reply to the subscribe request (${store})`, async () => {
     await withClient(args, async (client) => {
       await client.say(quietConnect() + "SUB answer 1\r\nSUB message 2\r\nSUB beat 3\r\n");
       const me = ConnectRequest.encode({ clientId: "me", heartbeatInbox: "beat", protocol: 1, connId: bytes("c") });
@@ -102,13 +102,18 @@ for (const [store, args] of Object.entries({ memory: [], file: ["-store", "file"
         const message = PubMsg.encode({ clientId: "me", guid: `${i}`, subject: "foo", data: bytes("x") });
         await client.say(request("_STAN.pub.test-cluster.foo", message));
       }
-      const wish = { clientId: "me", subject: "foo", inbox: "message", startPosition: StartPosition.first };
+      const subscribeRequest = { clientId: "me", subject: "foo", inbox: "message", startPosition: StartPosition.first };
       for (const queueGroup of ["", "group"]) {
-        const subscribe = SubscriptionRequest.encode({ ...wish, queueGroup, maxInFlight: 3, ackWaitInSecs: 30 });
+        const subscribe = SubscriptionRequest.encode({
+          ...subscribeRequest,
+          queueGroup,
+          maxInFlight: 3,
+          ackWaitInSecs: 30,
+        });
         assert.deepEqual(await client.say(request("_STAN.sub.test-cluster", subscribe)), ["ammm"]);
         const { ackInbox } = SubscriptionResponse.decode(client.answer());
         const ack = (sequence: number) => request(ackInbox, Ack.encode({ subject: "foo", sequence }));
-        // What freed slots let through is there when the flush behind the acks is answered.
+        // The deliveries that the acks allow arrive no later than the reply to the flush after them.
         assert.deepEqual(await client.say(`${ack(1)}${ack(2)}${ack(3)}PING\r\n`), ["Pmmm"]);
         assert.deepEqual(await client.say(`${ack(5)}PING\r\n`), ["Pm"]);
       }

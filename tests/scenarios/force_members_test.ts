@@ -1,4 +1,4 @@
-/** A cluster whose majority is lost for ever, set up anew by the command line. */
+/** A cluster that has permanently lost its quorum is re-formed from the command line. */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";

@@ -1,4 +1,4 @@
-/** Clusters of the reference are taken over with the same command lines, by processes on copies of their directories. */
+/** This server takes over copies of the directories of Go clusters, with the same command lines. */
 import assert from "node:assert/strict";
 import { decodeSnapshot as decodeState, type StateSnapshot } from "../../src/streaming/mod.ts";
 import { decodeSnapshot } from "../../src/raft/snapshots/snapshots.ts";
@@ -18,11 +18,11 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 import { freePort } from "../support/ports.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 
-/** Tried with processes each time, the others in CI: paths that were never chosen, an encrypted store, nodes that were killed. */
+/** These always run, the others only in CI: default paths, an encrypted store, killed nodes. */
 const FEW = ["default-paths", "encrypted", "killed"];
 
 for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.includes(name))) {
-  scenario(`${name}: all that was agreed upon is there on every node`, async (world) => {
+  scenario(`${name}: every node has everything that was committed`, async (world) => {
     copyGoClusterTo(name, world.folder);
     const fixture = readGoCluster(name);
     const nodes = await startAll(world, name, fixture);
@@ -56,7 +56,7 @@ async function startAll(world: Scenario, name: string, fixture: GoFixture): Prom
   );
 }
 
-/** Whether the leader's page tells of the same messages; limits may take a moment. */
+/** Whether the leader's page reports the same messages. Limits may take a moment to apply. */
 async function hasMessages(leader: ServerProcess, { recovered, acked_up_to }: GoFixture): Promise<true | undefined> {
   const page = await fetch(`http://127.0.0.1:${leader.args.at(-1)}/streaming/channelsz?subs=1`);
   const { channels = [] } = await page.json() as { channels?: { name: string; first_seq: number; last_seq: number }[] };
@@ -86,7 +86,7 @@ function assertState(name: string, state: StateSnapshot, { recovered, acked_up_t
   assert.deepEqual(state.channels.map((channel) => channel.name).sort(), Object.keys(recovered.channels).sort());
   for (const channel of state.channels) {
     const expected = recovered.channels[channel.name]!;
-    // Which of the last messages are there depends on who leads, but none that was acknowledged is missing.
+    // Which of the last messages exist depends on the leader, but no acknowledged one is missing.
     if (acked_up_to === undefined) assert.equal(channel.last, expected.last, channel.name);
     else assert.ok(channel.last >= (acked_up_to[channel.name] ?? 0), channel.name);
     const found = channel.subscriptions.map((each) => {
@@ -148,27 +148,30 @@ function assertMessages(store: string, state: StateSnapshot, { recovered, acked_
   }
 }
 
-scenario("of a Go cluster two nodes are lost for ever: the third goes on alone with all that it has", async (world) => {
-  copyGoClusterTo("default-paths", world.folder);
-  const fixture = readGoCluster("default-paths");
-  const { url } = await world.server(["-cid", "carrier"]);
-  const options = [...fixture.server_flags["b"]!.split(" "), "-nats_server", url, "-m", `${freePort()}`];
-  const waiting = world.launch(options);
-  await waiting.line(/taken over once a majority of these nodes is there: waiting for a, c/);
-  await waiting.terminate();
-  const several = world.launch(["-cluster_force_members", "b,c", ...options]);
-  assert.equal(await several.exit(), 1);
-  assert.match(several.tail(), /can be taken over from one node alone: name only the one whose log goes furthest/);
-  const forced = world.launch(["-cluster_force_members", "b", ...options]);
-  assert.equal(await forced.exit(), 0, forced.tail());
-  const alone = await world.launch(options).leads();
-  await eventually(() => hasMessages(alone, fixture), "the messages that the reference finds");
-  await alone.terminate();
-  const again = await world.launch(options).leads();
-  await again.line(
-    /read: .*go-server: the log of the Go server that this state is from; "export-go" gives the state back/,
-  );
-  await again.terminate();
-  const state = takenOver(`${world.folder}/test-cluster/b/test-cluster`, fixture);
-  assertState("default-paths", state, fixture);
-});
+scenario(
+  "when two nodes of a Go cluster are lost for good, the third continues alone with all its data",
+  async (world) => {
+    copyGoClusterTo("default-paths", world.folder);
+    const fixture = readGoCluster("default-paths");
+    const { url } = await world.server(["-cid", "carrier"]);
+    const options = [...fixture.server_flags["b"]!.split(" "), "-nats_server", url, "-m", `${freePort()}`];
+    const waiting = world.launch(options);
+    await waiting.line(/taken over once a majority of these nodes is there: waiting for a, c/);
+    await waiting.terminate();
+    const several = world.launch(["-cluster_force_members", "b,c", ...options]);
+    assert.equal(await several.exit(), 1);
+    assert.match(several.tail(), /can be taken over from one node alone: name only the one whose log goes furthest/);
+    const forced = world.launch(["-cluster_force_members", "b", ...options]);
+    assert.equal(await forced.exit(), 0, forced.tail());
+    const alone = await world.launch(options).leads();
+    await eventually(() => hasMessages(alone, fixture), "the messages that the reference finds");
+    await alone.terminate();
+    const again = await world.launch(options).leads();
+    await again.line(
+      /read: .*go-server: the log of the Go server that this state is from; "export-go" gives the state back/,
+    );
+    await again.terminate();
+    const state = takenOver(`${world.folder}/test-cluster/b/test-cluster`, fixture);
+    assertState("default-paths", state, fixture);
+  },
+);

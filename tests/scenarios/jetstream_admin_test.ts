@@ -1,4 +1,4 @@
-/** Operators' orders on durables that STAN and JetStream clients share: those who are connected go on. */
+/** Admin commands on durables that STAN and JetStream clients share. Connected clients keep working. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
@@ -6,7 +6,7 @@ import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
-scenario("a shared queue group is listed, goes on from another message, and is removed", async (world) => {
+scenario("a shared queue group is listed, repositioned and removed", async (world) => {
   const { url } = await world.server(["-js"]);
   const run = adminClientOf(url);
   const refused = async (...words: string[]) => (await order([...words, "--yes", "-nats_server", url])).errors;

@@ -1,4 +1,4 @@
-/** Streams and consumers come back from a backup. */
+/** Streams and consumers are restored from a backup. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";

@@ -65,7 +65,7 @@ test("a channel becomes a stream, and either client sees what the other publishe
   assert.deepEqual([floor.stream_seq, pending], [4, 0]);
 });
 
-test("headers stay with a message, and say whether it is stored", async ({ js, manager }) => {
+test("headers are stored with a message, and control whether it is stored", async ({ js, manager }) => {
   const { state } = await manager.streams.add({ name: "billing", subjects: ["bills"], max_msg_size: 100 });
   assert.deepEqual([state.first_seq, state.last_seq], [0, 0]);
   const about = headers();
@@ -81,7 +81,7 @@ test("headers stay with a message, and say whether it is stored", async ({ js, m
   assert.deepEqual([stored?.header.get("Customer"), stored?.string()], ["Zoë", "1"]);
 });
 
-test("a message comes again when it is refused, and not when it is ended", async ({ js, manager }) => {
+test("a message is redelivered after a nak, but not after a term", async ({ js, manager }) => {
   await manager.streams.add({ name: "jobs" });
   for (const job of ["a", "b", "c"]) await js.publish("jobs", job);
   await manager.consumers.add("jobs", { durable_name: "w", ack_policy: AckPolicy.Explicit, max_deliver: 3 });
@@ -99,7 +99,7 @@ test("a message comes again when it is refused, and not when it is ended", async
   assert.equal((await consumer.info()).num_pending, 0);
 });
 
-test("who waits for the answer to an ack that nobody wants hears so at once", async ({ js, manager }) => {
+test("a confirmed ack that has no recipient fails at once", async ({ js, manager }) => {
   await manager.streams.add({ name: "told" });
   await js.publish("told");
   await manager.consumers.add("told", { durable_name: "c", ack_policy: AckPolicy.None });
@@ -149,7 +149,7 @@ test("a JetStream client takes turns with the client of a durable", async ({ js,
   assert.equal((await back.next()).sequence, 11);
 });
 
-test("one client gets all messages until another is to, and hears that", async ({ js, manager, nc }) => {
+test("a pinned client gets all messages until another is pinned, and is notified", async ({ js, manager, nc }) => {
   await manager.streams.add({ name: "one" });
   for (let i = 1; i <= 3; i++) await js.publish("one", String(i));
   const pinned = { priority_groups: ["g"], priority_policy: "pinned_client" as const };
@@ -189,12 +189,12 @@ test("one client gets all messages until another is to, and hears that", async (
   assert.deepEqual([heard.slice(3), id !== first], [["423 Nats-Wrong-Pin-Id", "4"], true]);
 });
 
-test("what is not there is refused by its name", async ({ manager }) => {
+test("an unsupported feature is refused by name", async ({ manager }) => {
   const counting = manager.streams.add({ name: "counter", allow_msg_counter: true });
   await assert.rejects(counting, /does not support the stream option "allow_msg_counter"/);
 });
 
-scenario("streams and consumers are what they were when a server alone was killed", async (world) => {
+scenario("streams and consumers survive the kill of a standalone server", async (world) => {
   await killAndLook(world, ["-js", "-sd", "store"]);
 });
 
@@ -216,7 +216,7 @@ test("ordered and push consumers get messages as they come", async ({ js, manage
   assert.deepEqual(heard, ["1", "2", "3", "Idle Heartbeat"]);
 });
 
-scenario("streaming clients are told that a channel has become a stream of many subjects", async (world) => {
+scenario("STAN clients are told that a channel has become an indexed stream", async (world) => {
   const { url } = await world.server(["-js"]);
   const nc = await connect({ servers: url });
   world.finally(() => nc.close());

@@ -36,7 +36,7 @@ scenario("publishers and subscribers do not notice that the leader is killed", a
   assert.deepEqual([counts.size, new Set(counts.values())], [total, new Set([1])]);
 }, { ignore: !isOwnServer });
 
-scenario("another server leads when an operator asks for that by a stream or a consumer", async (world) => {
+scenario("a step-down request for a stream or a consumer changes the leader", async (world) => {
   const hosts = new JetStreamHosts(world);
   const { nc, manager } = await hosts.connect(world);
   await manager.streams.add({ name: "orders", num_replicas: 3 });
@@ -49,7 +49,7 @@ scenario("another server leads when an operator asks for that by a stream or a c
   const first = await leader();
   assert.equal((await ask("STREAM.LEADER.STEPDOWN.orders", "nobody")).error?.err_code, 10005);
   assert.equal((await ask("CONSUMER.LEADER.STEPDOWN.orders.none")).error?.err_code, 10014);
-  // Where the others have much to do nobody may take over, and who asks amid a change may hear nothing: it is asked again.
+  // On a busy machine no other node may take over, and a request during a leader change may get no reply, so retry.
   const askUntil = (isSo: (leader: string) => boolean, what: string, preferred?: string) =>
     eventually(async () => {
       const now = await leader().catch(() => undefined);
@@ -60,7 +60,7 @@ scenario("another server leads when an operator asks for that by a stream or a c
   await askUntil((now) => now === first, "CONSUMER.LEADER.STEPDOWN.orders.w", first);
 }, { ignore: !isOwnServer });
 
-scenario("clients are told, before they stop waiting, that a majority is missing", async (world) => {
+scenario("clients get an error before their timeout when there is no quorum", async (world) => {
   const hosts = new JetStreamHosts(world);
   const { manager } = await hosts.connect(world);
   await manager.streams.add({ name: "orders", subjects: ["orders.*"], num_replicas: 3 });
@@ -83,7 +83,7 @@ scenario("clients are told, before they stop waiting, that a majority is missing
   await eventually(async () => await ask("orders").catch(() => "") === "answered" || undefined, "a leader");
 }, { ignore: !isOwnServer });
 
-scenario("three servers with the configuration of NATS servers are a cluster of JetStream", async (world) => {
+scenario("three servers with nats-server configurations form a JetStream cluster", async (world) => {
   const [a, b, c, ...routes] = freePorts(6);
   const all = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
   const urls = [a, b, c].map((port, i) => {

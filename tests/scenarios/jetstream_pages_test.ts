@@ -1,10 +1,10 @@
-/** What the monitoring pages tell about JetStream. */
+/** JetStream on the monitoring pages. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { scenario } from "../support/scenario.ts";
 
-scenario("the page /jsz tells of streams and consumers, as much as is asked for", async (world) => {
+scenario("/jsz reports streams and consumers in the requested detail", async (world) => {
   const { url, server } = await world.server(["-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const get = async (query = "") => await (await fetch(`${base}/jsz${query}`)).json();
@@ -52,7 +52,7 @@ scenario("the page /jsz tells of streams and consumers, as much as is asked for"
   assert.equal(detail.jetstream_enabled, true);
 });
 
-scenario("a consumer has no backlog of messages that are for others", async (world) => {
+scenario("a consumer's backlog excludes messages that are for others", async (world) => {
   const { url, server } = await world.server(["-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const nc = await connect({ servers: url });

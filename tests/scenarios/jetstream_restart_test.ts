@@ -1,4 +1,4 @@
-/** A large stream of many subjects starts without reading its messages again, and reads them where it has to. */
+/** A large indexed stream starts without rescanning its messages, and rescans them when it has to. */
 import assert from "node:assert/strict";
 import {
   AckPolicy,
@@ -18,7 +18,7 @@ const args = ["-js", "-sd", "store"];
 scenario(
   "what is left of a large stream is known after a stop and after a kill, and told anew once a message was deleted",
   async (world) => {
-    /** Starts, tells what the stream has, does something to it, and ends. */
+    /** Starts the server, reads the stream's state, applies `change`, and stops the server with `signal`. */
     const run = async (signal: Deno.Signal, change: (url: string) => Promise<unknown> = async () => {}) => {
       const { url, server } = await world.server(args);
       const nc = await connect({ servers: url });
@@ -56,7 +56,7 @@ scenario(
   },
 );
 
-/** Only who reads all messages again misses it. */
+/** Only a full rescan notices this corruption. */
 function damageFirstMessage(folder: string): void {
   for (const { name, isDirectory } of Deno.readDirSync(folder)) {
     const path = `${folder}/${name}`;
@@ -69,7 +69,7 @@ function damageFirstMessage(folder: string): void {
   }
 }
 
-scenario("after a restart streams hold what their own limits allow, whatever channels may have", async (world) => {
+scenario("after a restart streams follow their own limits, not the channel limits", async (world) => {
   const limited = [...args, "-mm", "10"];
   const { url, server } = await world.server(limited);
   const nc = await connect({ servers: url });
@@ -90,7 +90,7 @@ scenario("after a restart streams hold what their own limits allow, whatever cha
   assert.equal(await countIn("one"), 26);
 });
 
-scenario("what clients ask for while a server starts is answered when its streams are read", async (world) => {
+scenario("requests during start-up get their replies once the streams are recovered", async (world) => {
   const { url, server } = await world.server(args);
   const nc = await connect({ servers: url });
   const js = jetstream(nc);
@@ -111,7 +111,7 @@ scenario("what clients ask for while a server starts is answered when its stream
   await again.ready();
 });
 
-scenario("after a restart consumers tell how far they were, whatever their filters passed over", async (world) => {
+scenario("after a restart consumers report their positions, whatever their filters skipped", async (world) => {
   const { url, server } = await world.server(args);
   const connection = await connect({ servers: url });
   const manager = await jetstreamManager(connection);

@@ -1,4 +1,4 @@
-/** Streaming and JetStream across the line between a head office and a shop. */
+/** Streaming and JetStream across a leaf connection between a head office and a shop. */
 import assert from "node:assert/strict";
 import { AckPolicy, jetstream, jetstreamManager, type StreamConfig } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
@@ -27,7 +27,7 @@ async function startShop(world: Scenario, leafPort: number) {
   return shop;
 }
 
-/** Connects a STAN client to a server beyond the line, once that is known there. */
+/** Connects a STAN client to a server across the leaf connection, once its subscriptions have propagated. */
 async function clientBeyond(world: Scenario, url: string, clusterId: string, clientId: string) {
   const connection = await connect({ servers: url });
   const isKnown = () => connection.request(`_STAN.discover.${clusterId}`).then(() => true, () => undefined);
@@ -63,7 +63,7 @@ scenario(
   },
 );
 
-scenario("JetStream clients of the head office ask for the shop's by its domain", async (world) => {
+scenario("JetStream clients of the head office reach the shop's JetStream by its domain", async (world) => {
   const leafPort = freePort();
   const office = await startOffice(world, freePort(), leafPort);
   await startShop(world, leafPort);
@@ -82,7 +82,7 @@ scenario("JetStream clients of the head office ask for the shop's by its domain"
   assert.equal((await prices.get("book"))!.string(), "10");
   const own = await jetstreamManager(connection);
   assert.deepEqual(await own.streams.names().next(), []);
-  // The same names on both sides are two things.
+  // Streams of the same name on the two sides are distinct.
   await own.streams.add({ name: "orders" });
   await own.consumers.add("orders", { durable_name: "bills", ack_policy: AckPolicy.Explicit });
   for (const js of [jetstream(connection), jetstream(connection, domain)]) await js.publish("orders", "another");
@@ -109,7 +109,7 @@ scenario("three nodes are leaf nodes of one hub: a client there goes on when one
   assert.deepEqual(heard.map(({ sequence }) => sequence), Array.from({ length: 20 }, (_, i) => i + 1));
 });
 
-/** Servers with the configuration of NATS servers, of which each is a node of one JetStream; answers where the first one is. */
+/** Starts the nodes of one JetStream domain from nats-server configurations, and returns the first one's URL. */
 function startDomain(world: Scenario, name: string, leafnodes: string): string {
   const [port, ...routes] = freePorts(4);
   const all = routes.map((each) => `"nats://127.0.0.1:${each}"`).join(", ");
@@ -129,7 +129,7 @@ leafnodes { ${i === 0 || leafnodes.startsWith("remotes") ? leafnodes : ""} }
   return `nats://127.0.0.1:${port}`;
 }
 
-scenario("two clusters with domains stay two, and one has a copy of the other's stream", async (world) => {
+scenario("two clusters with domains stay separate, and one mirrors the other's stream", async (world) => {
   const leafPort = freePort();
   const office = startDomain(world, "office", `listen: "127.0.0.1:${leafPort}"`);
   const shop = startDomain(world, "shop", `remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }]`);
@@ -153,7 +153,7 @@ scenario("two clusters with domains stay two, and one has a copy of the other's 
   await eventually(isWhole, "both prices at the shop");
 });
 
-scenario("a shop with the cluster id of its head office says that messages go to both", async (world) => {
+scenario("a shop with the cluster id of its head office warns that messages go to both", async (world) => {
   const leafPort = freePort();
   await startOffice(world, freePort(), leafPort);
   const remote = `leafnodes { remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }] }`;

@@ -68,7 +68,7 @@ async function page(port: number): Promise<Page | undefined> {
   }
 }
 
-/** A first port from which all that the script derives are free, and not among those of other test modules. */
+/** Returns a base port for which all ports that the script derives are free, and outside other test modules' ranges. */
 function freeRange(): number {
   const wanted = (first: number) => portsFrom(first).flatMap(({ client, monitor, route }) => [client, monitor, route]);
   for (let first = 8_000; first < 10_000; first += 10) if (claim(first) && wanted(first).every(isFree)) return first;

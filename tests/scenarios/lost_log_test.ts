@@ -1,10 +1,10 @@
-/** Real nodes that lost their cluster log, or find it damaged. */
+/** Real nodes that lost their cluster log, or find it corrupt. */
 import assert from "node:assert/strict";
 import { Cluster, type ClusterNode } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 
-/** Waits until a node holds so many messages. */
+/** Waits until a node holds `count` messages. */
 async function holds(node: ClusterNode, count: number): Promise<void> {
   await eventually(
     async () => (await node.page())?.total_msgs === count || undefined,
@@ -36,7 +36,7 @@ scenario(
     await client.publishMany("foo", 10);
     for (const node of cluster.nodes.values()) await holds(node, 60);
 
-    // Both have votes again, and can be relied upon.
+    // Both are voters again, and count towards the quorum.
     await (await cluster.leader()).process.kill();
     await cluster.leader();
     await client.publish("foo", "after");

@@ -34,10 +34,10 @@ Deno.test("two servers with routes to each other, started at once: one route, an
     const ids = () => [...a.routes.list(), ...b.routes.list()].map((route) => route.id).join();
     const pinged = () => [a, b].every((server) => server.routes.list().every(({ roundTrip }) => roundTrip > 0));
     await eventually(async () => {
-      // The second of two connections that have crossed may come a moment later.
+      // After a simultaneous dial, the second connection may arrive a moment later.
       const before = ids();
       await everybodyHearsEverybody(a, b);
-      // Past the first pings and the times to dial again.
+      // Wait past the first pings and the redial intervals.
       if (round === 0) await eventually(() => pinged() || undefined, "the answers to the first pings");
       await meshed(a, b);
       return ids() === before || undefined;
@@ -71,7 +71,7 @@ Deno.test("two servers that know each other by gossip only find each other again
   const b = await startMember("b", [routePort(seed)]);
   const c = await startMember("c", [routePort(seed)]);
   await meshed(seed, b, c);
-  // The connection between them breaks; nobody tells them of each other again.
+  // Their route breaks, and no gossip introduces them again.
   const between = b.routes.list().find((route) => route.remoteName === "c") as unknown as {
     close(reason: string): void;
   };
@@ -122,7 +122,7 @@ Deno.test("a connection cut in the middle of a message delivers nothing of it", 
   await a.close();
 });
 
-Deno.test("a member that leaves while messages are on their way: none comes twice", async () => {
+Deno.test("no message is duplicated when a member leaves with messages in flight", async () => {
   const a = await startMember("a", []);
   const b = await startMember("b", [routePort(a)]);
   await meshed(a, b);
@@ -146,7 +146,7 @@ Deno.test("a member that leaves while messages are on their way: none comes twic
   await Promise.all([stays.close(), leaves.close(), publisher.close(), closeAll(a, b)]);
 });
 
-Deno.test("a request across servers is answered; when the service has gone, nobody responds", async () => {
+Deno.test("a request across servers gets a reply, and 'no responders' after the service has gone", async () => {
   const a = await startMember("a", []);
   const b = await startMember("b", [routePort(a)]);
   const [asking, serving] = [a.openBus("asking"), b.openBus("serving")];
@@ -178,7 +178,7 @@ Deno.test("a malformed line ends the route, which is dialed again; clients notic
   await ours.close();
 });
 
-Deno.test("cluster names: others are refused again and again, generated ones give way", async (t) => {
+Deno.test("other cluster names are refused repeatedly, and generated names yield", async (t) => {
   await t.step("c1 and c2", async () => {
     const log = new RecordingLog();
     const a = await startMember("a", [], {}, {}, { log });
@@ -224,7 +224,7 @@ Deno.test("a server of the same name is refused; a route to oneself is no loop",
   await closeAll(a, b, c);
 });
 
-Deno.test("a route that takes nothing: publishers go on, and it is closed at the write deadline", async () => {
+Deno.test("a route that reads nothing is closed at the write deadline, and publishers continue", async () => {
   const writeDeadline = 3_600_000;
   const cluster = { name: "c1", host: "127.0.0.1", port: 0 };
   await withStillTime({ writeDeadline, maxPending: 8 << 20, cluster }, async (server, clock) => {
@@ -236,7 +236,7 @@ Deno.test("a route that takes nothing: publishers go on, and it is closed at the
     const publisher = await RawNatsClient.connect(server.address.port);
     await publisher.ask(quietConnect());
     const batch = `PUB flood 60000\r\n${"x".repeat(60_000)}\r\n`.repeat(10);
-    // Publishers wait for a route that is behind, until it turns out to take nothing at all.
+    // A slow route applies backpressure to publishers, until it turns out to accept nothing at all.
     let answered = false;
     void publisher.ask(batch.repeat(20)).then(() => answered = true);
     await eventually(async () => {
@@ -253,7 +253,7 @@ Deno.test("a route that takes nothing: publishers go on, and it is closed at the
   });
 });
 
-Deno.test("two hundred thousand subscriptions are told, heard of and forgotten a part at a time", async () => {
+Deno.test("200,000 subscriptions are sent, received and removed in batches", async () => {
   const count = 200_000;
   const a = await startMember("a", []);
   const client = await RawNatsClient.connect(a.address.port);
@@ -266,7 +266,7 @@ Deno.test("two hundred thousand subscriptions are told, heard of and forgotten a
   assert.equal(await client.ask(""), "");
   const connection = await Deno.connect({ hostname: "127.0.0.1", port: routePort(a) });
   await connection.write(bytes(`CONNECT {"cluster":"c1"}\r\n${peerInfo({ server_id: "NX", server_name: "x" })}`));
-  // As long as the peer reads nothing, little is kept for it, and clients are served.
+  // While the peer reads nothing, little is buffered for it, and clients are still served.
   await eventually(() => a.routes.list().length === 1 || undefined, "the route");
   for (let i = 0; i < 50; i++) assert.equal(await client.ask("PUB nobody 1\r\nx\r\n"), "");
   const kept = a.routes.list()[0]!.pendingBytes;
@@ -286,7 +286,7 @@ Deno.test("two hundred thousand subscriptions are told, heard of and forgotten a
   await eventually(() => tree.remoteCount === count || undefined, "its interest");
   connection.close();
   await eventually(() => a.routes.list().length === 0 || undefined, "the route's end");
-  // What is not forgotten yet counts no more.
+  // Subscriptions of the closed route no longer match, even before they are removed.
   await client.ask("SUB inbox x\r\n");
   const request = "PUB some.rather.long.subject.199999 inbox 0\r\n\r\n";
   await client.ask(quietConnect({ headers: true, no_responders: true }) + "UNSUB 199999\r\n");
@@ -298,7 +298,7 @@ Deno.test("two hundred thousand subscriptions are told, heard of and forgotten a
   await a.close();
 });
 
-Deno.test("TLS on routes: first of all, with certificates on both sides", async () => {
+Deno.test("TLS on routes: handshake first, with certificates on both sides", async () => {
   const tls = { certificate: serverIdentity.certificate, key: serverIdentity.key, authorities: authority };
   const a = await startMember("a", [], { tls });
   const plain = await Deno.connect({ hostname: "127.0.0.1", port: routePort(a) });
@@ -318,7 +318,7 @@ Deno.test("TLS on routes: first of all, with certificates on both sides", async 
   await closeAll(a, b, c, stranger);
 });
 
-Deno.test("a route that has gone silent goes on over another connection, with all that was under way", async () => {
+Deno.test("a silent route resumes on another connection, with everything that was in flight", async () => {
   const tls = { certificate: serverIdentity.certificate, key: serverIdentity.key, authorities: authority };
   const security = { tls, authorization: { user: "u", password: "p" } };
   const a = await startMember("a", [], security);

@@ -10,7 +10,7 @@ import { freePort } from "../support/ports.ts";
 
 const ignore = natsServerPath === undefined;
 
-/** A group with one member on each server, and headers: what buses do not offer. */
+/** Checks a queue group with one member on each server, and headers. Buses offer neither. */
 async function sharesGroups(publishAt: number, memberPorts: readonly number[], known: () => boolean): Promise<void> {
   const members = await Promise.all(memberPorts.map((port) => RawNatsClient.connect(port)));
   for (const member of members) await member.ask(`${quietConnect({ headers: true })}SUB jobs q 1\r\n`);

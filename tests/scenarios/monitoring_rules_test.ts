@@ -1,11 +1,11 @@
-/** How monitoring pages are asked for and answered, whatever they say. */
+/** HTTP behaviour that all monitoring pages share. */
 import assert from "node:assert/strict";
 import { connect } from "node:tls";
 import { authority, serverIdentity, strangerIdentity } from "../support/certificates.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { freePorts } from "../support/ports.ts";
 
-/** Starts a server alone with monitoring and answers where its pages are. */
+/** Starts a standalone server with monitoring, and returns the base URL of its pages. */
 async function start(world: Scenario, config: string, ...args: string[]): Promise<string> {
   const [port, monitorPort] = freePorts(2) as [number, number];
   Deno.writeTextFileSync(`${world.folder}/server.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
@@ -13,7 +13,7 @@ async function start(world: Scenario, config: string, ...args: string[]): Promis
   return `http://127.0.0.1:${monitorPort}`;
 }
 
-/** Sends a request by hand, so that nothing tidies its target, and answers all that comes back. */
+/** Sends a raw request, so that nothing normalizes its target, and returns the whole response. */
 async function raw(base: string, line: string): Promise<string> {
   const { hostname, port } = new URL(base);
   const connection = await Deno.connect({ hostname, port: Number(port) });
@@ -157,7 +157,7 @@ scenario("monitoring pages over HTTPS", async (world) => {
   assert.equal(await named(), "stranger");
 });
 
-scenario("monitoring pages: HTTPS without a certificate, or two listeners, end the start", async (world) => {
+scenario("monitoring pages: HTTPS without a certificate, or two listeners, fail start-up", async (world) => {
   const bare = world.launch(["-p", "-1", "-a", "127.0.0.1", "-ms", "18443"]);
   assert.equal(await bare.exit(), 1);
   assert.match(bare.tail(), /\[FTL\] Can't start monitoring: TLS cert and key required for HTTPS/);

@@ -1,6 +1,4 @@
-/**
- * Every monitoring page that was captured from the reference has a twin made by this server from the same actions.
- */
+/** Every monitoring page captured from the Go server matches this server's page after the same actions. */
 import assert from "node:assert/strict";
 
 import { playScene } from "../support/monitoring_scene.ts";
@@ -14,7 +12,7 @@ import { findProgram } from "../support/programs.ts";
 
 const shared = new URL("../../../shared/fixtures/monitoring/", import.meta.url);
 const golden = new URL("../golden/monitoring/", import.meta.url);
-/** All captures where they lie beside this checkout, else a few. */
+/** All captures if they are next to this checkout, otherwise a few. */
 const fixtures = hasShared() ? shared : golden;
 
 function hasShared(): boolean {
@@ -64,7 +62,7 @@ const rules: TwinRules = {
   unordered: new Set(["subscriptions", "bar", "foo", "connections", "routes"]),
 };
 
-/** On NATS pages the traffic inside a server counts too, and it differs. */
+/** NATS pages also count a server's internal traffic, which differs. */
 const natsRules: TwinRules = {
   ...rules,
   varying: new Set([
@@ -75,13 +73,13 @@ const natsRules: TwinRules = {
   ]),
 };
 
-/** What differs and may: all acks arrive on one connection here, and no subscriptions serve the NATS system account. */
+/** Accepted differences: all acks arrive on one connection here, and no subscriptions serve the NATS system account. */
 const accepted: readonly RegExp[] = [
   /^standalone_connz_subs(1|_detail)\.json: \$\.connections\[0\]: keys .*,name,lang,version instead of /,
   /^standalone_subsz_subs1\.json: \$\.total: /,
 ];
 
-/** Fetches the page that a capture shows and says how it differs. */
+/** Fetches the page that corresponds to a capture, and returns the differences. */
 async function compare(file: string, base: string): Promise<string[]> {
   const { path, status, content_type } = captures.get(file)!;
   const response = await fetch(base + path);
@@ -108,7 +106,7 @@ function bodyDifferences(ours: string, theirs: string, pageRules: TwinRules): st
   return found;
 }
 
-/** How the first key is set, and what comes last. */
+/** Describes the formatting of the first key and of the end of the body. */
 function layoutOf(body: string): string {
   return `${/^\{\s*"/.exec(body)?.[0]} ${/.\s*$/.exec(body)?.[0]}`;
 }
@@ -148,7 +146,7 @@ streaming {
 
 const exported = "exporter-standalone_metrics.txt";
 
-/** What the Prometheus exporter would make of our pages is what it made of the reference's. */
+/** Checks that the Prometheus exporter would derive the same metrics from our pages as from the Go server's. */
 async function compareExported(base: string): Promise<void> {
   const lines = Deno.readTextFileSync(new URL(exported, fixtures)).split("\n");
   const page = async (path: string) => (await fetch(base + path)).json();
@@ -195,7 +193,7 @@ function nameOf(line: string): string {
   return /^\w*/.exec(line)![0];
 }
 
-/** What `promtool check metrics` finds wrong; nothing where it is not installed. */
+/** Returns the findings of `promtool check metrics`; empty if it is not installed. */
 async function lint(text: string): Promise<string> {
   const program = findProgram("promtool", { remedy: "Debian has it in its package prometheus" });
   if (program === undefined) return "";
@@ -207,7 +205,7 @@ async function lint(text: string): Promise<string> {
   return success ? "" : new TextDecoder().decode(stderr) || "promtool failed";
 }
 
-scenario("the pages of a server alone", async (world) => {
+scenario("the pages of a standalone server", async (world) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
   const base = `http://127.0.0.1:${monitorPort}`;
   Deno.writeTextFileSync(`${world.folder}/server.conf`, natsConfig(port, monitorPort) + limitsConfig);
@@ -220,7 +218,7 @@ scenario("the pages of a server alone", async (world) => {
   if (captures.has(exported)) await compareExported(base);
 });
 
-scenario("the pages of a server that came back", async (world) => {
+scenario("the pages of a restarted server", async (world) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
   const args = ["-c", "server.conf", "-store", "file", "-dir", "store", "-cid", "capture-cluster"];
   Deno.writeTextFileSync(`${world.folder}/server.conf`, natsConfig(port, monitorPort));
@@ -232,7 +230,7 @@ scenario("the pages of a server that came back", async (world) => {
   assertTwins(await compareAll("restarted_", `http://127.0.0.1:${monitorPort}`));
 });
 
-/** Whether two nodes say the same of clients and channels. */
+/** Whether two nodes report the same clients and channels. */
 async function agree(a: string, b: string): Promise<boolean> {
   for (const page of ["/streaming/clientsz?subs=1", "/streaming/channelsz?subs=1"]) {
     const [here, there] = await Promise.all([a, b].map(async (base) => {
@@ -261,13 +259,13 @@ streaming {
 `;
 }
 
-/** The state of a client's subscriptions on a channel, as a node tells it. */
+/** Returns the states that a node reports for a client's subscriptions on a channel. */
 async function statesOn(base: string, channel: string, client: string): Promise<string[]> {
   const page = await (await fetch(`${base}/streaming/subsz?channel=${channel}&client=${client}`)).json();
   return page.subscriptions.map(({ condition }: { condition: { state: string } }) => condition.state);
 }
 
-/** A node's metrics: what all nodes say alike of channels and durables, and the role that this one has. */
+/** Returns a node's channel and durable metrics, which all nodes share, and its role. */
 async function clusterMetrics(base: string): Promise<{ shared: string; own: string[]; text: string }> {
   const text = await (await fetch(`${base}/metrics`)).text();
   const shared = text.split("\n").filter((line) =>

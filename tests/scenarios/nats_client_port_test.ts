@@ -11,7 +11,7 @@ for (const probe of probes) {
   });
 }
 
-Deno.test("client port: whoever is hung up on has one line in the log that says why", async () => {
+Deno.test("client port: each connection that the server closes has one log line with the reason", async () => {
   const log = new RecordingLog();
   await withEmbedded({}, async (server) => {
     for (const probe of probes.filter(({ closes }) => closes)) {

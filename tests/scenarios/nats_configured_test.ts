@@ -1,4 +1,4 @@
-/** Settings of the NATS part of a configuration file, each as it shows on the wire. */
+/** The effect on the wire of each NATS setting in a configuration file. */
 import assert from "node:assert/strict";
 import tls from "node:tls";
 import {
@@ -18,7 +18,7 @@ import { freePort } from "../support/ports.ts";
 
 const files = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"
   ca_file: "${certificatePath("authority.pem")}"`;
-/** What `openssl pkey -pubin -outform der | sha256sum` says of the client's and the server's keys. */
+/** The output of `openssl pkey -pubin -outform der | sha256sum` for the client's and the server's keys. */
 const clientKey = "4eba6adf562915bb110c2a432f3131756f038afab3f23c96ad7f5f7eff95edb5";
 const serverKey = "a56ed145a47c2c9bab954c5e1cd52f5629f393aabc4e515934ea080dd94e9d97";
 const noKey = "0".repeat(64);
@@ -29,7 +29,7 @@ const reasons = (server: NatsServer) =>
   }[])
     .map(({ reason }) => reason);
 
-/** A client that begins with TLS, as `handshake_first` wants it; undefined when it is refused before a word of NATS. */
+/** Connects with TLS first, as `handshake_first` requires. Returns `undefined` if refused before any NATS traffic. */
 async function tlsClient(server: NatsServer, options: tls.ConnectionOptions = {}): Promise<RawNatsClient | undefined> {
   const socket = tls.connect({ port: server.address.port, servername: "localhost", ca: authority, ...options });
   const chunks: Uint8Array[] = [];
@@ -76,13 +76,13 @@ async function passes(server: NatsServer, options: tls.ConnectionOptions): Promi
   return true;
 }
 
-Deno.test("pinned_certs: only keys that are listed come in, whoever vouches for them", async () => {
+Deno.test("pinned_certs: only listed keys are admitted, whichever CA signed them", async () => {
   const block = (pins: string[]) =>
     `tls { ${files}, verify: true, handshake_first: true, pinned_certs: ${JSON.stringify(pins)} }`;
   await withConfigured(block([noKey, clientKey.toUpperCase()]), async (server) => {
     assert.equal(await passes(server, credentials(clientIdentity)), true);
     assert.equal(await passes(server, credentials(strangerIdentity)), false);
-    // A reload may take a key away from those who are connected.
+    // A reload may unpin the key of a connected client.
     const client = (await tlsClient(server, credentials(clientIdentity)))!;
     await client.ask(quietConnect());
     server.reload({ ...optionsFrom(block([clientKey])), host: "127.0.0.1", port: 0 });
@@ -113,7 +113,7 @@ Deno.test("cipher_suites: a session of TLS 1.2 must use one of those listed", as
   });
 });
 
-Deno.test("connection_rate_limit: more connections within a second are told so", async () => {
+Deno.test("connection_rate_limit: excess connections within a second get an error", async () => {
   await withConfigured(`tls { ${files}, connection_rate_limit: 2 }`, async (server) => {
     const clients = [];
     for (let i = 0; i < 4; i++) clients.push(await RawNatsClient.connect(server.address.port));
@@ -135,7 +135,7 @@ async function outcome(server: NatsServer, send: string): Promise<string> {
   return closed ? `${answer}closed` : answer;
 }
 
-Deno.test("allowed_connection_types: a user without STANDARD is nobody here", async () => {
+Deno.test("allowed_connection_types: a user without STANDARD is refused", async () => {
   const users = `[{ user: m, password: m, allowed_connection_types: [MQTT] }
     { user: s, password: s, allowed_connection_types: [MQTT, STANDARD] }, { user: a, password: a }]`;
   await withConfigured(`authorization { users: ${users} }`, async (server) => {
@@ -170,7 +170,7 @@ Deno.test("accounts.limits: connections, subscriptions and payload", async () =>
   });
 });
 
-Deno.test("no_header_support: headers are neither offered nor taken", async () => {
+Deno.test("no_header_support: headers are neither offered nor accepted", async () => {
   await withConfigured("no_header_support: true", async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
     assert.equal(client.info["headers"], false);
@@ -191,10 +191,10 @@ Deno.test("server_tags: in lower case on /varz, and not there without any", asyn
   await withConfigured("port: 1", (server) => Promise.resolve(assert.equal(tags(server), undefined)));
 });
 
-/** What either side says of a peer that it does not take. */
+/** What either side logs when it rejects a peer. */
 const REFUSED = /TLS route handshake error|Authorization Violation/;
 
-/** Whether a second server of ours, configured so, comes to be a route of the first, before either refuses the other. */
+/** Whether two of our servers with these configurations establish a route before either rejects the other. */
 async function meets(accepting: string, dialing: string): Promise<boolean> {
   const port = freePort();
   const block = (name: string, tls: string, routes: string) =>

@@ -1,4 +1,4 @@
-/** Several clients at the embedded NATS server, and what takes more than one probe. */
+/** Tests of the embedded NATS server that need several clients or more than one probe. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../support/deadline.ts";
@@ -27,7 +27,7 @@ async function withClients(
   });
 }
 
-/** Resolves once the server has taken in this many subscriptions. */
+/** Resolves once the server has registered `count` subscriptions. */
 async function subscribed(server: NatsServer, count: number): Promise<void> {
   await eventually(() => page(server, "/subsz")["num_subscriptions"] === count || undefined, `${count} subscriptions`);
 }
@@ -75,7 +75,7 @@ Deno.test("client port: without echo, own messages go to others only", async () 
   });
 });
 
-Deno.test("client port: a change of topology is told after the first PONG, to protocol 1 only", async () => {
+Deno.test("client port: a topology change is sent after the first PONG, to protocol 1 only", async () => {
   await withClients({ cluster: { name: "c", host: "127.0.0.1", port: 0 } }, 3, async ([early, modern, old], server) => {
     await modern!.ask(quietConnect({ protocol: 1 }));
     await old!.ask(quietConnect({ protocol: 0 }));
@@ -155,7 +155,7 @@ Deno.test("client port: random bytes on many connections harm nobody", async () 
           try {
             await connection.write(input);
           } catch {
-            // The server may have seen enough.
+            // The server may have closed the connection already.
           }
           connection.close();
         }),
@@ -171,7 +171,7 @@ Deno.test("client port: random bytes on many connections harm nobody", async () 
   });
 });
 
-Deno.test("client port: what is announced and not sent takes no memory", async () => {
+Deno.test("client port: a payload that is declared but not sent takes no memory", async () => {
   await withClients({}, 0, async (_, server) => {
     const liars: Deno.Conn[] = [];
     const before = ownMemory();
@@ -197,7 +197,7 @@ Deno.test("client port: a message published to a pattern reaches the patterns th
   });
 });
 
-Deno.test("client port: who does not know headers gets the message without them", async () => {
+Deno.test("client port: a client without header support gets the message without headers", async () => {
   await withClients({}, 2, async ([knows, not]) => {
     await not!.ask(quietConnect() + "SUB a 1\r\n");
     await knows!.ask(quietConnect({ headers: true }) + "SUB a 9\r\n");
@@ -208,7 +208,7 @@ Deno.test("client port: who does not know headers gets the message without them"
   });
 });
 
-Deno.test("client port: one connection more than allowed is told so", async () => {
+Deno.test("client port: a connection above the limit gets an error", async () => {
   await withClients({ maxConnections: 2 }, 2, async ([first], server) => {
     const third = await RawNatsClient.connect(server.address.port);
     assert.equal(third.info["client_id"], 3);
@@ -239,7 +239,7 @@ Deno.test("client port: subjects of too many tokens are refused where that is li
   });
 });
 
-Deno.test("client port: who answers no pings is stale; who sends data is not pinged", async () => {
+Deno.test("client port: a client that ignores pings is stale; one that sends data is not pinged", async () => {
   await withStillTime({ pingInterval: 1_000, pingMax: 2 }, async (server, clock) => {
     const [mute, busy] = [
       await RawNatsClient.connect(server.address.port),
@@ -256,7 +256,7 @@ Deno.test("client port: who answers no pings is stale; who sends data is not pin
     await clock.advance(500);
     assert.equal(await mute.untilClosed(), "-ERR 'Stale Connection'\r\n");
     assert.equal(await busy.ask(""), "");
-    // The first one is for the round trip.
+    // The first ping measures the round-trip time.
     assert.deepEqual([mute.pings, busy.pings], [2, 1]);
     for (const client of [mute, busy]) await client.close();
   });
@@ -279,7 +279,7 @@ Deno.test("client port: a consumer that does not read is dropped at max_pending;
     assert.equal(page(server, "/varz")["slow_consumers"], 1);
     const closed = page(server, "/connz", "state=closed")["connections"] as { reason: string }[];
     assert.deepEqual(closed.map(({ reason }) => reason), ["Slow Consumer (Pending Bytes)"]);
-    // What is left in the socket is whole messages cut off somewhere, and no word of explanation.
+    // The socket holds messages that are truncated at some point, and no error line.
     const rest = new Uint8Array(65_536);
     let tail = "";
     for (let n: number | null = 1; n !== null;) {
@@ -291,14 +291,14 @@ Deno.test("client port: a consumer that does not read is dropped at max_pending;
   });
 });
 
-Deno.test("client port: a client that asks and asks and reads no answer is dropped at max_pending", async () => {
+Deno.test("client port: a client that never reads its replies is dropped at max_pending", async () => {
   for (const question of ["PING\r\n", "SUB a..b 2\r\n", "PUB nobody inbox.with.a.long.name 0\r\n\r\n"]) {
     await withClients({ maxPending: 100_000 }, 0, async (_, server) => {
       const deaf = await Deno.connect({ hostname: "127.0.0.1", port: server.address.port });
       await deaf.write(bytesOf(quietConnect({ headers: true, no_responders: true }) + "SUB inbox.> 1\r\n"));
       const questions = bytesOf(question.repeat(20_000));
       let highest = 0;
-      // Its socket takes some megabytes before the server has to keep anything.
+      // The socket buffers take some megabytes before the server has to buffer anything.
       for (let i = 0; i < 400 && page(server, "/varz")["slow_consumers"] === 0; i++) {
         await writeWhole(deaf, questions).catch(() => {});
         for (const session of server.sessions.values()) highest = Math.max(highest, session.outbox.pending);
@@ -310,7 +310,7 @@ Deno.test("client port: a client that asks and asks and reads no answer is dropp
   }
 });
 
-Deno.test("client port: a message that ends its own publisher reaches the others whole", async () => {
+Deno.test("client port: a message that disconnects its own publisher reaches the others intact", async () => {
   await withClients({ maxPending: 100_000, maxPayload: 65_536 }, 1, async ([other], server) => {
     // `self` gets each message twice before `other` does, and never reads.
     const self = await Deno.connect({ hostname: "127.0.0.1", port: server.address.port });
@@ -319,7 +319,7 @@ Deno.test("client port: a message that ends its own publisher reaches the others
     await other!.ask(quietConnect() + "SUB flood 3\r\n");
     const payload = "y".repeat(60_000);
     const message = `PUB flood back 60000\r\n${payload}\r\n`;
-    // What its session has queued stays there: the publisher's bytes come in one go, and its end with them.
+    // Its session's queue is not drained: the publisher's bytes arrive in one read, together with its close.
     await writeWhole(self, bytesOf(message)).catch(() => {});
     await writeWhole(self, bytesOf(message)).catch(() => {});
     const whole = `MSG flood 3 back 60000\r\n${payload}\r\n`;
@@ -342,7 +342,7 @@ Deno.test("client port: a write that is stuck for too long ends the connection",
     await eventually(() => session!.outbox.pending > 1e6 || undefined, "more than the sockets take");
     await clock.advance(200);
     assert.equal(server.sessions.size, 2);
-    // The sockets may have taken some more meanwhile, which begins another write.
+    // The sockets may have accepted more data meanwhile, which starts another write.
     await eventually(async () => {
       await clock.advance(200);
       return server.sessions.size === 1 || undefined;
@@ -356,7 +356,7 @@ Deno.test("client port: a write that is stuck for too long ends the connection",
   });
 });
 
-Deno.test("client port: a lame duck refuses the new, tells the present, and closes them over time", async () => {
+Deno.test("client port: a lame duck refuses new clients, notifies the others, and closes them gradually", async () => {
   const clock = new StillClock();
   const server = await startEmbedded({
     lameDuckGracePeriod: 50,
@@ -382,7 +382,7 @@ Deno.test("client port: a lame duck refuses the new, tells the present, and clos
   await server.close();
 });
 
-Deno.test("client port: clients may ask who they are and what they may do", async () => {
+Deno.test("client port: clients can query their identity and permissions", async () => {
   const permissions = '{ publish: "$SYS.REQ.USER.INFO", subscribe: ["q.>", "_INBOX.>"], allow_responses: true }';
   const config = `accounts { S { users: [{ user: s, password: s, permissions: ${permissions} }] } }`;
   await withConfigured(config, async (server) => {
@@ -403,7 +403,7 @@ Deno.test("client port: clients may ask who they are and what they may do", asyn
   });
 });
 
-Deno.test("client port: a connection with 200,000 subscriptions goes without holding others up", async () => {
+Deno.test("client port: closing a connection with 200,000 subscriptions does not block others", async () => {
   await withClients({}, 1, async ([watcher], server) => {
     await watcher!.ask(quietConnect() + "SUB alive 1\r\n");
     const heavy = await RawNatsClient.connect(server.address.port);
@@ -457,7 +457,7 @@ Deno.test("queue groups: each message goes to one member of each group, whatever
   });
 });
 
-Deno.test("queue groups: a member without echo is passed over for its own messages", async () => {
+Deno.test("queue groups: a member without echo is skipped for its own messages", async () => {
   await withClients({}, 2, async ([a, b]) => {
     await a!.ask(quietConnect({ echo: false }) + "SUB work q 1\r\n");
     await b!.ask(quietConnect() + "SUB work q 1\r\n");
@@ -466,7 +466,7 @@ Deno.test("queue groups: a member without echo is passed over for its own messag
   });
 });
 
-Deno.test("a server that closes says nothing to its clients", async () => {
+Deno.test("a closing server sends nothing to its clients", async () => {
   const server = await startEmbedded();
   const client = await RawNatsClient.connect(server.address.port);
   await client.ask(quietConnect());

@@ -1,4 +1,4 @@
-/** The monitoring pages of the embedded NATS server, beside the reference's own. */
+/** The monitoring pages of the embedded NATS server, compared with the Go server's. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
@@ -72,7 +72,7 @@ Deno.test("monitoring: /varz has what nats-top reads, and the figures move", asy
     await bob!.ask("PUB foo.bar 5\r\nhello\r\n");
     const after = json(server, "/varz");
     assert.deepEqual([after.in_msgs - before.in_msgs, after.out_bytes - before.out_bytes], [1, 5]);
-    // Not as texts: zeros at the end are left out.
+    // Compared as dates, because the texts omit trailing zeros.
     assert.ok(Date.parse(after.now) >= Date.parse(before.now), `${before.now}, then ${after.now}`);
     await bob!.close();
     await eventually(() => server.sessions.size === 1 || undefined, "the end of the session");
@@ -80,7 +80,7 @@ Deno.test("monitoring: /varz has what nats-top reads, and the figures move", asy
   });
 });
 
-Deno.test("monitoring: /connz sorts, cuts and filters", async () => {
+Deno.test("monitoring: /connz sorts, paginates and filters", async () => {
   await withTraffic((server) => {
     const rows = (query: string) => json(server, "/connz", query).connections;
     const names = (query: string) => rows(query).map((row: { name: string }) => row.name);
@@ -118,7 +118,7 @@ Deno.test("monitoring: a closed connection is shown with its reason", async () =
   });
 });
 
-Deno.test("monitoring: parameters that cannot be taken are named", async () => {
+Deno.test("monitoring: invalid parameters are named", async () => {
   await withEmbedded({}, (server) => {
     const bad: [string, string, string][] = [
       ["/connz", "limit=x", `Error decoding int for 'limit': strconv.Atoi: parsing "x": invalid syntax`],

@@ -1,5 +1,6 @@
 /**
- * What a NATS server answers on its client port, byte for byte, to good and bad input. Each probe is a fresh connection. The same table runs against ours and against the real server.
+ * A NATS server's exact responses on its client port to valid and invalid input. Each probe uses a fresh connection.
+ * The same table runs against this server and nats-server.
  */
 import { quietConnect, utf8 } from "../support/raw_nats_client.ts";
 
@@ -9,9 +10,9 @@ export interface Probe {
   readonly send: string;
   /** Everything that comes back, without the PONG to a last PING when the connection stays open. */
   readonly expect: string;
-  /** Whether the server hangs up. */
+  /** Whether the server closes the connection. */
   readonly closes?: boolean;
-  /** What CONNECT says beyond quiet; `null`: no CONNECT at all. */
+  /** Additional CONNECT fields; `null` to send no CONNECT. */
   readonly connect?: object | null;
 }
 

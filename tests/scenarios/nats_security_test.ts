@@ -1,4 +1,4 @@
-/** Who may connect to the embedded NATS server and what they may do. */
+/** Authentication and authorization in the embedded NATS server. */
 import assert from "node:assert/strict";
 import type { AuthorizationOptions, NatsServer } from "../../src/nats/embedded/mod.ts";
 import { Buffer } from "node:buffer";
@@ -12,7 +12,7 @@ import { makeUserKey } from "../support/nats_credentials.ts";
 
 const violation = "-ERR 'Authorization Violation'\r\n";
 
-/** What a connection gets that sends this, and whether it stays open. */
+/** Returns the response to `send`, and whether the connection stays open. */
 async function outcome(server: NatsServer, send: string): Promise<string> {
   const client = await RawNatsClient.connect(server.address.port);
   const answer = await client.ask(send);
@@ -23,7 +23,7 @@ async function outcome(server: NatsServer, send: string): Promise<string> {
 
 const login = (credentials: object) => quietConnect(credentials);
 
-Deno.test("security: nothing but the right credentials opens the door", async () => {
+Deno.test("security: only valid credentials are accepted", async () => {
   const authorization = { user: "me", password: "secret", timeout: 300 };
   await withStillTime({ authorization }, async (server, clock) => {
     const client = await RawNatsClient.connect(server.address.port);
@@ -47,7 +47,7 @@ Deno.test("security: nothing but the right credentials opens the door", async ()
   });
 });
 
-Deno.test("security: the log names who was refused, in the words of the Go server", async () => {
+Deno.test("security: the log names a refused user with the Go server's text", async () => {
   const users = [{ user: "me", password: "secret" }];
   const { publicKey: nkey } = makeUserKey();
   const cases = [
@@ -101,7 +101,7 @@ Deno.test("security: bcrypt in all its prefixes; messages do not wait for it", a
     }
     await logins;
     await client.close();
-    // Three checks in one go each would let three messages through.
+    // Three blocking password checks would let only three messages through.
     assert.ok(messages > 20, `${messages} messages while passwords were checked`);
   });
   await withEmbedded({ authorization: { token: made } }, async (server) => {
@@ -110,7 +110,7 @@ Deno.test("security: bcrypt in all its prefixes; messages do not wait for it", a
   });
 });
 
-Deno.test("security: a queue of slow checks lets nobody run out of time", async () => {
+Deno.test("security: a queue of slow password checks causes no authentication timeout", async () => {
   const password = await hash("secret", 10);
   await withStillTime({ authorization: { user: "a", password, timeout: 800 } }, async (server, clock) => {
     const logins = Array.from({ length: 24 }, () => outcome(server, login({ user: "a", pass: "secret" })));
@@ -121,7 +121,7 @@ Deno.test("security: a queue of slow checks lets nobody run out of time", async 
   });
 });
 
-Deno.test("security: commands behind a slow CONNECT wait for it", async () => {
+Deno.test("security: commands after a slow CONNECT wait for it", async () => {
   const password = await hash("secret", 6);
   await withEmbedded({ authorization: { user: "a", password } }, async (server) => {
     const send = login({ user: "a", pass: "secret" }) + "SUB a 1\r\nPUB a 1\r\nx\r\n";
@@ -129,7 +129,7 @@ Deno.test("security: commands behind a slow CONNECT wait for it", async () => {
   });
 });
 
-Deno.test("security: nkeys sign the challenge of their own connection", async () => {
+Deno.test("security: nkeys sign the nonce of their own connection", async () => {
   const key = createUser();
   const other = createUser();
   const nkey = key.getPublicKey();
@@ -155,7 +155,7 @@ Deno.test("security: nkeys sign the challenge of their own connection", async ()
     const signed = (nonce: string) => sign(other, nonce).toString("base64url");
     assert.equal(await attempt((nonce) => ({ nkey: stranger, sig: signed(nonce) })), violation);
     assert.equal(await attempt(() => ({ user: "u", pass: "p" })), "");
-    // The key decides, whatever else is right.
+    // The nkey decides, even if the other credentials are valid.
     assert.equal(await attempt(() => ({ nkey, sig: "", user: "u", pass: "p" })), violation);
   });
 });
@@ -193,7 +193,7 @@ async function as(server: NatsServer, user: string, more: object = {}): Promise<
   return client;
 }
 
-Deno.test("security: what may be published and subscribed to", async () => {
+Deno.test("security: publish and subscribe permissions", async () => {
   await withEmbedded({ authorization: people }, async (server) => {
     const a = await as(server, "a");
     const root = await as(server, "root");
@@ -234,7 +234,7 @@ Deno.test("security: entries with a queue are for that group", async () => {
   });
 });
 
-Deno.test("security: replies may be sent to requests that came, so many and so long", async () => {
+Deno.test("security: reply permissions are limited in count and time", async () => {
   await withStillTime({ authorization: people }, async (server, clock) => {
     const root = await as(server, "root");
     const r = await as(server, "r");
@@ -368,7 +368,7 @@ Deno.test("security: accounts do not see each other", async () => {
   });
 });
 
-Deno.test("security: a reload that changes no rights leaves everybody as they are", async () => {
+Deno.test("security: a reload that changes no permissions affects no client", async () => {
   const authorization: AuthorizationOptions = {
     users: [
       { user: "old", password: "o", account: "A" },
@@ -385,7 +385,7 @@ Deno.test("security: a reload that changes no rights leaves everybody as they ar
     await root.ask("PUB req rep 1\r\nq\r\n");
     await r.ask("");
     server.reload({ ...base, maxPayload: 50 });
-    // The right to answer is still there, and the stricter limit holds for those who are connected.
+    // The reply permission survives, and the stricter limit applies to connected clients.
     assert.equal(await r.ask("PUB rep 1\r\nR\r\n"), "");
     assert.equal(await root.ask("PUB x 51\r\n"), "-ERR 'Maximum Payload Violation'\r\n");
     server.reload({ ...base, accounts: [{ name: "A", maxPayload: 10 }, { name: "B" }] });
@@ -395,7 +395,7 @@ Deno.test("security: a reload that changes no rights leaves everybody as they ar
   });
 });
 
-Deno.test("security: a user who is gone or moved loses its connection without a word; a wrong password has one", async () => {
+Deno.test("security: a removed or moved user is disconnected silently; a wrong password gets an error", async () => {
   const user = (name: string, password: string, account: string) => ({ user: name, password, account });
   const accounts = [{ name: "A" }, { name: "B" }];
   const base = { host: "127.0.0.1", port: 0, accounts };
@@ -409,7 +409,7 @@ Deno.test("security: a user who is gone or moved loses its connection without a 
   });
 });
 
-Deno.test("security: a reload takes users, rights and subscriptions away while they are connected", async () => {
+Deno.test("security: a reload removes users, permissions and subscriptions of connected clients", async () => {
   const base = { host: "127.0.0.1", port: 0 };
   const user = (name: string, allow: string[]) => ({
     user: name,

@@ -12,10 +12,10 @@ const violation = "-ERR 'Authorization Violation'\r\n";
 
 const login = (credentials: object) => quietConnect(credentials);
 
-/** TLS from here on, whatever the server has said in plain text. */
+/** Upgrades to TLS, regardless of what the server has sent in plain text. */
 async function overTls(server: NatsServer, options: TlsOptions, plainInfo: boolean): Promise<RawNatsClient> {
   const network = systemNetwork();
-  const plain = await network.dial(server.address, { timeout: PATIENT, upgradable: true });
+  const plain = await network.dial(server.address, { timeout: HANDSHAKE_TIMEOUT, upgradable: true });
   let info = "";
   const one = new Uint8Array(1);
   while (plainInfo && !info.endsWith("\r\n")) {
@@ -25,7 +25,7 @@ async function overTls(server: NatsServer, options: TlsOptions, plainInfo: boole
   const secured = await network.secureClient(plain, {
     authorities: authority,
     serverName: "localhost",
-    timeout: PATIENT,
+    timeout: HANDSHAKE_TIMEOUT,
     ...options,
   });
   const client = new RawNatsClient(pipeOf(secured));
@@ -34,12 +34,12 @@ async function overTls(server: NatsServer, options: TlsOptions, plainInfo: boole
   return client;
 }
 
-/** For handshakes that are to succeed, milliseconds: longer than a busy machine makes them last. */
-const PATIENT = 120_000;
+/** The timeout of handshakes that must succeed, in milliseconds. It is long enough for a busy machine. */
+const HANDSHAKE_TIMEOUT = 120_000;
 
-const certified = { ...serverIdentity, authorities: authority, timeout: PATIENT };
+const certified = { ...serverIdentity, authorities: authority, timeout: HANDSHAKE_TIMEOUT };
 
-Deno.test("security: TLS begins after INFO; nothing else is said in plain text", async () => {
+Deno.test("security: TLS begins after INFO; nothing else is sent in plain text", async () => {
   await withEmbedded({ tls: certified }, async (server) => {
     const client = await overTls(server, {}, true);
     assert.equal(client.info["tls_required"], true);
@@ -57,7 +57,7 @@ Deno.test("security: TLS begins after INFO; nothing else is said in plain text",
   await withEmbedded({ tls: { ...certified, timeout: 300 } }, async (server) => {
     const plain = await RawNatsClient.connect(server.address.port);
     await plain.send(quietConnect() + "PING\r\n");
-    // What TLS itself says to noise (an alert) may come; no word of NATS does.
+    // A TLS alert may arrive in response to the garbage, but no NATS protocol.
     assert.equal(/ERR|PONG|OK/.test(await plain.untilClosed()), false);
     const idle = await RawNatsClient.connect(server.address.port);
     assert.equal(await idle.untilClosed(), "");
@@ -70,7 +70,7 @@ Deno.test("security: TLS begins after INFO; nothing else is said in plain text",
   });
 });
 
-Deno.test("security: under TLS a refusal arrives before the end, and the end is the client's or ours", async () => {
+Deno.test("security: under TLS a refusal arrives before the close, and either side may close", async () => {
   await withEmbedded({ tls: certified, authorization: { user: "a", password: "b" } }, async (server) => {
     const refused = await overTls(server, {}, true);
     assert.equal(await refused.ask(login({ user: "a", pass: "wrong" })), violation);
@@ -132,7 +132,7 @@ Deno.test("security: verify_and_map finds the user by any name in the certificat
   });
 });
 
-Deno.test("security: handshake_first says nothing before TLS; with a delay it waits for either", async () => {
+Deno.test("security: handshake_first sends nothing before TLS; with a delay it accepts both orders", async () => {
   await withEmbedded({ tls: { ...certified, handshakeFirst: true } }, async (server) => {
     const client = await overTls(server, {}, false);
     assert.equal(client.info["tls_required"], true);

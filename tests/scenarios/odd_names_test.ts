@@ -1,4 +1,4 @@
-/** Names and orders as nobody gives them by intention: members that every object has, and values far from what is meant. */
+/** Unusual names and admin commands: members of `Object.prototype`, and values far out of range. */
 import { connect } from "@nats-io/transport-node";
 import fc from "fast-check";
 import assert from "node:assert/strict";
@@ -9,7 +9,7 @@ import { scenario } from "../support/scenario.ts";
 
 const MEMBERS = ["__proto__", "constructor", "valueOf", "toString", "hasOwnProperty"];
 
-scenario("what is named like a member of every object is a channel, client or durable like others", async (world) => {
+scenario("names of Object.prototype members are ordinary channel, client and durable names", async (world) => {
   const port = freePort();
   const args = ["-store", "file", "-dir", "data", "-m", String(port)];
   const first = await world.server(args);
@@ -68,7 +68,7 @@ const KEYS = [
 ];
 const wishes = fc.dictionary(fc.constantFrom(...KEYS, ...MEMBERS), value, { maxKeys: 8 });
 
-scenario("no order ends the server, whatever it says", async (world) => {
+scenario("no admin command crashes the server, whatever its content", async (world) => {
   const { server, url } = await world.server(["-store", "file", "-dir", "data"]);
   const client = await world.client(url, "me");
   const connection = await connect({ servers: url, reconnect: false });

@@ -1,4 +1,4 @@
-/** Accounts and users whom an operator's tokens describe. */
+/** Accounts and users defined by an operator's JWTs. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createAccount, createUser, type KeyPair } from "@nats-io/nkeys";
@@ -14,7 +14,7 @@ import { TRIED_OPERATOR, tryUsers } from "../support/user_trials.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { scenario } from "../support/scenario.ts";
 
-scenario("streaming and its clients log in with credentials where an operator says who there is", async (world) => {
+scenario("streaming and its clients log in with credentials in operator mode", async (world) => {
   const { config, credentials } = makeCredentials();
   await Deno.writeTextFile(`${world.folder}/user.creds`, credentials);
   await Deno.writeTextFile(`${world.folder}/x.conf`, `${config}\nstreaming { credentials: "user.creds" }\n`);
@@ -27,14 +27,14 @@ scenario("streaming and its clients log in with credentials where an operator sa
   assert.deepEqual(server.lines.filter((line) => /\[(ERR|WRN)\]/.test(line)), []);
 });
 
-Deno.test("users get in by their tokens, with the rights that these and their accounts' give them", async () => {
+Deno.test("users log in with their JWTs, and get the permissions of these and of their accounts", async () => {
   await withConfigured(TRIED_OPERATOR, (server) => tryUsers(server.address.port));
 });
 
 const operator = new Operator();
 const configOf = operator.config.bind(operator);
 
-Deno.test("accounts with tokens share what they export, a private service with whom it has signed for", async () => {
+Deno.test("JWT accounts share their exports, a private service only with an activation token", async () => {
   const [a, b, c] = [createAccount(), createAccount(), createAccount()];
   const imports = (activation?: string) => [
     { name: "news", subject: "news.*", account: a.getPublicKey(), local_subject: "from.a.$1", type: "stream" },
@@ -65,7 +65,7 @@ Deno.test("accounts with tokens share what they export, a private service with w
   });
 });
 
-Deno.test("a private service is there whoever connects first, until the token for it ends", async () => {
+Deno.test("a private service works whichever account connects first, until its activation token expires", async () => {
   const [a, b] = [createAccount(), createAccount()];
   const exp = Math.floor(Date.now() / 1000) + 3;
   const activation = token(a, b, "activation", { subject: "ask", kind: "service" }, { exp });
@@ -101,7 +101,7 @@ Deno.test("limits and expiry in tokens hold for clients that are connected", asy
   });
 });
 
-Deno.test("clients and leaf nodes go when their account's token has run out, and hear why", async () => {
+Deno.test("clients and leaf nodes are disconnected with the reason when their account's JWT expires", async () => {
   const [account, user] = [createAccount(), createUser()];
   const clock = new StillClock();
   const options = optionsFrom(configOf([[account, {}, { exp: Number(clock.wall() / 1_000_000_000n) + 60 }]]));
@@ -139,13 +139,13 @@ Deno.test("a reload revokes users who are connected", async () => {
   });
 });
 
-/** What a leaf node says to a hub's challenge. */
+/** Returns a leaf node's response to a hub's nonce. */
 function answerAs(account: KeyPair, user: KeyPair, nonce: string) {
   const jwt = token(account, user, "user", { pub: {}, sub: {}, subs: -1, data: -1, payload: -1 });
   return { jwt, sig: Buffer.from(user.sign(new TextEncoder().encode(nonce))).toString("base64url") };
 }
 
-Deno.test("a leaf node gets into the account of the user whose credentials it has", async () => {
+Deno.test("a leaf node joins the account of the user whose credentials it has", async () => {
   const [account, user] = [createAccount(), createUser()];
   const options = optionsFrom(configOf([[account, {}]]));
   await withEmbedded({ ...options, ...hubOptions(), host: "127.0.0.1", port: 0 }, async (hub) => {
@@ -173,7 +173,7 @@ Deno.test("a leaf node gets into the account of the user whose credentials it ha
   });
 });
 
-Deno.test("users whom an operator's tokens let in reach the hub that their account is connected with", async () => {
+Deno.test("JWT users reach the hub that their account is connected to", async () => {
   const account = createAccount();
   await withEmbedded(hubOptions(), async (hub) => {
     const remote = leafOptions(leafPort(hub), { account: account.getPublicKey() });

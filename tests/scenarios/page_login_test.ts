@@ -1,4 +1,4 @@
-/** Signing in on the status page, as a browser does and as others try to. */
+/** Signing in on the status page, from a browser and with forged requests. */
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
@@ -11,7 +11,7 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 const MARKUP = `<img src=x onerror=alert(1)>`;
 const CHANNEL = `<b"onclick=alert(2)`;
 
-/** An operator, whose password is hashed, and somebody who may only be a client. */
+/** Writes a users file with an operator, whose password is hashed, and a user who may only be a client. */
 function usersFile(world: Scenario): string {
   Deno.writeTextFileSync(
     `${world.folder}/users.conf`,
@@ -37,7 +37,7 @@ interface Asked {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** As the page at `base` would ask, unless told otherwise. */
+/** By default, sends the request as the page at `base` would. */
 async function post(base: string, path: string, { body = {}, headers = {} }: Asked) {
   const own = { "Content-Type": "application/json", "Origin": base };
   const response = await fetch(`${base}/streaming/${path}`, {
@@ -49,7 +49,7 @@ async function post(base: string, path: string, { body = {}, headers = {} }: Ask
   return { status: response.status, cookie, json: await response.json() };
 }
 
-scenario("only users get in, other sites do not, and NATS permissions decide what is possible", async (world) => {
+scenario("only users can sign in, other sites cannot, and NATS permissions apply", async (world) => {
   const { client, base } = await guarded(world);
   await client.publishMany("orders", 5);
   const login = (user: string, password: string, headers = {}) =>
@@ -91,7 +91,7 @@ scenario("without users nobody signs in", async (world) => {
   assert.deepEqual([status, json.error], [403, "NATS asks nobody for a password: it has no users"]);
 });
 
-/** What somebody sees and does on a page. */
+/** Returns helpers that read and operate a page as a user does. */
 function handsOn(page: BrowserPage) {
   const evaluates = (expression: string, what: string) =>
     eventually(async () => await page.evaluate(expression) === true || undefined, what);
@@ -111,7 +111,7 @@ function handsOn(page: BrowserPage) {
       page.evaluate(
         `document.querySelectorAll("dialog input").forEach((input, i) => input.value = ${JSON.stringify(values)}[i])`,
       ),
-    /** The first cells of the rows, once they are these. */
+    /** Waits until the first cells of the rows have these texts. */
     lists: (...texts: string[]) =>
       evaluates(
         `JSON.stringify([...document.querySelectorAll("#rows tr td:first-child > :first-child")]
@@ -157,7 +157,7 @@ scenario("a user signs in, sees messages as text, JSON and bytes, purges, and ev
   }
 }, { ignore: !hasBrowser });
 
-scenario("headers and names with markup stay text, and a subscription goes on from another message", async (world) => {
+scenario("headers and names with markup stay text, and a subscription can be repositioned", async (world) => {
   const port = freePort();
   const { url } = await world.server(["-c", usersFile(world), "-js", "-m", String(port)]);
   const client = await world.client(url.replace("//", "//op:secret@"), "me");
@@ -198,7 +198,7 @@ scenario("headers and names with markup stay text, and a subscription goes on fr
   }
 }, { ignore: !hasBrowser });
 
-scenario("a page on which nobody may sign in offers nothing of it", async (world) => {
+scenario("a page without users offers no sign-in", async (world) => {
   const port = freePort();
   const { url } = await world.server(["-m", String(port)]);
   await (await world.client(url, "me")).publish("orders", MARKUP);

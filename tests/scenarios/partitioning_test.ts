@@ -85,10 +85,10 @@ scenario(
   },
 );
 
-scenario("a server alone does not start beside a partitioned one", async (world) => {
+scenario("a standalone server does not start beside a partitioned one", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   await launch(world, { channels: ["foo"] }, "-nats_server", url).ready();
-  // The other one has 250 ms to answer, which it misses on a busy machine: this one starts then.
+  // The other server has 250 ms to reply. On a busy machine it can miss that, and this one then starts.
   const alone = await eventually(async () => {
     const server = world.launch(["-nats_server", url]);
     if (!await server.ready().then(() => true, () => false)) return server;
@@ -130,7 +130,7 @@ scenario(
     await first.ready();
     const second = launch(world, { channels: ["foo"], nats: nats(b, freePorts(1)[0]!) }, "-p", "-1");
     await second.ready();
-    // A NATS server that knows both brings them together.
+    // A NATS server with routes to both connects them.
     const bridge =
       `cluster { name: "c", listen: "127.0.0.1:-1", routes: ["nats-route://127.0.0.1:${a}", "nats-route://127.0.0.1:${b}"] }`;
     Deno.writeTextFileSync(`${world.folder}/bridge.conf`, `${bridge}\nstreaming { cluster_id: bridge }\n`);
@@ -182,7 +182,7 @@ scenario(
   },
 );
 
-scenario("a backup has the channels of all servers, and each comes back to the one that has it", async (world) => {
+scenario("a backup has the channels of all servers, and each is restored to its owner", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   for (const channels of [["foo", "old.foo"], ["bar", "old.bar"]]) {
     await launch(world, { channels }, "-nats_server", url).ready();
@@ -199,7 +199,7 @@ scenario("a backup has the channels of all servers, and each comes back to the o
   ]);
 });
 
-scenario("a backup waits for a server that is late, and a listing says what it lacks", async (world) => {
+scenario("a backup waits for a late server, and a listing reports what is missing", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const start = (...channels: string[]) => launch(world, { channels }, "-nats_server", url).ready();
   const [, late] = [await start("foo"), await start("bar"), await start("baz")];
@@ -215,36 +215,39 @@ scenario("a backup waits for a server that is late, and a listing says what it l
   assert.match((await copying).output, /^copied: 3 channels, 3 messages/);
 });
 
-scenario("a backup fails over a stopped server, unless it is left out, and has it when it is back", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const streaming = (dir: string) => `store: file\n dir: "${dir}"\n`;
-  const start = (...channels: string[]) =>
-    launch(world, { channels, streaming: streaming(channels[0]!) }, "-nats_server", url).ready();
-  await start("foo");
-  const second = await start("bar", "old.bar");
-  const client = await world.client(url, "me");
-  for (const channel of ["foo", "bar"]) await client.publish(channel, channel);
-  let files = 0;
-  const backup = (...more: string[]) => order(["backup", `${world.folder}/${files++}`, "-nats_server", url, ...more]);
+scenario(
+  "a backup fails on a stopped server unless it is excluded, and includes it after its restart",
+  async (world) => {
+    const { url } = await world.server(["-cid", "carrier"]);
+    const streaming = (dir: string) => `store: file\n dir: "${dir}"\n`;
+    const start = (...channels: string[]) =>
+      launch(world, { channels, streaming: streaming(channels[0]!) }, "-nats_server", url).ready();
+    await start("foo");
+    const second = await start("bar", "old.bar");
+    const client = await world.client(url, "me");
+    for (const channel of ["foo", "bar"]) await client.publish(channel, channel);
+    let files = 0;
+    const backup = (...more: string[]) => order(["backup", `${world.folder}/${files++}`, "-nats_server", url, ...more]);
 
-  await second.terminate();
-  const refused = await backup("--wait", "1s");
-  assert.equal(refused.code, 2);
-  const [, id] = /server (\w{22}) with the channels bar, old\.bar was stopped\..*--without \1/.exec(refused.errors)!;
-  assert.throws(() => Deno.statSync(`${world.folder}/0`), Deno.errors.NotFound);
-  assert.match((await backup("--without", id!)).output, /^copied: 1 channels, 1 messages/);
-  assert.match((await backup("--channels", "foo")).output, /^copied: 1 channels, 1 messages/);
+    await second.terminate();
+    const refused = await backup("--wait", "1s");
+    assert.equal(refused.code, 2);
+    const [, id] = /server (\w{22}) with the channels bar, old\.bar was stopped\..*--without \1/.exec(refused.errors)!;
+    assert.throws(() => Deno.statSync(`${world.folder}/0`), Deno.errors.NotFound);
+    assert.match((await backup("--without", id!)).output, /^copied: 1 channels, 1 messages/);
+    assert.match((await backup("--channels", "foo")).output, /^copied: 1 channels, 1 messages/);
 
-  const waiting = backup("--wait", "60s");
-  const third = await start("bar", "old.bar");
-  assert.match((await waiting).output, /^copied: 2 channels, 2 messages/);
-  await third.kill();
-  assert.match((await backup("--wait", "1s")).errors, /with the channels bar, old\.bar does not answer/);
-  await start("bar", "old.bar");
-  assert.match((await backup()).output, /^copied: 2 channels, 2 messages/);
-});
+    const waiting = backup("--wait", "60s");
+    const third = await start("bar", "old.bar");
+    assert.match((await waiting).output, /^copied: 2 channels, 2 messages/);
+    await third.kill();
+    assert.match((await backup("--wait", "1s")).errors, /with the channels bar, old\.bar does not answer/);
+    await start("bar", "old.bar");
+    assert.match((await backup()).output, /^copied: 2 channels, 2 messages/);
+  },
+);
 
-scenario("a server without orders is named, not waited for", async (world) => {
+scenario("a server without admin commands is named, not waited for", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   await launch(world, { channels: ["foo"], streaming: "administration: false" }, "-nats_server", url).ready();
   await launch(world, { channels: ["bar"] }, "-nats_server", url).ready();

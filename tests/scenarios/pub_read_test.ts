@@ -8,7 +8,7 @@ const shared = sharedServer(["-store", "memory"]);
 const bytes = (text: string) => new TextEncoder().encode(text);
 const textOf = (written: readonly Uint8Array[]) => written.map((each) => new TextDecoder().decode(each)).join("");
 
-scenario("what pub sends clients get, and read prints what clients send", async (world) => {
+scenario("clients get what pub sends, and read prints what clients send", async (world) => {
   const url = await shared();
   const sent = await order(["pub", "both", "one", "two", "-nats_server", url]);
   assert.deepEqual([sent.code, sent.output], [0, "2 messages are stored in channel both\n"]);
@@ -30,7 +30,7 @@ scenario("standard input is one message, or each of its lines is", async () => {
   assert.deepEqual(data, ["a\r\nbbb\n\nc", "a", "bbb", "", "c"]);
 });
 
-scenario("a durable reading goes on where the last one ended, also when it is told of as JSON", async (world) => {
+scenario("a durable read resumes where the last one ended, also with JSON output", async (world) => {
   const url = await shared();
   Deno.writeFileSync(`${world.folder}/image`, new Uint8Array([0xff, 0x00]));
   const files = ["text", "image"].map((name) => `${world.folder}/${name}`);
@@ -41,7 +41,7 @@ scenario("a durable reading goes on where the last one ended, also when it is to
   assert.deepEqual([first.sequence, first.data, second.sequence, second.data_base64], [1, "text", 2, "/wA="]);
 });
 
-scenario("a reading that gets too little fails, and so does a message that is refused", async () => {
+scenario("a read that gets too few messages fails, and so does a refused publish", async () => {
   const url = await shared();
   const less = await order(["read", "few", "--count", "2", "--timeout", "50ms", "-nats_server", url]);
   assert.deepEqual([less.code, less.errors], [1, "read: only 0 of 2 messages came within 50ms\n"]);
@@ -51,7 +51,7 @@ scenario("a reading that gets too little fails, and so does a message that is re
   assert.match(both.errors, /^read: --all and --last: say one place to begin\nUsage: /);
 });
 
-scenario("a reading that is interrupted gives its durable back at once", async (world) => {
+scenario("an interrupted read releases its durable at once", async (world) => {
   const url = await shared();
   await order(["pub", "followed", "one", "-nats_server", url]);
   const args = ["read", "followed", "--durable", "f", "--all", "-nats_server", url];
@@ -72,7 +72,7 @@ const WRONG: readonly (readonly [command: string, complaint: string])[] = [
   ["channel purge few --yes --older-than -24h", '"-24h" is not a duration, e.g. 90s or 24h'],
 ];
 
-scenario("a slip of the pen changes nothing, and is told with its remedy", async () => {
+scenario("a typo changes nothing, and is reported with its remedy", async () => {
   const url = await shared();
   await order(["pub", "few", "one", "-nats_server", url]);
   for (const [command, complaint] of WRONG) {
@@ -84,7 +84,7 @@ scenario("a slip of the pen changes nothing, and is told with its remedy", async
   assert.match(named.errors, /^read: client a b cannot connect: stan: invalid clientID/);
 });
 
-scenario("who may not is told at once which permission is missing", async (world) => {
+scenario("a missing permission is reported at once, by name", async (world) => {
   Deno.writeTextFileSync(
     `${world.folder}/users.conf`,
     `authorization { users: [

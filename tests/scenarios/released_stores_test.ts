@@ -1,10 +1,10 @@
-/** What released builds have stored is there, whole, and goes on where it was. */
+/** Stores written by released builds are recovered in full and can be continued. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { adminClientOf } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-/** By the version of the cluster's log: where it lies beside a node's store, and whether there is a backup. */
+/** Per version of the Raft log: whether its folder is next to a node's store, and whether there is a backup. */
 const releases = [{ version: 1, hasLogFolder: true, hasBackup: false }, {
   version: 2,
   hasLogFolder: false,
@@ -17,7 +17,9 @@ async function unpack(world: Scenario, version: number): Promise<void> {
   assert.ok(success);
 }
 
-/** Both channels to their ends, and what the durable `worker` and the durable group `shared:group` had not acknowledged. */
+/**
+ * Reads both channels in full, and the unacknowledged messages of the durable `worker` and the group `shared:group`.
+ */
 async function checkContents(world: Scenario, url: string, clusterId: string, orders: number): Promise<void> {
   const upTo = (last: number) => Array.from({ length: last }, (_, i) => i + 1);
   const reader = await world.client(url, "reader", { clusterId });
@@ -42,7 +44,7 @@ async function checkContents(world: Scenario, url: string, clusterId: string, or
 }
 
 for (const { version, hasLogFolder, hasBackup } of releases) {
-  scenario(`a released build's store is taken over by a server alone, log ${version}`, async (world) => {
+  scenario(`a released build's store is taken over by a standalone server, log ${version}`, async (world) => {
     await unpack(world, version);
     const { url } = await world.server(["-cid", "shop-one", "-store", "file", "-dir", "one"]);
     await checkContents(world, url, "shop-one", 120);

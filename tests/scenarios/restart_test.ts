@@ -1,4 +1,4 @@
-/** Ends of every kind, and what is there after the next start. */
+/** What a restart recovers after each kind of shutdown or crash. */
 import assert from "node:assert/strict";
 import { freePort } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
@@ -13,7 +13,7 @@ scenario("after kill -9 every acknowledged message, durable and pending delivery
   const messages = await durable.take(4);
   messages[0]!.ack();
   messages[2]!.ack();
-  // Acks are not answered; the delivery that the freed room allows shows that they arrived.
+  // Acks get no reply. The delivery that they unblock shows that they arrived.
   assert.equal((await durable.next()).sequence, 5);
   await first.server.kill();
   client.abandon();
@@ -45,7 +45,7 @@ scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap"
           if (i === 50) resolve();
         }
       };
-      // Each goes on until its publish fails, which the kill brings about.
+      // Each writer continues until the kill makes its publish fail.
       for (let writer = 0; writer < 20; writer++) pump(writer).catch(() => {});
     });
     await enough;
@@ -67,7 +67,7 @@ scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap"
   assert.deepEqual(acked.filter((number) => !texts.has(String(number))), []);
 });
 
-scenario("a client that was connected before a kill goes on by itself after the restart", async (world) => {
+scenario("a client that was connected before a kill continues after the restart", async (world) => {
   const port = `${freePort()}`;
   const first = await world.server([...file, "-p", port]);
   const client = await world.client(first.url, "me", { reconnectTimeWait: 50, maxReconnectAttempts: -1 });
@@ -84,7 +84,7 @@ scenario("a client that was connected before a kill goes on by itself after the 
 
 const ends: readonly [signal: Deno.Signal, code: number][] = [["SIGINT", 0], ["SIGTERM", 143]];
 for (const [signal, code] of ends) {
-  scenario(`${signal} ends the server in order, with exit code ${code}`, async (world) => {
+  scenario(`${signal} shuts the server down cleanly, with exit code ${code}`, async (world) => {
     const { server, url } = await world.server(file);
     const client = await world.client(url, "me");
     await client.publishMany("foo", 3);

@@ -1,4 +1,4 @@
-/** Recorded sessions between real servers, versions 2.9 to 2.15: each side's bytes are said to ours once more. */
+/** Replays each side of recorded route sessions between nats-server versions 2.9 to 2.15 against this server. */
 import assert from "node:assert/strict";
 import { gather, routePort, startMember } from "../support/mesh.ts";
 import { RawNatsClient } from "../support/raw_nats_client.ts";
@@ -10,7 +10,7 @@ interface Side {
   readonly lines: string[];
 }
 
-/** The transcripts' files; without those in which two newer servers agree on a pool of connections, as ours never does. */
+/** Returns the transcript files, except those that negotiate a connection pool, which this server never does. */
 function transcripts(): string[] {
   try {
     return [...Deno.readDirSync(folder)].map((entry) => entry.name)
@@ -41,7 +41,7 @@ function unescaped(text: string): string {
   });
 }
 
-/** What remains wanted in the global account after these lines. */
+/** Counts the subscriptions that remain in the global account after these lines. */
 function wantedAfter(text: string): number {
   const wanted = new Set<string>();
   for (const [, sign, what] of text.matchAll(/^RS([+-]) \$G ([^\r]+)\r\n/gm)) {
@@ -54,7 +54,7 @@ function wantedAfter(text: string): number {
 }
 
 for (const file of transcripts()) {
-  Deno.test(`ours understands ${file}`, async (t) => {
+  Deno.test(`this server understands ${file}`, async (t) => {
     for (const { name, lines } of sidesOf(file)) await t.step(name, () => replay(lines.join("")));
   });
 }

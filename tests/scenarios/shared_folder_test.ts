@@ -1,9 +1,9 @@
-/** A store in a folder that its user keeps other things in, as `-dir .` makes of any folder. */
+/** A store in a folder that also holds unrelated files, as with `-dir .`. */
 import assert from "node:assert/strict";
 import { scenario } from "../support/scenario.ts";
 
 for (const mode of ["alone", "clustered"]) {
-  scenario(`${mode}: idle channels go, and what is the user's stays`, async (world) => {
+  scenario(`${mode}: idle channels are deleted, and the user's files stay`, async (world) => {
     const own = ["photos/one.jpg", "orders/notes.txt", "README.md"];
     for (const path of own) {
       Deno.mkdirSync(`${world.folder}/${path}`.replace(/\/[^/]*$/, ""), { recursive: true });
@@ -14,7 +14,7 @@ for (const mode of ["alone", "clustered"]) {
     const { server, url } = await world.server(args);
     const client = await world.client(url, "me");
     await client.publishMany("orders", 3);
-    // Names that are taken cost the publisher an error, not the server its life.
+    // A name that is already taken fails the publish, but does not crash the server.
     for (const name of ["README.md", "server.dat", "x".repeat(256)]) {
       await assert.rejects(client.publish(name, "x"), /cannot be stored/);
       await assert.rejects(client.subscribe(name), /cannot be stored/);

@@ -17,19 +17,19 @@ function read(world: Scenario, name: string): string {
   return Deno.readTextFileSync(`${world.folder}/${name}`);
 }
 
-/** The names of the files that begin so, in order. */
+/** Returns the sorted names of the files that start with `prefix`. */
 function files(world: Scenario, prefix: string): string[] {
   return [...Deno.readDirSync(world.folder)].map(({ name }) => name).filter((name) => name.startsWith(prefix))
     .toSorted();
 }
 
-scenario("into a pipe lines have no colours, and with -T=false no time", async (world) => {
+scenario("log lines to a pipe have no colours, and with -T=false no time", async (world) => {
   const { server } = await world.server(["-T=false"]);
   assert.ok(server.lines.length > 15);
   for (const line of server.lines) assert.match(line, /^\[\d+\] \[INF\] /);
 });
 
-scenario("a low limit of open files is warned of, with the remedy", async (world) => {
+scenario("a low limit of open files causes a warning with the remedy", async (world) => {
   const command = ["/bin/sh", "-c", 'ulimit -n 1024; exec "$0" "$@"', ...serverCommand()];
   const { server } = await world.server([], { command });
   await server.line(/\[WRN\] STREAM: Only 1024 files and connections can be open at once, .*"LimitNOFILE=65536"/);
@@ -61,7 +61,7 @@ scenario("a log file is rotated under load without a lost line", async (world) =
   assert.deepEqual(server.lines, [], "nothing on the terminal");
 }, { ignore: Deno.build.os === "windows" });
 
-scenario("SIGUSR1 opens the log file anew after it was renamed", async (world) => {
+scenario("SIGUSR1 reopens the log file after it was renamed", async (world) => {
   const server = world.launch([...loopback, "-l", "f.log"]);
   const ready = () => files(world, "f.log").length > 0 && read(world, "f.log").includes("Streaming Server is ready\n");
   await eventually(() => ready() || undefined, "the ready line");
@@ -74,7 +74,7 @@ scenario("SIGUSR1 opens the log file anew after it was renamed", async (world) =
   assert.match(read(world, "f.log"), /^\[\d+\] \S+ \S+ \[INF\] STREAM: File log re-opened\n/);
 });
 
-scenario("an error that nobody foresaw is in the log file, too", async (world) => {
+scenario("an unexpected error is written to the log file too", async (world) => {
   const [deno, ...rest] = serverCommand();
   const program = rest.pop()!;
   write(
@@ -146,7 +146,7 @@ scenario("pgrep and killall know the server by its name, whatever runs it", asyn
   assert.equal(Deno.readTextFileSync(`/proc/${server.pid}/comm`), "nats-streaming-\n", "as much as Linux keeps of it");
 }, { ignore: Deno.build.os !== "linux" });
 
-scenario("a pid file that cannot be written ends the start", async (world) => {
+scenario("a pid file that cannot be written fails start-up", async (world) => {
   const server = world.launch([...loopback, "-P", "missing/f.pid"]);
   assert.equal(await server.exit(), 1);
   const problem = "open missing/f.pid: no such file or directory";
@@ -160,7 +160,7 @@ scenario("a second server that is started by mistake leaves the pid file alone",
   assert.equal(read(world, "f.pid"), String(server.pid));
 });
 
-scenario("pid and ports files obey the umask, and the ports file goes with the process", async (world) => {
+scenario("pid and ports files obey the umask, and the ports file is removed on exit", async (world) => {
   const umask = Deno.umask(0o027);
   const { server, url } = await world.server(["-P", "f.pid", "-ports_file_dir", "."]).finally(() => Deno.umask(umask));
   const ports = await eventually(() => files(world, "").find((name) => name.endsWith(".ports")), "the ports file");
@@ -187,7 +187,7 @@ scenario("SIGHUP without a file is an error in the log, and nothing more", async
 
 const base = 'port: -1\nhost: "127.0.0.1"\nhttp_port: -1\nstreaming { id: test-cluster }\n';
 
-/** Writes the file anew and has the server read it. */
+/** Rewrites the configuration file and makes the server reload it. */
 async function reload(world: Scenario, server: ServerProcess, text: string, until: RegExp): Promise<void> {
   write(world, "r.conf", base + text);
   const from = server.lines.length;
@@ -265,7 +265,7 @@ scenario("a reload moves the log into a file, and debug lines with it", async (w
   assert.equal(server.lines.length, before, "nothing more on the terminal");
 });
 
-scenario("a log that cannot be opened ends the start with one line", async (world) => {
+scenario("a log that cannot be opened fails start-up with one line", async (world) => {
   for (
     const [args, text] of [
       [

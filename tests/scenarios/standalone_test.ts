@@ -1,4 +1,4 @@
-/** A server that runs alone, with each store, under the official client. */
+/** A standalone server with each store type, used by the official client. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { isOwnServer } from "../support/server_process.ts";
@@ -41,7 +41,7 @@ for (const [store, args] of stores) {
     assert.equal(await firstOf("first"), 1);
     assert.equal(await firstOf("last"), 6);
     assert.equal(await firstOf({ sequence: 2 }), 2);
-    // The client turns the time into an age, which the server counts from when it hears of it: that may take too long.
+    // The client converts the time to an age, which the server counts from the request's arrival. That may be too late.
     await eventually(async () => await firstOf({ time: middle }) === 4 || undefined, "the first message after a time");
     assert.equal(await firstOf({ agoMillis: 3_600_000 }), 1);
     const beyond = await client.subscribe("positions", { start: { sequence: 99 } });
@@ -50,7 +50,7 @@ for (const [store, args] of stores) {
     assert.deepEqual([(await beyond.next()).sequence, (await live.next()).sequence], [7, 7]);
   });
 
-  scenario(`${store}: what is not acknowledged comes again, and max in flight is kept`, async (world) => {
+  scenario(`${store}: unacknowledged messages are redelivered, and max in flight is respected`, async (world) => {
     const url = await server();
     const client = await world.client(url, "redelivery");
     await client.publishMany("redelivery", 5);
@@ -79,7 +79,7 @@ for (const [store, args] of stores) {
     assert.equal((await nextNew()).sequence, 5);
   });
 
-  scenario(`${store}: a durable goes on where it was closed, and is forgotten when unsubscribed`, async (world) => {
+  scenario(`${store}: a durable resumes where it was closed, and is deleted when unsubscribed`, async (world) => {
     const url = await server();
     const options = { durable: "d", start: "first", manualAcks: true } as const;
     const client = await world.client(url, "durable");
@@ -101,8 +101,8 @@ for (const [store, args] of stores) {
     ]]);
     for (const message of rest) message.ack();
     await resumed.unsubscribe();
-    const anew = await next.subscribe("durable", options);
-    assert.equal((await anew.next()).sequence, 1);
+    const recreated = await next.subscribe("durable", options);
+    assert.equal((await recreated.next()).sequence, 1);
   });
 
   scenario(`${store}: each message goes to one member of a queue group`, async (world) => {
@@ -129,7 +129,7 @@ for (const [store, args] of stores) {
   );
 }
 
-scenario("requests that cannot be served get the reference's words", async (world) => {
+scenario("invalid requests get the Go server's error texts", async (world) => {
   const { url } = await world.server();
   await assert.rejects(world.client(url, "not.valid"), /invalid clientID/);
   const client = await world.client(url, "me");
@@ -138,7 +138,7 @@ scenario("requests that cannot be served get the reference's words", async (worl
   await client.publish("foo", "still served");
 });
 
-scenario("a client of another cluster gets no answer", async (world) => {
+scenario("a client of another cluster gets no reply", async (world) => {
   const { url } = await world.server();
   await assert.rejects(world.client(url, "me", { clusterId: "other", connectTimeout: 300 }), /timeout|timed out/);
 }, { ignore: !isOwnServer });

@@ -1,6 +1,6 @@
 /**
- * What a start reads before it looks at its options. Each of the runtime's modules for Node takes a tenth of a start or more,
- * so that those that not every server needs are loaded when they are used.
+ * The modules that are loaded before options are parsed. Each of the runtime's Node modules adds a tenth or more to the
+ * start-up time, so optional ones are loaded on demand.
  */
 import assert from "node:assert/strict";
 
@@ -16,7 +16,7 @@ interface Module {
   readonly dependencies?: readonly Dependency[];
 }
 
-/** The modules that some need, directly or through others, without those that are imported while the program runs. */
+/** Returns the transitive static imports of `paths`. Dynamic imports are excluded. */
 async function neededBy(...paths: string[]): Promise<Set<string>> {
   const modules = new Map<string, Module>();
   const found = new Set<string>();
@@ -36,7 +36,7 @@ async function neededBy(...paths: string[]): Promise<Set<string>> {
   return found;
 }
 
-Deno.test("a start with a store in memory loads none of Node's modules but that for bytes", async () => {
+Deno.test("a start with a memory store loads no Node module except the one for buffers", async () => {
   const parts = ["embedded_nats", "memory_store", "solo_journal"].map((name) => `src/compose/plugins/${name}.ts`);
   const modules = [...await neededBy("cli.ts", ...parts)];
   assert.ok(modules.some((specifier) => specifier.endsWith("/src/nats/embedded/mod.ts")), "the graph was read");

@@ -1,4 +1,4 @@
-/** A real process that stores messages is killed, again and again: what it said was flushed is there. */
+/** A real process that stores messages is killed repeatedly. Everything that it reported as flushed must survive. */
 import assert from "node:assert/strict";
 import { silentLog } from "../../src/ports/log.ts";
 import { openFileStore } from "../../src/store/mod.ts";
@@ -10,7 +10,7 @@ import { payloadOf } from "../support/store_writer.ts";
 const kills = rounds(4, 30);
 const writer = new URL("../support/store_writer.ts", import.meta.url);
 
-/** Runs the writer until it has said `lines` times what it flushed, and kills it. Answers the last sequence it named. */
+/** Kills the writer after it has reported `lines` flushes, and returns the last sequence that it reported. */
 async function writeAndKill(directory: string, sync: string, lines: number): Promise<number> {
   const args = ["run", "-A", "--no-check", "--quiet", writer.pathname, directory, sync];
   const child = new Deno.Command(Deno.execPath(), { args, stdout: "piped", stderr: "inherit" }).spawn();
@@ -41,7 +41,8 @@ async function check(directory: string, flushed: number): Promise<number> {
   });
   const [{ state, pending } = { state: undefined, pending: [] }] = subscriptions;
   assert.ok(state!.lastSent >= flushed);
-  // The writer acknowledges all but its newest message; a kill can leave one unacknowledged, and the next writer goes on behind it.
+  // The writer acknowledges all but its newest message. A kill can leave one unacknowledged, and the next writer
+  // continues after it.
   assert.ok(pending.length <= kills + 1, `${pending}`);
   await store.close();
   return messages.last;

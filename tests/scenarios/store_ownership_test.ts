@@ -1,4 +1,4 @@
-/** Whom a store is served to after the configuration has changed, and what a start says about the store's directory. */
+/** Which account a store is served to after a configuration change, and what start-up reports about its directory. */
 import assert from "node:assert/strict";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";

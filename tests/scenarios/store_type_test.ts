@@ -1,4 +1,7 @@
-/** A new type of store is a file and a row: with these the command line, its help, files and programs know it. */
+/**
+ * A new store type needs one file and one row. The command line, the help, configuration files and programs then know
+ * it.
+ */
 import assert from "node:assert/strict";
 import { scenario } from "../support/scenario.ts";
 import { serverCommand } from "../support/server_process.ts";

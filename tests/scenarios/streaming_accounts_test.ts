@@ -1,4 +1,4 @@
-/** In which account of the embedded NATS server streaming answers, as the configuration says, and who hears of it. */
+/** Which account of the embedded NATS server streaming is configured to run in, and which users can reach it. */
 import assert from "node:assert/strict";
 import { certificatePath } from "../support/certificates.ts";
 import { makeUserKey } from "../support/nats_credentials.ts";
@@ -23,13 +23,13 @@ function optionsFrom(text: string): Options {
 
 interface World {
   readonly nats: Nats;
-  /** Lines of the streaming part. */
+  /** The streaming server's log. */
   readonly log: RecordingLog;
-  /** Who of these users reaches streaming; the empty name stands for nobody in particular. */
+  /** Returns the users that can reach streaming. The empty name is an anonymous client. */
   whoReaches(...users: string[]): Promise<string[]>;
 }
 
-/** Starts NATS as a file with this text makes it, with a bus that answers who looks for streaming. */
+/** Starts NATS from this configuration, with a bus that replies to streaming discovery requests. */
 async function withNats(text: string, test: (world: World) => Promise<void>): Promise<void> {
   const log = new RecordingLog();
   const system = {
@@ -66,7 +66,7 @@ async function whoReaches(url: string, users: readonly string[]): Promise<string
   return reached;
 }
 
-Deno.test("streaming answers in the account of the user that it is told to be", async () => {
+Deno.test("streaming runs in the account of its configured user", async () => {
   await withNats(`${ACCOUNTS}\nstreaming { username: a, password: a }`, async ({ nats, log, whoReaches }) => {
     const page = JSON.parse(nats.page("/connz", new URLSearchParams({ auth: "1" }))!.body);
     assert.deepEqual(
@@ -78,13 +78,13 @@ Deno.test("streaming answers in the account of the user that it is told to be", 
   });
 });
 
-Deno.test("streaming answers in the account of no_auth_user when it is told nothing", async () => {
+Deno.test("streaming runs in the account of no_auth_user by default", async () => {
   await withNats(`${ACCOUNTS}\nno_auth_user: b`, async ({ whoReaches }) => {
     assert.deepEqual(await whoReaches("", "a", "b"), ["", "b"]);
   });
 });
 
-Deno.test("streaming answers in the account that has JetStream when it is told nothing", async () => {
+Deno.test("streaming runs in the account that has JetStream by default", async () => {
   const accounts = ACCOUNTS.replace("B {", "B { jetstream: enabled, ");
   await withNats(`${accounts}\nno_auth_user: a\njetstream: enabled`, async ({ nats, whoReaches }) => {
     assert.deepEqual([nats.account, nats.obstacleToJetStream], ["B", undefined]);
@@ -119,7 +119,7 @@ Deno.test("streaming needs no login of its own within the process", async () => 
   await assert.rejects(withNats(wrong, () => assert.fail("started")), { message: "nats: Authorization Violation" });
 });
 
-Deno.test("streaming answers in the account of its nkey", async () => {
+Deno.test("streaming runs in the account of its nkey", async () => {
   const { seed, publicKey: nkey } = makeUserKey();
   const file = await Deno.makeTempFile();
   await Deno.writeTextFile(file, seed);
@@ -133,7 +133,7 @@ Deno.test("streaming answers in the account of its nkey", async () => {
   await Deno.remove(file);
 });
 
-Deno.test("streaming answers in the account of the user whom its client certificate names", async () => {
+Deno.test("streaming runs in the account of the user that its client certificate names", async () => {
   const files = ["server.pem", "server.key", "authority.pem", "client.pem", "client.key"].map(certificatePath);
   const [certificate, key, authority, ownCertificate, ownKey] = files;
   const users = 'C { users: [{ user: "client.test" }] }, B { users: [{ user: b, password: b }] }';
@@ -146,7 +146,7 @@ Deno.test("streaming answers in the account of the user whom its client certific
   });
 });
 
-Deno.test("streaming answers in the global account where accounts have no users, and where its user is in none", async () => {
+Deno.test("streaming runs in the global account if accounts have no users, or if its user is in none", async () => {
   await withNats("accounts [A, B]", async ({ whoReaches }) => assert.deepEqual(await whoReaches(""), [""]));
   const global = "authorization { users: [{ user: g, password: g }] }\nstreaming { username: g, password: g }";
   await withNats(`${ACCOUNTS}\n${global}`, async ({ whoReaches }) => {
@@ -154,7 +154,7 @@ Deno.test("streaming answers in the global account where accounts have no users,
   });
 });
 
-Deno.test("streaming follows a reload into another account, and stays where a login that fails left it", async () => {
+Deno.test("streaming follows a reload into another account, and stays in its account if the login fails", async () => {
   const as = (user: string, password = user) => `${ACCOUNTS}\nstreaming { username: ${user}, password: ${password} }`;
   await withNats(as("a"), async ({ nats, log, whoReaches }) => {
     await nats.reload(optionsFrom(as("b")));
@@ -166,7 +166,7 @@ Deno.test("streaming follows a reload into another account, and stays where a lo
   });
 });
 
-Deno.test("streaming that no user may ask for says so at its start", async () => {
+Deno.test("streaming warns at start-up if no user can reach it", async () => {
   const user = '{ user: a, password: a, permissions: { publish: "foo" } }';
   const text = `authorization { users: [${user}] }\nstreaming { username: a, password: a }`;
   await withNats(text, async ({ log, whoReaches }) => {

@@ -1,6 +1,6 @@
 /**
- * What raw STAN clients see of one server, and of three nodes, is what they see of the reference: whole servers in virtual
- * time, so that no machine is too slow for them.
+ * Raw STAN clients see the same on a standalone server and on three nodes as on the Go server. The servers run in
+ * virtual time, so the machine's speed does not matter.
  */
 import assert from "node:assert/strict";
 import { expectedLogPlays, logPlayOptions, stageLogPlays } from "../support/log_plays.ts";
@@ -12,7 +12,7 @@ import { scenario } from "../support/scenario.ts";
 import { expectedPlays, playsOfOrder, stagePlays } from "../support/streaming_plays.ts";
 import { VirtualServers } from "../support/virtual_servers.ts";
 
-/** Who plays on these servers. */
+/** Returns a raw STAN client for these servers. */
 function player(servers: VirtualServers): RawStan {
   return new RawStan(virtualCarrier(servers.net.connect("player"), servers.clock));
 }
@@ -32,20 +32,20 @@ async function startCluster(servers: VirtualServers, ...options: readonly string
 for (const store of ["memory", "file"]) {
   const args = ["-store", store, ...(store === "file" ? ["-dir", "data"] : [])];
 
-  Deno.test(`one server stages every play as the reference does, store: ${store}`, async () => {
+  Deno.test(`a standalone server matches the Go server in every play, store: ${store}`, async () => {
     const servers = new VirtualServers();
     await servers.pass(servers.start("alone", args).started);
     assert.deepEqual(await servers.pass(stagePlays(player(servers))), expectedPlays());
   });
 
-  Deno.test(`options mean in every play what they mean to the reference, store: ${store}`, async () => {
+  Deno.test(`options have the same effect as on the Go server in every play, store: ${store}`, async () => {
     const servers = new VirtualServers();
     await servers.pass(servers.start("alone", [...args, ...playOptions]).started);
     assert.deepEqual(await servers.pass(stageOptionPlays(player(servers))), expectedOptionPlays());
   });
 }
 
-Deno.test("the log tells of refusals, subscriptions, clients and messages as the reference's does", async () => {
+Deno.test("refusals, subscriptions, clients and messages are logged as by the Go server", async () => {
   const servers = new VirtualServers();
   const server = servers.start("alone", logPlayOptions);
   await servers.pass(server.started);
@@ -53,7 +53,7 @@ Deno.test("the log tells of refusals, subscriptions, clients and messages as the
 });
 
 for (const end of ["stopped", "killed"]) {
-  Deno.test(`a server that is ${end} and started again goes on in every play as the reference does`, async () => {
+  Deno.test(`a server that is ${end} and restarted matches the Go server in every play`, async () => {
     const servers = new VirtualServers();
     const start = () => servers.start("alone", ["-store", "file", "-dir", "data"]);
     const first = start();
@@ -67,19 +67,19 @@ for (const end of ["stopped", "killed"]) {
   });
 }
 
-Deno.test("three nodes stage every play as the reference does alone", async () => {
+Deno.test("three nodes match the standalone Go server in every play", async () => {
   const servers = new VirtualServers();
   await startCluster(servers);
   assert.deepEqual(await servers.pass(stagePlays(player(servers))), expectedPlays());
 });
 
-Deno.test("options mean to three nodes in every play what they mean to the reference alone", async () => {
+Deno.test("options have the same effect on three nodes as on the standalone Go server in every play", async () => {
   const servers = new VirtualServers();
   await startCluster(servers, ...playOptions);
   assert.deepEqual(await servers.pass(stageOptionPlays(player(servers))), expectedOptionPlays());
 });
 
-scenario("over real connections as well, everything comes in the order of the reference", async (world) => {
+scenario("over real connections, too, the order matches the Go server's", async (world) => {
   const { url } = await world.server(["-store", "file", "-dir", "data"]);
   const stan = await RawStan.open(url);
   world.finally(() => stan.end());

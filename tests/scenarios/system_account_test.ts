@@ -1,4 +1,4 @@
-/** The system account: what the server tells there, what it answers, and whom. */
+/** The system account: its events, its request subjects, and who may use them. */
 import assert from "node:assert/strict";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
 import { eventually } from "../support/deadline.ts";
@@ -29,7 +29,7 @@ async function ask(client: RawNatsClient, subject: string, options?: object) {
   return answersIn(await client.ask(`PUB ${subject} in ${payload.length}\r\n${payload}\r\n`));
 }
 
-Deno.test("the server answers in the system account what tools ask, of the servers that they mean", async () => {
+Deno.test("the addressed servers reply to tools' requests in the system account", async () => {
   await withConfigured(CONFIG, async (server) => {
     const [s, a] = [await client(server, "s"), await client(server, "a")];
     const [pong] = await ask(s, "$SYS.REQ.SERVER.PING");
@@ -71,7 +71,7 @@ Deno.test("an account may ask about itself, and about no other", async () => {
   });
 });
 
-Deno.test("an account's answer says what it shares, and connections are found by what they want", async () => {
+Deno.test("an account's info lists what it shares, and connections can be filtered by subscription", async () => {
   const text = `accounts {
     SYS { users: [{ user: s, password: s }] }
     A {
@@ -112,7 +112,7 @@ Deno.test("an account's answer says what it shares, and connections are found by
   });
 });
 
-Deno.test("who connects, leaves or is refused is told in the system account", async () => {
+Deno.test("connects, disconnects and refusals are published in the system account", async () => {
   await withConfigured(CONFIG, async (server) => {
     const s = await client(server, "s");
     await s.ask("SUB $SYS.ACCOUNT.A.> 2\r\nSUB $SYS.SERVER.*.CLIENT.AUTH.ERR 3\r\n");
@@ -129,7 +129,7 @@ Deno.test("who connects, leaves or is refused is told in the system account", as
   });
 });
 
-Deno.test("an account's limit of connections holds for the whole cluster, and its use is told", async () => {
+Deno.test("an account's connection limit applies to the whole cluster, and its usage is published", async () => {
   const config = `accounts {
     SYS { users: [{ user: s, password: s }] }
     A { users: [{ user: a, password: a }], limits { max_connections: 2 } }
@@ -174,7 +174,7 @@ scenario("where only the system account has users, everybody else needs no crede
   assert.deepEqual(server.lines.filter((line) => /\[ERR\]/.test(line)), []);
 });
 
-scenario("tools that ask in the system account hear of JetStream as well", async (world) => {
+scenario("replies in the system account include JetStream", async (world) => {
   const config = `jetstream: enabled, system_account: SYS
     accounts { SYS { users: [{ user: s, password: s }] }, A { jetstream: enabled, users: [{ user: a, password: a }] } }
     streaming { username: a, password: a }`;

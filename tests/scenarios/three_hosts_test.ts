@@ -1,4 +1,7 @@
-/** Three hosts, each with one configuration file of NATS and streaming settings and no other NATS server, lost one after the other. */
+/**
+ * Three hosts, each with one configuration file of NATS and streaming settings and no other NATS server, lost one after
+ * the other.
+ */
 import assert from "node:assert/strict";
 import { configuration } from "../../scripts/cluster.ts";
 import { eventually } from "../support/deadline.ts";
@@ -37,7 +40,7 @@ scenario(
       const subscription = await client.subscribe("foo", { start: "first" });
       const got = distinct(await readTo(subscription, published.at(-1)!));
       assert.deepEqual(got.map(({ sequence }) => sequence), got.map((_, at) => at + 1));
-      // A message sent again may be there twice: its first acknowledgement was lost, not the message.
+      // A retried message may be stored twice, if only its first ack was lost.
       assert.deepEqual([...new Set(got.map(({ text }) => text))], published);
       await client.close();
     }
@@ -51,7 +54,7 @@ async function readTo(subscription: StanSubscription, last: string): Promise<Rec
   return got;
 }
 
-/** Without repetitions: any message may come again when another node begins to lead. */
+/** Removes duplicates, because a leader change may redeliver any message. */
 function distinct(got: readonly Received[]): Received[] {
   const sequences = new Set<number>();
   return got.filter(({ sequence }) => !sequences.has(sequence) && sequences.add(sequence));
@@ -79,7 +82,7 @@ function connect(world: Scenario, host: Host, clientId: string): Promise<StanCli
   );
 }
 
-/** Publishes one after the other. While there is no leader a message is not acknowledged, and sent again. */
+/** Publishes sequentially, and retries a message that is not acknowledged because there is no leader. */
 async function publish(client: StanClient, published: string[], count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     const text = String(published.length + 1);

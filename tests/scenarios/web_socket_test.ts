@@ -24,7 +24,7 @@ function page(server: NatsServer, path: string): Record<string, unknown> {
   return JSON.parse(server.monitoring(path, new URLSearchParams("auth=1"))!.body);
 }
 
-/** Sends a message to itself, and answers it. */
+/** Publishes a message to the client's own subscription, and returns it. */
 async function echo(client: NatsConnection, payload: Uint8Array): Promise<Uint8Array> {
   client.subscribe("echo", { callback: (_error, message) => void message.respond(message.data) });
   return (await client.request("echo", payload, { timeout: 60_000 })).data;
@@ -55,7 +55,7 @@ for (const compression of [false, true]) {
     }));
 }
 
-Deno.test("WebSocket: who may connect there can be said apart", async () => {
+Deno.test("WebSocket: the port can have its own authorization", async () => {
   const users = `authorization { users: [
     { user: web, password: w, allowed_connection_types: [WEBSOCKET] }
     { user: tcp, password: t, allowed_connection_types: [STANDARD] }
@@ -77,7 +77,7 @@ Deno.test("WebSocket: who may connect there can be said apart", async () => {
   });
 });
 
-/** What a client with these cookies hears upon a CONNECT that does not say who it is. */
+/** Returns the response to a CONNECT without credentials from a client with these cookies. */
 function heardWith(server: NatsServer, cookies: string): Promise<string> {
   const url = `ws://127.0.0.1:${server.webSocketAddress!.port}`;
   const socket = new WebSocket(url, { headers: { Cookie: cookies } });
@@ -93,7 +93,7 @@ function heardWith(server: NatsServer, cookies: string): Promise<string> {
   });
 }
 
-Deno.test("WebSocket: cookies say who a client is that does not", async () => {
+Deno.test("WebSocket: cookies authenticate a client that sends no credentials", async () => {
   const refused = "-ERR 'Authorization Violation'\r\n";
   const users = "authorization { users: [{ user: a, password: b }] }";
   await withConfigured(`${users}, websocket { ${PLAIN}, user_cookie: u, pass_cookie: p }`, async (server) => {
@@ -129,7 +129,7 @@ Deno.test("WebSocket: a reload changes who may connect, and leaves the port", as
   }
 });
 
-Deno.test("WebSocket: certificates of clients are asked for where the options say so", async () => {
+Deno.test("WebSocket: client certificates are required if configured", async () => {
   const tls = { ...serverIdentity, authorities: authority, verify: true };
   const log = new RecordingLog();
   const server = await startEmbedded({ webSocket: { host: "127.0.0.1", port: 0, tls } }, { log });
@@ -158,14 +158,14 @@ Deno.test("WebSocket: certificates of clients are asked for where the options sa
   }
 });
 
-Deno.test("WebSocket: one client too many is told so", () =>
+Deno.test("WebSocket: a client above the limit gets an error", () =>
   withConfigured(`max_connections: 1, websocket { ${PLAIN} }`, async (server) => {
     const first = await connect(server);
     await assert.rejects(connect(server), /maximum connections exceeded/i);
     await first.close();
   }));
 
-Deno.test("WebSocket: clients learn where the other servers of a cluster take them", async () => {
+Deno.test("WebSocket: clients learn the URLs of the cluster's other servers", async () => {
   const cluster = { name: "c", host: "127.0.0.1", port: 0 };
   const webSocket = { host: "127.0.0.1", port: 0 };
   const a = await startEmbedded({ cluster, webSocket });
@@ -231,7 +231,7 @@ async function bundledClient(): Promise<string> {
   }
 }
 
-/** What a page does: publishes, and reads that and the answer to a request. */
+/** The page's script: it publishes, and reads that message and the reply to a request. */
 const SCRIPT = `(async () => {
   const { wsconnect } = await import("/client.js");
   const client = await wsconnect({ servers: "ws://127.0.0.1:PORT", reconnect: false, maxReconnectAttempts: 0 });

@@ -1,6 +1,6 @@
 /**
- * What every message passes through counts in whole numbers, to the engine, too: once a field has held a floating one, all
- * that is computed with it is slower until the process ends. The engine tells when a field's kind changes.
+ * Numbers on the hot path must stay small integers in V8. Once a field has held a double, all arithmetic on it is
+ * slower until the process exits. V8 traces each change of a field's representation.
  */
 import assert from "node:assert/strict";
 import { Cluster } from "../support/cluster.ts";
@@ -16,10 +16,10 @@ const BUSY = [
   ...["slice", "held_messages", "tail"].map((name) => `store/file/messages/${name}.ts`),
   ...["core/outbox", "core/progress", "core/replication", "log/wal"].map((name) => `raft/${name}.ts`),
 ];
-/** Times are floating. */
+/** Times are floating-point numbers. */
 const TIMES = new Set(["maintain"]);
 
-/** Fields of {@link BUSY} files that held small integers first and floating numbers later, and where that was. */
+/** Returns the fields of {@link BUSY} files that changed from small integers to doubles, with their locations. */
 async function spoiltFields(server: ServerProcess): Promise<string[]> {
   await server.terminate();
   const output = await server.output;
@@ -45,7 +45,7 @@ async function talk(world: Scenario, url: string, name: string): Promise<void> {
 
 const options = { ignore: !isOwnServer || serverCommand().length === 1 };
 
-scenario("a server alone keeps whole numbers whole, after a restart too", async (world) => {
+scenario("a standalone server keeps hot-path fields as small integers, after a restart too", async (world) => {
   for (const name of ["first", "second"]) {
     const { server, url } = await world.server(["-store", "file", "-dir", "data"], { command: TRACING });
     await talk(world, url, name);
@@ -53,7 +53,7 @@ scenario("a server alone keeps whole numbers whole, after a restart too", async 
   }
 }, options);
 
-scenario("a cluster's nodes keep whole numbers whole", async (world) => {
+scenario("cluster nodes keep hot-path fields as small integers", async (world) => {
   const cluster = await Cluster.ofThree(world, "embedded", { command: TRACING });
   await talk(world, cluster.url, "client");
   for (const { process } of cluster.nodes.values()) assert.deepEqual(await spoiltFields(process), []);

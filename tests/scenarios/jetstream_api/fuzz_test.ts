@@ -1,6 +1,7 @@
 /**
- * Seeded hostile requests, publish headers and acks. Every request gets a reply, no server fails, a refused request leaves no
- * channel or stream behind, other streams are untouched, and the servers restart. `FUZZ_SEED` replays one seed.
+ * Seeded hostile requests, publish headers and acks. Every request gets a reply, no server fails, a refused request
+ * leaves no channel or stream behind, other streams are untouched, and the servers restart. `FUZZ_SEED` replays one
+ * seed.
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../support/seeded_random.ts";

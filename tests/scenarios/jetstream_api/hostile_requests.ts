@@ -1,4 +1,6 @@
-/** Generates API requests, publish headers and acks: valid ones, and valid ones with some parts replaced by bad values. */
+/**
+ * Generates API requests, publish headers and acks: valid ones, and valid ones with some parts replaced by bad values.
+ */
 import type { SeededRandom } from "../../support/seeded_random.ts";
 
 const SECOND = 1_000_000_000;
@@ -239,7 +241,10 @@ export class HostileRequests {
     return Object.fromEntries(Object.entries(options).filter(() => this.#random.chance(0.2)));
   }
 
-  /** Replaces or removes one value, at any depth. A replacement usually has the right type, so that it gets past the parser. */
+  /**
+   * Replaces or removes one value, at any depth. A replacement usually has the right type, so that it gets past the
+   * parser.
+   */
   #mutate(value: unknown): unknown {
     const random = this.#random;
     const keys = typeof value === "object" && value !== null ? Object.keys(value) : [];

@@ -1,4 +1,7 @@
-/** Who may do what: every API subject and every field that names a subject, on the server, across a route and across a leaf. */
+/**
+ * Who may do what: every API subject and every field that names a subject, on the server, across a route and across a
+ * leaf.
+ */
 import assert from "node:assert/strict";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { EmbeddedNatsOptions } from "../../../src/nats/embedded/mod.ts";
@@ -16,7 +19,9 @@ const CONSUMER = {
   config: { durable_name: "c", ack_policy: "explicit", filter_subject: "app.s.1" },
 };
 
-/** Each operation with a valid request, and the error of one that a standalone server or this consumer cannot carry out. */
+/**
+ * Each operation with a valid request, and the error of one that a standalone server or this consumer cannot carry out.
+ */
 const OPERATIONS: readonly (readonly [subject: string, body?: object, errorCode?: number])[] = [
   ["INFO"],
   ["STREAM.NAMES"],
@@ -143,7 +148,9 @@ async function checkOperations(owner: NatsConnection, { name, api, login }: Path
   }
 }
 
-/** Each entry makes the server send something to `target`. `id` is unique, and names a stream that holds one message. */
+/**
+ * Each entry makes the server send something to `target`. `id` is unique, and names a stream that holds one message.
+ */
 function sendersOf(app: NatsConnection, api: string): Record<string, (target: string, id: string) => unknown> {
   const call = (operation: string, body: object) => outcomeOf(app, `${api}.${operation}`, body);
   const createConsumer = (id: string, config: object) =>
@@ -198,7 +205,10 @@ function sendersOf(app: NatsConnection, api: string): Record<string, (target: st
   };
 }
 
-/** The last target of each field is an ordinary subject: its message shows that the attempts were effective and are over. */
+/**
+ * The last target of each field is an ordinary subject: its message shows that the attempts were effective and are
+ * over.
+ */
 async function checkFields(owner: NatsConnection, { name, api, login }: Path): Promise<void> {
   const received: string[] = [];
   const listen = (target: string) =>

@@ -1,4 +1,7 @@
-/** What the request layer guarantees: current reads, contained failures, and safe handling of what older releases stored. */
+/**
+ * What the request layer guarantees: current reads, contained failures, and safe handling of what older releases
+ * stored.
+ */
 import assert from "node:assert/strict";
 import { readStreamConfig } from "../../../src/protocol/jetstream/mod.ts";
 import type { Harness } from "../../simulation/servers/harness.ts";

@@ -1,4 +1,4 @@
-/** Writes into each Raft script what its nodes say now. What changed is then to be read, and to be wanted. */
+/** Updates each Raft script with its actual output. Review the diff before committing it. */
 import { play } from "./script.ts";
 
 const FOLDER = new URL("./scripts/", import.meta.url);

@@ -1,20 +1,20 @@
 /**
  * Reads and runs scripts: what happens to some Raft nodes, and what they are expected to say about it.
  *
- *     # words for the reader
+ *     # a comment
  *     command
  *     command
  *     ----
- *     what was said
+ *     the expected output
  *
- * Blocks are separated by empty lines; one without a `----` is only words.
+ * Blocks are separated by empty lines; one without a `----` has only comments.
  */
 import { ScriptedCluster } from "./scripted_cluster.ts";
 
 interface Block {
-  /** Comment lines and commands, as they stand in the script. */
+  /** Comment lines and commands, verbatim. */
   readonly input: readonly string[];
-  /** `undefined` for words alone. */
+  /** `undefined` for a block of comments only. */
   readonly output: readonly string[] | undefined;
 }
 
@@ -28,7 +28,7 @@ function blocksOf(text: string): Block[] {
   });
 }
 
-/** Runs the script; answers with the same script, in which each output is what was really said. */
+/** Runs the script, and returns it with the actual output in place of the expected output. */
 export function play(text: string): string {
   const cluster = new ScriptedCluster();
   const blocks = blocksOf(text).map(({ input, output }) => {

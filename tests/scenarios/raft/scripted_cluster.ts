@@ -1,4 +1,4 @@
-/** Some Raft nodes to which a script says what happens, step by step. Nothing happens by itself, and nothing by chance. */
+/** Raft nodes that a script drives step by step. Nothing happens spontaneously or at random. */
 import {
   DEFAULT_LIMITS,
   type Entry,
@@ -13,7 +13,9 @@ import { RaftDisk } from "../../simulation/raft_disk.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { parseMessage, tellEntries, tellMembership, tellMessage } from "./telling.ts";
 
-/** An election comes after 10 ticks of silence and more, a lease lasts 4, its guard 8; heartbeats every tick. */
+/**
+ * An election starts after at least 10 ticks of silence. A lease lasts 4 ticks, its guard 8. Heartbeats go every tick.
+ */
 const TIMEOUTS: RaftTimeouts = {
   heartbeatTimeout: 10,
   electionTimeout: 10,
@@ -34,7 +36,7 @@ interface ScriptedNode {
   written: number;
   held: { readonly message: Message; readonly after: number }[];
   now: number;
-  /** What every drawing of lots gives, where that is not too much: election timeouts are longer than the least by this. */
+  /** The result of every random draw, capped at its bound. It is added to the minimum election timeout. */
   chance: number;
   commit: number;
   applied: { index: number; term: number };
@@ -46,7 +48,7 @@ export class ScriptedCluster {
   readonly #nodes = new Map<string, ScriptedNode>();
   #messages: Message[] = [];
   readonly #cut = new Set<string>();
-  /** Links whose messages are kept back, and what was kept. */
+  /** The held messages, by link. */
   readonly #kept = new Map<string, Message[]>();
   #showsMessages = false;
   #output: string[] = [];
@@ -152,7 +154,7 @@ export class ScriptedCluster {
     return node;
   }
 
-  /** Nodes that have elected the first of them and committed its first entries. */
+  /** Creates nodes that have elected the first of them and committed its initial entries. */
   #form(ids: readonly string[]): void {
     for (const id of ids) this.#start(this.#make(id, ids));
     for (let i = 0; i < 3; i++) {
@@ -192,7 +194,7 @@ export class ScriptedCluster {
     this.#say(id, "is gone");
   }
 
-  /** Gives `input` to the core, then does what is owed. */
+  /** Passes `input` to the core, then handles its output. */
   #on(id: string, input: (raft: Raft) => void): void {
     const node = this.#node(id);
     if (node.raft === undefined) return;
@@ -287,7 +289,7 @@ export class ScriptedCluster {
     else this.#messages.push(message);
   }
 
-  /** Delivers what is under way, and what comes of it, for so many rounds. */
+  /** Delivers the messages in flight, and those that they cause, for `rounds` rounds. */
   #deliver(link: string | undefined, rounds: number): void {
     for (let i = 0; i < rounds; i++) {
       const due = this.#messages.filter((message) => isOn(message, link));
@@ -297,7 +299,7 @@ export class ScriptedCluster {
     }
   }
 
-  /** What was kept back on `link` arrives now. */
+  /** Delivers the messages that were held on `link`. */
   #release(link: string): void {
     const kept = this.#kept.get(link) ?? [];
     this.#kept.delete(link);

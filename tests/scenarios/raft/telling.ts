@@ -1,4 +1,4 @@
-/** Messages, entries and memberships in the words of scripts. */
+/** Formats and parses messages, entries and memberships in the notation of the scripts. */
 import type { Entry, Membership, Message } from "../../../src/raft/core/mod.ts";
 
 const SHORT: Readonly<Record<Entry["kind"], string>> = {
@@ -10,7 +10,7 @@ const SHORT: Readonly<Record<Entry["kind"], string>> = {
   inheritance: "inherit",
 };
 
-/** `3/1 4/2n`: index, term, and a letter for what is no operation. */
+/** `3/1 4/2n`: index, term, and a letter if the entry is not an operation. */
 export function tellEntries(entries: readonly Entry[]): string {
   return entries.map((entry) => `${entry.index}/${entry.term}${SHORT[entry.kind]}`).join(" ");
 }
@@ -72,7 +72,7 @@ function mark(text: string): [index: number, term: number] {
   return [index, term];
 }
 
-/** A message as a script makes it up: `append a>b term 3 prev 2/1 commit 5 entries 3/1 4/1`. */
+/** Parses a message that a script injects: `append a>b term 3 prev 2/1 commit 5 entries 3/1 4/1`. */
 export function parseMessage(words: readonly string[], identityOf: (id: string) => string): Message {
   const [kind, link = "", ...rest] = words;
   const [from = "", to = ""] = link.split(">");
