@@ -1,4 +1,4 @@
-/** Accounts that share: the real server alone, and beside ours in one mesh, lets through what the table says. */
+/** Imports and exports: nats-server follows the table, both alone and in a mesh with this server. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { goServer, routed, routeTo, versions } from "../support/go_mesh.ts";
@@ -10,7 +10,7 @@ import { startNatsServer } from "../support/nats_server.ts";
 import { TRIED_ACCOUNTS, tryAccounts } from "../support/account_trials.ts";
 
 for (const [version, path] of Object.entries(versions)) {
-  Deno.test(`accounts share the same whoever serves which of them (${version})`, async () => {
+  Deno.test(`imports and exports work the same whichever server serves each account (${version})`, async () => {
     const cluster = { name: "c1", host: "127.0.0.1", port: 0 };
     const ours = await startEmbedded({ ...optionsFrom(TRIED_ACCOUNTS), host: "127.0.0.1", port: 0, cluster });
     const theirs = await goServer(path, "go", { routes: [routeTo(ours)], more: TRIED_ACCOUNTS });
@@ -43,7 +43,7 @@ for (const [version, path] of Object.entries(versions)) {
 }
 
 for (const [version, path] of Object.entries(versions)) {
-  Deno.test(`answers are measured whichever server the asker and the service are at (${version})`, async () => {
+  Deno.test(`latency is tracked whichever servers the requester and the service use (${version})`, async () => {
     const config = `accounts {
       A { users: [{ user: a, password: a }], exports: [{ service: ask, latency: took }] }
       B { users: [{ user: b, password: b }], imports: [{ service: { account: A, subject: ask }, share: true }] }

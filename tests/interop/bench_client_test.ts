@@ -1,4 +1,6 @@
-/** The reference's bench client against a cluster whose leader is killed meanwhile. Skipped where it is not installed. */
+/**
+ * The Go server's bench client against a cluster whose leader is killed meanwhile. Skipped where it is not installed.
+ */
 import assert from "node:assert/strict";
 import { carriers, Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";

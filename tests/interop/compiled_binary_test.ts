@@ -1,6 +1,6 @@
 /**
- * The compiled binary alone: in an empty directory, with an empty environment, it serves a client, and reaches all of the
- * machine that the sources reach. Skipped when there is none.
+ * The compiled binary serves a client from an empty directory with an empty environment, and has the same access to the
+ * system as the sources. Skipped when there is no binary.
  */
 import assert from "node:assert/strict";
 import { client as loadClient } from "../bench/load_client.ts";
@@ -104,7 +104,7 @@ scenario("the compiled binary logs to a device, stores below /dev/shm and counts
   assert.deepEqual(server.lines, []);
 }, { ignore: ignore || Deno.build.os !== "linux" });
 
-scenario("the compiled binary tells its version and help", async (world) => {
+scenario("the compiled binary prints its version and help", async (world) => {
   const version = world.launch(["-v"], { command: [built], clearEnv: true });
   assert.equal(await version.exit(), 0);
   assert.match(await version.output, /^nats-streaming-server version 0\.25\.6/);
@@ -137,14 +137,14 @@ scenario("the compiled binary prints bytes for programs, and lets users sign in 
   assert.deepEqual([signedIn.status, await signedIn.json()], [200, { user: "op" }]);
 }, { ignore });
 
-/** The machine's syslog is a socket of ours, for the server alone. `$1`: the folder that has it. */
+/** Replaces the syslog socket with the test's, for the server only. `$1` is the folder that contains it. */
 const WITH_OWN_SYSLOG = `set -e
 mount --bind "$1" /run
 if [ -S /dev/log ]; then mount --bind "$1/syslog" /dev/log; fi
 shift
 exec "$@"`;
 
-/** `-sl` first finds nobody; then it ends the server, whose exit code is the shell's. */
+/** The first `-sl` finds no process. The second stops the server, whose exit code becomes the shell's. */
 const START_AND_SIGNAL = `
 [ "$("$0" -sl quit 2>&1)" = "no nats-streaming-server processes running" ] || exit 2
 "$0" "$@" &
@@ -153,8 +153,8 @@ until grep -qs "Server is ready" log; do sleep 0.05; done
 
 const isolates = canMount();
 
-scenario("the compiled binary finds its like by name, to signal it", async (world) => {
-  // Among processes of its own: elsewhere others may run that have the same name.
+scenario("the compiled binary finds a running server by name, to signal it", async (world) => {
+  // A private pid namespace hides other processes of the same name.
   const command = ["unshare", "--mount-proc", "--pid", "--fork", "--kill-child", "sh", "-c", START_AND_SIGNAL, built];
   const shell = world.launch(["-a", "127.0.0.1", "-p", "-1", "-l", "log"], { command });
   assert.equal(await shell.exit(), 0);
@@ -177,7 +177,7 @@ for (const [name, program] of [["compiled binary", [built]], ["server from its s
   }, { ignore: !isolates || (program[0] === built && ignore) });
 }
 
-/** Connects that many clients at once, more than a login shell lets a process have, and hears that each is greeted. */
+/** Opens `count` connections at once, more than a login shell's file limit, and checks that each gets INFO. */
 async function openMany(count: number, { hostname, port }: URL): Promise<void> {
   const connections: Deno.TcpConn[] = [];
   try {

@@ -1,8 +1,8 @@
 /**
- * Three hosts of which one or the other is cut off for seconds: packets get lost, connections stay. Prints how soon hosts are
- * back, and for how long publishers beside the leader had to wait.
+ * One of three hosts is partitioned for some seconds: packets are lost, but connections stay open. Prints how soon
+ * hosts recover, and how long publishers on the leader's host had to wait.
  *
- * Needs Linux, root and iproute2; says so and skips otherwise.
+ * Needs Linux, root and iproute2; prints a notice and skips otherwise.
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
@@ -10,8 +10,8 @@ import { networkScenario } from "../support/hosts.ts";
 import { NAMES, Site } from "../support/site.ts";
 
 const CUT = 7_000;
-/** TCP alone would take up to as long again as the cut; a busy machine takes its time, too. */
-const PATIENCE = 3_000;
+/** TCP backoff alone could take as long again as the outage. This also leaves a margin for a busy machine. */
+const RECOVERY_TIMEOUT = 3_000;
 
 async function cutOff({ hosts }: Site, name: string, isCut: boolean): Promise<void> {
   for (const other of NAMES.filter((each) => each !== name)) {
@@ -38,7 +38,7 @@ networkScenario(import.meta.url, "a follower that was cut off for seconds follow
     }, "the follower");
     const took = Math.round(performance.now() - healed);
     console.log(`${follower} follows again after ${took} ms`);
-    assert.ok(took < PATIENCE, `${took} ms`);
+    assert.ok(took < RECOVERY_TIMEOUT, `${took} ms`);
   }
   assert.equal(await site.leader(), leader);
 });

@@ -1,11 +1,11 @@
 /**
- * A cluster of three real processes loses its leader again and again under publishers; afterwards every acknowledged
- * message must be there once, in sequence. Prints a table of how long publishers waited.
+ * A cluster of three real processes repeatedly loses its leader under load. Afterwards every acknowledged message must
+ * be stored once, in sequence. Prints a table of how long publishers waited.
  *
- * Short by default, and then without a word about goals, which a busy machine cannot reach. The whole series, 30 SIGKILL
- * of the leader, 10 SIGTERM, 10 SIGSTOP with SIGCONT and 5 SIGKILL of all nodes, where missing a goal is a failure, takes
- * about six minutes on a quiet machine with two cores:
- * `FAILOVER_SERIES=whole deno test -A tests/interop/failover_test.ts`; `FAILOVER_ONLY=SIGTERM` chooses by name.
+ * The default run is short and does not check the goals, which a busy machine cannot reach. The whole series (30
+ * SIGKILL of the leader, 10 SIGTERM, 10 SIGSTOP with SIGCONT and 5 SIGKILL of all nodes) fails on a missed goal, and
+ * takes about six minutes on two quiet cores: `FAILOVER_SERIES=whole deno test -A tests/interop/failover_test.ts`.
+ * `FAILOVER_ONLY=SIGTERM` selects faults by name.
  */
 import assert from "node:assert/strict";
 import { configuration } from "../../scripts/cluster.ts";
@@ -18,7 +18,7 @@ import type { StanClient } from "../support/stan_client.ts";
 import { freePorts } from "../support/ports.ts";
 
 const whole = Deno.env.get("FAILOVER_SERIES") === "whole";
-/** Only kinds of harm with this in their name. */
+/** Runs only the faults with this text in their name. */
 const only = Deno.env.get("FAILOVER_ONLY") ?? "";
 const ACK_TIMEOUT = 4_000;
 const SYNCHRONOUS = 4;
@@ -27,7 +27,7 @@ interface Kind {
   readonly what: string;
   readonly rounds: number;
   harm(cluster: Cluster, leader: ClusterNode): Promise<void>;
-  /** The most that gaps in acknowledgements may last, milliseconds, and how many publishes may fail. */
+  /** Limits on the gaps between acks, in milliseconds, and on the number of failed publishes. */
   readonly goal?: { readonly median?: number; readonly maximum?: number; readonly failed: number };
 }
 
@@ -79,7 +79,7 @@ async function startedAgain(cluster: Cluster, leader: ClusterNode): Promise<void
   cluster.start(leader.id);
 }
 
-/** Resolves when each node has what the leader has now: any of them may be lost next. */
+/** Resolves when each node has caught up with the leader, because any of them may be killed next. */
 async function allCaughtUp(cluster: Cluster): Promise<void> {
   const last = (node: ClusterNode) => node.fetch<{ last_seq: number }>(`/streaming/channelsz?channel=${CHANNEL}`);
   const wanted = await eventually(async () => (await last(await cluster.leader()))?.last_seq, "the leader's page");
@@ -102,7 +102,7 @@ interface Row {
   readonly maximum: number;
 }
 
-/** Does one kind of harm again and again. */
+/** Injects one kind of fault repeatedly. */
 async function endure(cluster: Cluster, load: PublishingLoad, kind: Kind): Promise<Row> {
   const [acked, failed] = [load.acked.size, load.failed.length];
   const gaps: number[] = [];
@@ -145,7 +145,7 @@ function table(rows: readonly Row[]): string {
 
 scenario("leaders are killed, asked to end and paused, and all nodes killed, under load", async (world) => {
   const cluster = await Cluster.ofThree(world, carriers[carriers.length - 1]!);
-  // Leaders die here more often than clients ping: by chance several pings in a row go nowhere.
+  // Leaders die more often here than clients ping, so several pings in a row can be lost.
   const options = { ackTimeout: ACK_TIMEOUT, stanMaxPingOut: 60 };
   const clients = await Promise.all(
     Array.from({ length: SYNCHRONOUS }, (_, i) => world.client(cluster.url, `sync${i}`, options)),
@@ -165,7 +165,7 @@ scenario("leaders are killed, asked to end and paused, and all nodes killed, und
   if (whole) assert.deepEqual(chosen.flatMap((kind, i) => misses(kind, rows[i]!)), []);
 });
 
-/** A server that brings its NATS server along. */
+/** A server with an embedded NATS server. */
 interface Host {
   readonly url: string;
   readonly monitor: string;
@@ -174,7 +174,7 @@ interface Host {
 }
 
 const HOST_ROUNDS = whole ? 3 : 1;
-/** Messages a second of the publisher on each host. */
+/** Messages per second of the publisher on each host. */
 const HOST_RATE = 50;
 
 scenario(
@@ -209,7 +209,7 @@ scenario(
   { ignore: !isOwnServer },
 );
 
-/** Kills a host and starts it again while each host has a publisher. Answers what each publisher saw. */
+/** Kills a host and starts it again while each host has a publisher. Returns what each publisher saw. */
 async function killUnderLoad(
   world: Scenario,
   hosts: readonly Host[],
@@ -249,8 +249,8 @@ async function startHosts(world: Scenario): Promise<Host[]> {
 }
 
 /**
- * A client that prefers one host and goes to another when that is gone. A connect request may come before the leader, or
- * before the hosts have told each other where it is: then nobody answers, and the next one is.
+ * Connects a client that prefers one host and fails over to the others. A connect request gets no reply before there is
+ * a leader and its subscriptions have propagated, so it is retried.
  */
 function clientOf(
   world: Scenario,

@@ -1,4 +1,6 @@
-/** A fault tolerant group of this server and the reference, on one store. Skipped where the reference is not installed. */
+/**
+ * A fault tolerant group of this server and the Go server, on one store. Skipped where the Go server is not installed.
+ */
 import assert from "node:assert/strict";
 import { findGoStreamingServer } from "../support/programs.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
@@ -12,11 +14,11 @@ function member(world: Scenario, url: string, command?: string[]): ServerProcess
   return world.launch(args, command === undefined ? {} : { command });
 }
 
-/** Publishes some, lets the active server be killed and reads everything from the one that takes over. */
+/** Publishes some messages, kills the active server, and reads everything from its successor. */
 async function takeOver(world: Scenario, url: string, active: ServerProcess, standby: ServerProcess): Promise<void> {
   const client = await world.client(url, "me");
   await client.publishMany("foo", 20);
-  // Longer than a standby waits for a heartbeat: it must have heard some.
+  // Longer than a standby's heartbeat timeout, so the standby must have received heartbeats.
   await new Promise((resolve) => setTimeout(resolve, 4_000));
   assert.ok(!standby.lines.some((line) => /Server is active|unable to get store lock/.test(line)), standby.tail());
   await active.kill();
@@ -27,7 +29,7 @@ async function takeOver(world: Scenario, url: string, active: ServerProcess, sta
   assert.deepEqual(sequences, Array.from({ length: 25 }, (_, i) => i + 1));
 }
 
-scenario("a standby of this kind hears the reference's heartbeats and takes over from it", async (world) => {
+scenario("this server as a standby receives the Go server's heartbeats and takes over from it", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const active = await member(world, url, [reference!]).ready();
   const standby = member(world, url);
@@ -35,7 +37,7 @@ scenario("a standby of this kind hears the reference's heartbeats and takes over
   await takeOver(world, url, active, standby);
 }, { ignore });
 
-scenario("the reference as a standby hears this server's heartbeats and takes over from it", async (world) => {
+scenario("the Go server as a standby hears this server's heartbeats and takes over from it", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const active = await member(world, url).ready();
   const standby = member(world, url, [reference!]);

@@ -1,4 +1,6 @@
-/** Clusters that were taken over from the reference and written for it again: it starts on them and has all that it had. */
+/**
+ * Clusters that were taken over from the Go server and converted back: the Go server starts on them with all its data.
+ */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { copyGoClusterTo, goClusterNames, readGoCluster } from "../support/go_cluster_fixtures.ts";
@@ -27,7 +29,7 @@ interface Page {
 
 for (const name of ["default-paths", "single", "churn", "expired", "joined", "limits", "old-0.16.2", "snapshots"]) {
   const isThere = reference !== undefined && goClusterNames().includes(name);
-  scenario(`${name}: the reference goes on with what was written for it`, async (world) => {
+  scenario(`${name}: the Go server continues from the converted directories`, async (world) => {
     copyGoClusterTo(name, world.folder);
     const fixture = readGoCluster(name);
     const nats = await startNatsServer();
@@ -71,7 +73,7 @@ for (const name of ["default-paths", "single", "churn", "expired", "joined", "li
   }, { ignore: !isThere });
 }
 
-scenario("a cluster of this server's own is given to the reference, which had none", async (world) => {
+scenario("a cluster created by this server is converted for the Go server", async (world) => {
   const nats = await startNatsServer();
   world.finally(() => nats.stop());
   const url = `nats://127.0.0.1:${nats.port}`;
@@ -110,7 +112,7 @@ scenario("a cluster of this server's own is given to the reference, which had no
   assert.deepEqual((await resumed.take(6)).map(({ sequence }) => sequence), [16, 17, 18, 19, 20, 21]);
 }, { ignore: reference === undefined });
 
-scenario("a takeover that was broken off leaves the reference all it had", async (world) => {
+scenario("an aborted takeover leaves the Go server's data intact", async (world) => {
   copyGoClusterTo("default-paths", world.folder);
   const fixture = readGoCluster("default-paths");
   const nats = await startNatsServer();
@@ -118,7 +120,7 @@ scenario("a takeover that was broken off leaves the reference all it had", async
   const optionsOf = (
     id: string,
   ) => [...fixture.server_flags[id]!.split(" "), "-nats_server", `nats://127.0.0.1:${nats.port}`];
-  // One after the other: there never is a majority.
+  // One at a time, so that there is never a quorum.
   for (const id of ["a", "b", "c"]) {
     const node = world.launch(optionsOf(id));
     await node.line(/taken over once a majority of these nodes is there: waiting for/);

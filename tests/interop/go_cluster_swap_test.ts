@@ -8,7 +8,7 @@ import type { StanClient, StanSubscription } from "../support/stan_client.ts";
 
 const reference = findGoStreamingServer();
 const names = ["a", "b", "c"];
-/** How long leaders of either server keep acks to themselves. */
+/** How long the leader of either server may delay replicating acks. */
 const LAZY = 1500;
 
 for (const how of ["SIGTERM", "SIGKILL"] as const) {
@@ -73,7 +73,7 @@ scenario("the nodes of a Go cluster are replaced one after the other under load"
     reader.stopped(performance.now());
     const node = world.launch(optionsOf(name, url), { command: serverCommand(), cwd: `${world.folder}/${name}` });
     fresh.push(node);
-    // The first one waits for a majority, while the others are served by the reference.
+    // The first new node waits for a quorum, while the Go server still runs on the others.
     if (fresh.length === 1) await node.line(/taken over once a majority of these nodes is there: waiting for/);
     else await node.line(/was set aside in .*go-server/);
     await publisher.acknowledges(200);
@@ -101,7 +101,7 @@ for (const id of ['"stan-1"', "a/b", "*"]) {
   }, { ignore: reference === undefined });
 }
 
-/** Stops all, starts others with the same command lines, and says how long nobody was served. */
+/** Stops all nodes, starts the other server with the same command lines, and reports the downtime. */
 async function swap(
   world: Scenario,
   url: string,
@@ -135,7 +135,7 @@ async function start(world: Scenario, url: string, command: readonly string[]): 
   return nodes;
 }
 
-/** Publishes one message after the other, whatever becomes of them. */
+/** Publishes sequentially, regardless of failures. */
 class Publisher {
   /** Texts of those that a server acknowledged, in order. */
   readonly acknowledged: string[] = [];
@@ -162,7 +162,7 @@ class Publisher {
     return this.#times.find((each) => each > time)!;
   }
 
-  /** Resolves when so many more are acknowledged. */
+  /** Resolves when `count` more messages are acknowledged. */
   acknowledges(count: number): Promise<void> {
     return new Promise((resolve) => this.#waiting.push({ count: this.acknowledged.length + count, resolve }));
   }
@@ -199,7 +199,7 @@ class Publisher {
   }
 }
 
-/** Acknowledges what comes, and remembers it. */
+/** Acknowledges and records every message. */
 class Reader {
   /** When a sequence was acknowledged first. */
   readonly #acknowledged = new Map<number, number>();
@@ -207,7 +207,7 @@ class Reader {
   readonly #again: string[] = [];
   readonly #ended: Promise<void>;
   #wanted: { readonly text: string; readonly resolve: () => void } | undefined;
-  /** Acks of these times may have died with a leader. */
+  /** Periods whose acks may have been lost with a leader. */
   readonly #lazy: { readonly from: number; readonly until: number }[] = [];
 
   constructor(subscription: StanSubscription) {
@@ -231,7 +231,7 @@ class Reader {
     }
   }
 
-  /** Each of these came once, in order. */
+  /** Checks that each of these messages arrived once, in order. */
   async holds(acknowledged: readonly string[]): Promise<void> {
     const last = acknowledged.at(-1)!;
     if (!this.#texts.includes(last)) {

@@ -1,6 +1,6 @@
 /**
- * A shop and its office with a line of a megabit a second between them, which loses what comes faster, and which is cut for
- * some seconds. Needs Linux, root and iproute2; says so and skips otherwise.
+ * A shop and its office, joined by a 1 Mbit/s link that drops excess traffic and is cut for some seconds. Needs Linux,
+ * root and iproute2; prints a notice and skips otherwise.
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";

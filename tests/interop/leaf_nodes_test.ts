@@ -50,7 +50,7 @@ for (const [version, path] of Object.entries(versions)) {
     }
   });
 
-  Deno.test(`a real leaf and ours of one real hub (${version}) hear each other`, async () => {
+  Deno.test(`a nats-server leaf and ours exchange messages through a nats-server hub (${version})`, async () => {
     const port = freePort();
     const hub = await startNatsServer({ path, config: `leafnodes { host: 127.0.0.1, port: ${port} }` });
     const config = `leafnodes { remotes: [{ url: "nats://127.0.0.1:${port}" }] }`;
@@ -63,7 +63,7 @@ for (const [version, path] of Object.entries(versions)) {
     }
   });
 
-  Deno.test(`clusters of ours and real servers (${version}), one the hub of the other, hear everything once`, async () => {
+  Deno.test(`our cluster and a nats-server (${version}) cluster, as hub and leaf, deliver once`, async () => {
     const [officePort, shopPort, realLeafPort] = [freePort(), freePort(), freePort()];
     const office = await startMember("office1", [], { name: "office", port: officePort }, hubOptions());
     const realOffice = await goServer(path, "office2", {
@@ -143,7 +143,7 @@ for (const [version, path] of Object.entries(versions)) {
     },
   );
 
-  Deno.test(`a leaf of nats-server (${version}) keeps to its user's permissions and its own denials`, async () => {
+  Deno.test(`a leaf of nats-server (${version}) obeys its user's permissions and its own deny lists`, async () => {
     const port = freePort();
     const permissions = '{ publish: { allow: ["up.>", "_INBOX.>"] }, subscribe: { allow: ["down.>", "_INBOX.>"] } }';
     const user = `{ user: u, password: p, permissions: ${permissions} }`;

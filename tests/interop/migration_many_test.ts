@@ -1,6 +1,6 @@
 /**
- * Many channels and durables leave for JetStream while publishers and subscribers go on. `JETSTREAM_MESSAGES` says how many
- * messages there are: 20,000, unless more are wanted.
+ * Many channels and durables migrate to JetStream while publishers and subscribers keep running. `JETSTREAM_MESSAGES`
+ * sets the number of messages, 20,000 by default.
  */
 import assert from "node:assert/strict";
 import { JetStreamServer, jetStreamServers } from "../support/jetstream_server.ts";
@@ -12,12 +12,12 @@ const MESSAGES = Number(Deno.env.get("JETSTREAM_MESSAGES") ?? 20_000);
 const CHANNELS = Array.from({ length: 20 }, (_, i) => `orders.${i}`);
 const EACH = MESSAGES / CHANNELS.length;
 const DURABLES = Array.from({ length: 50 }, (_, i) => ({ name: `d${i}`, channel: CHANNELS[i % CHANNELS.length]! }));
-/** What each durable has read of the newest messages, and every how many it has not acknowledged one. */
+/** How many of the newest messages each durable has read, and the interval of those that it left unacknowledged. */
 const READ = 300;
 const LEFT_EVERY = 7;
 const PAYLOAD = "x".repeat(250);
 
-/** Publishes one message after the other until it is stopped, and notes how long each took. */
+/** Publishes sequentially until it is stopped, and records each latency. */
 class SteadyPublisher {
   readonly counts = new Map<string, number>();
   longest = 0;
@@ -67,8 +67,8 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       const isLeft = (sequence: number) => sequence % LEFT_EVERY === 0;
       for (const { name, channel } of DURABLES) {
         const start = { sequence: EACH - READ + 1 };
-        const wish = { durable: name, start, manualAcks: true, maxInFlight: READ, ackWaitMillis: 600_000 };
-        const subscription = await worker.subscribe(channel, wish);
+        const subscribeOptions = { durable: name, start, manualAcks: true, maxInFlight: READ, ackWaitMillis: 600_000 };
+        const subscription = await worker.subscribe(channel, subscribeOptions);
         for (const message of await subscription.take(READ)) if (!isLeft(message.sequence)) message.ack();
       }
       await worker.close();

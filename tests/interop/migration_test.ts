@@ -1,4 +1,4 @@
-/** Channels go to real NATS servers with JetStream while clients are at work, whatever is killed meanwhile. */
+/** Channels migrate to real NATS servers with JetStream while clients are active and processes are killed. */
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { Cluster } from "../support/cluster.ts";
@@ -10,7 +10,7 @@ import { freePort } from "../support/ports.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import type { StanClient } from "../support/stan_client.ts";
 
-/** What the channel has, as a subscriber gets it. */
+/** Returns the channel's messages as a subscriber receives them. */
 async function channelOf(client: StanClient, channel: string, last: number): Promise<[number, string][]> {
   const subscription = await client.subscribe(channel, { start: "first" });
   const found: [number, string][] = [];
@@ -35,7 +35,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
   };
 
   for (const storage of ["file", "memory"]) {
-    scenario(`${name}: messages keep their numbers, missing ones stay missing; in ${storage}`, async (world) => {
+    scenario(`${name}: messages keep their sequences, and gaps stay gaps; in ${storage}`, async (world) => {
       const { url, target, run, client } = await begin(world);
       await publish(client, "orders.new", 1, 300);
       await publish(client, "orders_new", 1, 3);
@@ -70,7 +70,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     });
   }
 
-  scenario(`${name}: a damaged message costs the stream no other, and is missing there`, async (world) => {
+  scenario(`${name}: a corrupt message is missing from the stream, and no other is`, async (world) => {
     const args = ["-store", "file", "-dir", "data"];
     const first = await world.server(args);
     const writer = await world.client(first.url, "publisher");
@@ -88,7 +88,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal(verified.code, 0, verified.errors);
   });
 
-  scenario(`${name}: a copy goes on where it was, whoever is killed`, async (world) => {
+  scenario(`${name}: a copy resumes whichever process is killed`, async (world) => {
     const port = freePort();
     const args = ["-a", "127.0.0.1", "-p", String(port), "-store", "file", "-dir", "data"];
     let server = await world.launch(args).ready();
@@ -126,7 +126,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.ok(copying.running);
   });
 
-  scenario(`${name}: what others publish to the stream, or did, is found`, async (world) => {
+  scenario(`${name}: current and earlier publishes by others to the stream are detected`, async (world) => {
     const { url, target, run, client } = await begin(world);
     await publish(client, "orders", 1, 10);
     await run("copy", "--once");
@@ -154,7 +154,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal(mistyped.code, 2);
   });
 
-  scenario(`${name}: a durable and a durable group go on in JetStream, and come back`, async (world) => {
+  scenario(`${name}: a durable and a durable group move to JetStream and back`, async (world) => {
     const { url, target, run, client } = await begin(world);
     await publish(client, "orders", 1, 100);
     const kinds = [
@@ -171,7 +171,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       });
       const left = [3, 17, 18, 60];
       for (const message of await subscription.take(60)) if (!left.includes(message.sequence)) message.ack();
-      // The acks have been read when those behind them have made room.
+      // The later deliveries show that the server has processed the acks.
       await subscription.take(40);
       const inUse = await run("move", "orders", named);
       assert.deepEqual([inUse.code, /client "worker" uses it: stop them/.test(inUse.errors)], [1, true]);
@@ -181,7 +181,10 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       assert.equal((await run("move", "orders", named)).code, 0);
 
       const again = await world.client(url, "worker");
-      const refusal = await again.subscribe("orders", wish).then(() => "none", (error: Error) => error.message);
+      const refusal = await again.subscribe("orders", wish).then(
+        () => "none",
+        (error: Error) => error.message,
+      );
       assert.equal(refusal, `stan: durable has moved to JetStream: consumer ${consumer} of stream orders`);
       const application = await target.use("orders", consumer);
       const pending = [...left, ...Array.from({ length: 40 }, (_, i) => 61 + i)];
@@ -207,7 +210,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     }
   });
 
-  scenario(`${name}: a move that is killed in the middle is done by the next one`, async (world) => {
+  scenario(`${name}: a move that is killed midway is completed by the next one`, async (world) => {
     const { url, target, places, run, client } = await begin(world);
     await publish(client, "orders", 1, 5_000);
     const worker = await world.client(url, "worker");
@@ -241,7 +244,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     await application.close();
   });
 
-  scenario(`${name}: publishers go over when everybody else has`, async (world) => {
+  scenario(`${name}: publishers migrate last`, async (world) => {
     const { target, run, client } = await begin(world);
     await publish(client, "orders.new", 1, 10);
     const late = await client.subscribe("orders.new", { start: "first" });
@@ -265,7 +268,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.deepEqual([copy.code, /is open to publishers: nothing is copied/.test(copy.errors)], [1, true]);
   });
 
-  scenario(`${name}: publishers may go over first, by a bridge`, async (world) => {
+  scenario(`${name}: publishers can migrate first, through a bridge`, async (world) => {
     const { target, places, run, client } = await begin(world);
     await publish(client, "orders", 1, 10);
     const copying = world.launch(["jetstream", "copy", ...places]);
@@ -280,7 +283,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const publisher = await connect({ servers: target.url });
     world.finally(() => publisher.close());
     let next = 11;
-    /** As applications do: again until it is confirmed. */
+    /** Retries until the publish is confirmed, as applications do. */
     const publishEarly = async () => {
       const text = `message ${next++}`;
       await eventually(() => publisher.request("orders", text, { timeout: 5_000 }).catch(() => undefined), text);
@@ -304,13 +307,13 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     isOpen = true;
     await goingOn;
     assert.deepEqual([opened.errors, opened.code], ["", 0]);
-    // What the bridge had under way when it was killed may have come twice.
+    // Messages in flight when the bridge was killed may be duplicated.
     const texts = (await target.messages("orders")).map(({ text }) => text);
     assert.deepEqual([...new Set(texts)], Array.from({ length: next - 1 }, (_, i) => `message ${1 + i}`));
     assert.equal(await bridging.exit(), 0);
   });
 
-  scenario(`${name}: who may not do all of it hears what is missing`, async (world) => {
+  scenario(`${name}: missing permissions are reported`, async (world) => {
     const { url } = await world.server();
     const client = await world.client(url, "publisher");
     await publish(client, "orders", 1, 10);

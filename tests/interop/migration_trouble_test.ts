@@ -1,4 +1,4 @@
-/** JetStream as operators have it: servers that restart, users with few rights, limits that are used up. */
+/** Migration to JetStream under real conditions: restarting servers, restricted users, exhausted limits. */
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import { eventually } from "../support/deadline.ts";
@@ -69,7 +69,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.ok(bridging.running);
   });
 
-  scenario(`${name}: a stream whose only server is away is copied on when that is back`, async (world) => {
+  scenario(`${name}: a copy resumes when the stream's only server is back`, async (world) => {
     const { url } = await world.server();
     const servers = await JetStreamServer.startThree(world, path);
     const urls = [...servers.values()].map((server) => server.url).join(",");
@@ -79,11 +79,11 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     await copying.line(/follows, until this command is ended/);
     const [asked] = servers.values();
     const only = servers.get(await eventually(() => asked!.leaderOf("orders"), "the stream's server"))!;
-    // After a kill the server itself takes a stream that was just restored for one that is yet to be.
+    // After a kill, nats-server treats a stream that was just restored as not yet restored.
     await only.stop();
     await publish(client, "orders", 11, 20);
     await copying.line(/channel "orders": /);
-    // A channel that comes meanwhile finds a place, too.
+    // A channel that is created meanwhile gets a stream too.
     await publish(client, "others", 1, 10);
     await only.restart();
     for (const [stream, count] of [["orders", 20], ["others", 10]] as const) {
@@ -197,14 +197,14 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.match((await run("verify", "others")).output, /messages 11 to 12 are not copied yet/);
   });
 
-  scenario(`${name}: a channel with as many subscriptions as it may have moves all the same`, async (world) => {
+  scenario(`${name}: a channel at its subscription limit is still moved`, async (world) => {
     const { url, run, client } = await begin(world, { args: ["-max_subs", "1"] });
     await publish(client, "orders", 1, 10);
     await order(["channel", "purge", "orders", "--up-to", "0", "--yes", "-nats_server", url]);
     await leaveDurable(world, url, 10);
     const plan = (await order(["jetstream", "plan", "-nats_server", url])).output;
     const file = `${world.folder}/plan.conf`;
-    // As older releases have made streams.
+    // Older releases created streams this way.
     Deno.writeTextFileSync(file, plan.replace(/max_consumers: \d+/, "max_consumers: 1"));
     for (const words of [["copy", "--once"], ["move", "orders", "bills"], ["verify"]]) {
       const { code, errors } = await run(...words, "--plan", file);

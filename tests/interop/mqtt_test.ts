@@ -1,4 +1,7 @@
-/** MQTT, which this server refuses: a nats-server beside it has it, and its clients and ours reach each other over a leaf connection. */
+/**
+ * This server does not support MQTT. A nats-server next to it does, and the clients of both reach each other over a
+ * leaf connection.
+ */
 import assert from "node:assert/strict";
 import { versions } from "../support/go_mesh.ts";
 import { withEmbedded } from "../support/embedded_nats.ts";
@@ -7,7 +10,7 @@ import { startNatsServer } from "../support/nats_server.ts";
 import { freePort } from "../support/ports.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
 
-/** A packet of MQTT 3.1.1, whose texts have their length before them. */
+/** Builds an MQTT 3.1.1 packet. Strings are length-prefixed. */
 function packet(kind: number, ...parts: readonly (string | readonly number[])[]): Uint8Array {
   const bytes = parts.flatMap((part) =>
     typeof part === "string" ? [part.length >> 8, part.length & 255, ...new TextEncoder().encode(part)] : part

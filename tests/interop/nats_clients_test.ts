@@ -39,7 +39,7 @@ async function connected(
   }
 }
 
-/** Takes so many messages of a subscription. */
+/** Takes `count` messages from a subscription. */
 async function take(subscription: previous.Subscription, count: number): Promise<string[]> {
   const taken: string[] = [];
   for await (const message of subscription) if (taken.push(text(message.data)) === count) break;
@@ -60,7 +60,7 @@ for (const [name, client] of Object.entries(clients)) {
       sanitizeResources: false,
     });
 
-  test("publishes, subscribes with wildcards, unsubscribes after so many", async (server) => {
+  test("publishes, subscribes with wildcards, auto-unsubscribes", async (server) => {
     await connected(client, server, {}, async (connection) => {
       const all = connection.subscribe("foo.>");
       const some = connection.subscribe("foo.*", { max: 2 });
@@ -176,7 +176,7 @@ for (const [name, client] of Object.entries(clients)) {
     );
   }, { tls: { ...serverIdentity, authorities: authority, verify: true } });
 
-  test("permission errors reach the one who asked", async (server) => {
+  test("permission errors reach the caller", async (server) => {
     await connected(client, server, {}, async (connection) => {
       const refused = connection.subscribe("secret");
       const error = await (async () => {
@@ -406,7 +406,7 @@ oldTest("an nkey", async () => {
   });
 });
 
-oldTest("unsubscribing after so many, no echo, large payloads, drain", () =>
+oldTest("auto-unsubscribe, no echo, large payloads, drain", () =>
   withEmbedded({}, async (server) => {
     const connection = await connectOld({ url: server.url, preserveBuffers: true });
     const quiet = await connectOld({ url: server.url, noEcho: true });
@@ -429,7 +429,7 @@ oldTest("unsubscribing after so many, no echo, large payloads, drain", () =>
     quiet.close();
   }));
 
-oldTest("a refused subscription is told, and the connection stays", async () => {
+oldTest("a refused subscription is reported, and the connection stays open", async () => {
   const users = [{ user: "u", password: "p", permissions: { subscribe: { deny: ["secret"] } } }];
   await withEmbedded({ authorization: { users } }, async (server) => {
     const connection = await connectOld({ url: server.url, user: "u", pass: "p" });

@@ -1,4 +1,6 @@
-/** Random sessions on one connection, held at once with the embedded server and the real one: both must answer alike. */
+/**
+ * Random sessions on one connection, run against both the embedded server and nats-server. The responses must match.
+ */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import {
@@ -61,7 +63,7 @@ const session = fc.tuple(
   ),
 ).map(([start, commands]) => start + commands.join(""));
 
-/** Who does what, one after the other, on three connections. */
+/** A sequence of commands on three connections. */
 const conversation = fc.tuple(
   fc.array(connect, { minLength: 3, maxLength: 3 }),
   fc.array(
@@ -71,7 +73,7 @@ const conversation = fc.tuple(
         { weight: 6, arbitrary: publish },
         { weight: 3, arbitrary: publishWithHeader },
         { weight: 5, arbitrary: subscribe },
-        // Each subscription has a group of its own, as the choice among members is free.
+        // Each subscription has its own queue group, because the choice among members is arbitrary.
         { weight: 2, arbitrary: fc.tuple(subject, sid).map(([to, as]) => `SUB ${to} GROUP-${as} ${as}\r\n`) },
         { weight: 3, arbitrary: unsubscribe },
         { weight: 1, arbitrary: connect },
@@ -81,7 +83,7 @@ const conversation = fc.tuple(
   ),
 );
 
-/** What each of the three hears, sorted, and whether it is still connected. */
+/** Returns what each of the three clients receives, sorted, and whether it is still connected. */
 async function held(port: number, starts: string[], steps: [number, string][]): Promise<string[]> {
   const clients = await Promise.all(starts.map(() => RawNatsClient.connect(port)));
   const heard = ["", "", ""];
@@ -103,15 +105,16 @@ async function answer(port: number, script: string): Promise<string> {
 }
 
 function sorted(text: string): string {
-  // Copies of one message for several subscriptions come in any order, and any of several inboxes hears that nobody listens.
-  // A strict client's bad subject is complained of even if its payload turns out wrong, which ends the connection anyway.
+  // Copies of one message for several subscriptions arrive in any order, and any of several inboxes may get "no
+  // responders". A pedantic client's bad subject is reported even if its payload is invalid, which closes the
+  // connection anyway.
   const ended = text.includes("Unknown Protocol") ? text.replaceAll("-ERR 'Invalid Publish Subject'\r\n", "") : text;
   const anySid = ended.replace(/HMSG (\S+) \S+ 16 16/g, "HMSG $1 any 16 16");
   const frames = anySid.split(/(?=MSG |HMSG |\+OK\r\n|-ERR |PONG\r\n)/);
   return frames.sort().join("|");
 }
 
-/** Declares a test that clients hear the same of both servers, whatever they say. */
+/** Declares a test that both servers respond identically to any generated input. */
 function differential<T>(
   name: string,
   arbitrary: fc.Arbitrary<T>,

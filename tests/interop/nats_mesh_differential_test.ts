@@ -1,4 +1,4 @@
-/** Random conversations of two clients on two servers of a mesh: whichever of them is ours, both hear the same. */
+/** Random sessions of two clients on two servers of a mesh. The clients receive the same whichever server is ours. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../support/deadline.ts";
@@ -16,7 +16,7 @@ const step = fc.tuple(
     { weight: 6, arbitrary: publish },
     { weight: 3, arbitrary: publishWithHeader },
     { weight: 5, arbitrary: subscribe },
-    // Each subscription has a group of its own, as the choice among members is free.
+    // Each subscription has its own queue group, because the choice among members is arbitrary.
     { weight: 3, arbitrary: fc.tuple(subject, sid).map(([to, as]) => `SUB ${to} GROUP-${as} ${as}\r\n`) },
     { weight: 3, arbitrary: unsubscribe },
     { weight: 1, arbitrary: connect },
@@ -27,17 +27,17 @@ const conversation = fc.tuple(
   fc.array(step, { minLength: 1, maxLength: 20 }),
 );
 
-/** What each of the two hears, sorted. */
+/** Returns what each of the two clients receives, sorted. */
 async function held(ports: readonly number[], starts: string[], steps: [number, string][]): Promise<string[]> {
   const clients = await Promise.all(ports.map((port) => RawNatsClient.connect(port)));
-  // Others carry the barriers: what these two hear stays theirs alone.
+  // Separate connections carry the barriers, to keep them out of the compared output.
   const porters = await Promise.all(ports.map((port) => RawNatsClient.connect(port)));
   const name = `barrier.${crypto.randomUUID()}`;
   for (const [i, porter] of porters.entries()) {
     await porter.ask(`CONNECT {"verbose":false,"pedantic":false}\r\nSUB ${name}.${i} 1\r\n`);
   }
   let passed = 0;
-  /** Until everything that either server has told the other before is known there. */
+  /** Waits until each server has processed everything that the other has sent so far. */
   const barrier = async () => {
     for (const [from, to] of [[0, 1], [1, 0]] as const) {
       const text = `b${passed++}!`;
@@ -61,7 +61,7 @@ async function held(ports: readonly number[], starts: string[], steps: [number, 
   for (const i of starts.keys()) await hear(i, "");
   const answers = heard.map((text, i) => `${sorted(text)} ${clients[i]!.closed ? "closed" : "open"}`);
   for (const client of clients) await client.close();
-  // Before the next conversation nothing of this one is wanted any more.
+  // The subscriptions of this session must be gone before the next one.
   await barrier();
   for (const porter of porters) await porter.close();
   return answers;
@@ -93,7 +93,7 @@ for (const [version, path] of Object.entries(versions)) {
       });
       const pairs = [[ours.address.port, go3.port], [go3.port, ours.address.port], [a.address.port, b.address.port]];
       try {
-        // Clients hear of routes that come up; these are up before anybody listens.
+        // Clients are notified of new routes, so the routes must be up before any client connects.
         for (const ports of [[go1.port, go2.port], ...pairs]) await held(ports, ["", ""], []);
         await new Promise((resolve) => setTimeout(resolve, 500));
         await fc.assert(

@@ -1,4 +1,4 @@
-/** A mesh with real servers of every version that was found, line by line on the wire between. */
+/** Checks the route protocol line by line in a mesh with every installed version of nats-server. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { closeAll, gather, routePort, serve, startMember } from "../support/mesh.ts";
@@ -22,12 +22,12 @@ async function closeClients(...clients: RawNatsClient[]): Promise<void> {
   await Promise.all(clients.map((one) => one.close()));
 }
 
-/** Lines about one subject, other accounts' and pings aside. */
+/** Returns the lines about one subject, without pings and other accounts. */
 function linesOf(text: string, subject: string): string[] {
   return text.split("\r\n").filter((line) => line.split(" ")[2] === subject && /^(RS[+-]|[RH]MSG)/.test(line));
 }
 
-/** One of ours and a real one with a tap on the route between them. `ours` is always who dials, so `said` is ours. */
+/** Starts this server and nats-server with a tap on their route. `ours` always dials, so `said` is its output. */
 async function tapped(
   version: string,
   test: (ours: NatsServer, theirs: RealNatsServer, tap: Tap) => Promise<void>,
@@ -49,7 +49,7 @@ async function tapped(
 const count = (client: RawNatsClient, what: string) => client.received.split(what).length - 1;
 
 for (const version of Object.keys(versions)) {
-  Deno.test(`interest crosses at 0 and 1, groups with every change (${version})`, async () => {
+  Deno.test(`interest propagates on the first and last subscription, groups on every change (${version})`, async () => {
     await tapped(version, async (ours, theirs, tap) => {
       for (const [server, text] of [[ours, () => tap.said], [theirs, () => tap.told]] as const) {
         const subject = server === ours ? "plain.ours" : "plain.theirs";
@@ -102,7 +102,7 @@ for (const version of Object.keys(versions)) {
     });
   });
 
-  Deno.test(`a group of one here and three there shares by a quarter, from either side (${version})`, async () => {
+  Deno.test(`a group with members split 1:3 shares messages 1:3, from either side (${version})`, async () => {
     await tapped(version, async (ours, theirs) => {
       const weightOf = (subject: string) => ours.globalAccount.tree.match(subject).groups[0]?.remoteWeight;
       for (const [here, there] of [[ours, theirs], [theirs, ours]] as const) {
@@ -112,12 +112,12 @@ for (const version of Object.keys(versions)) {
         await three.ask(`SUB ${subject} q 1\r\nSUB ${subject} q 2\r\nSUB ${subject} q 3\r\n`);
         await eventually(() => weightOf(subject) === (here === ours ? 3 : 1) || undefined, "the members");
         const publisher = await client(here);
-        // The real server tells nobody when it knows of the members; until then this side gets all.
+        // nats-server does not signal when it has learned of the members. Until then this side gets every message.
         await eventually(async () => {
           await publisher.ask(`PUB ${subject} 4\r\nknow\r\n`.repeat(20));
           return three.received.includes("know") || undefined;
         }, "the members known");
-        // What is still on its way has come before the answer on the same route.
+        // Messages in flight arrive before the reply on the same route.
         await new Promise((resolve) => setTimeout(resolve, 50));
         await publisher.ask(`PUB ${subject} 4\r\nwork\r\n`.repeat(2_000));
         const work = () => [count(one, "work\r\n"), count(three, "work\r\n")] as const;
@@ -130,7 +130,7 @@ for (const version of Object.keys(versions)) {
     });
   });
 
-  Deno.test(`what is of other accounts or impossible does no harm to the route (${version})`, async () => {
+  Deno.test(`lines for other accounts and invalid ones do not harm the route (${version})`, async () => {
     const users = "SYS: { users: [{ user: s, password: s }] }, X: { users: [{ user: x, password: x }] }";
     const port = freePort();
     const theirs = await goServer(versions[version]!, "go", {
@@ -266,7 +266,7 @@ for (const version of Object.keys(versions)) {
     const watcher = await client(here, { protocol: 1 });
     const urls = [`127.0.0.1:${here.address.port}`, `127.0.0.1:${theirs.port}`];
     watcher.take();
-    // The real one dials.
+    // nats-server dials.
     const late = await goServer(versions[version]!, "late", {
       routes: [routeTo(here), `nats-route://127.0.0.1:${port}`],
     });
@@ -323,7 +323,7 @@ Deno.test({ name: "a message reaches each of two other servers once, and is not 
   await routed(ours, 2);
   const clients = [await client(ours), await client(b), await client(c)];
   for (const [i, one] of clients.entries()) await one.ask(`SUB all 1\r\nSUB at.${i} 2\r\n`);
-  // Everybody has a route to everybody when everybody's messages come.
+  // The mesh is complete when every client's messages reach all others.
   for (const [i, one] of clients.entries()) {
     for (const [j, other] of clients.entries()) {
       await eventually(async () => {

@@ -12,7 +12,7 @@ const token = fc.constantFrom("a", "b", "*");
 const pattern = fc.tuple(fc.array(token, { minLength: 1, maxLength: 3 }), fc.boolean())
   .map(([tokens, rest]) => (rest ? [...tokens, ">"] : tokens).join("."));
 const plainList = fc.array(pattern, { maxLength: 3 });
-/** Entries with a queue; one group to a subject, whose own entry, if any, is in the same list. */
+/** Entries with a queue. Each subject has one group, and its own entry, if any, is in the same list. */
 const queueList = fc.array(fc.tuple(pattern, fc.constantFrom("", "", " q", " g.*")).map((parts) => parts.join("")), {
   maxLength: 3,
 });
@@ -24,14 +24,17 @@ const rules = fc.oneof(
   fc.record({ publish, subscribe: fc.record({ allow: queueList, deny: denyList }, { requiredKeys: [] }) }, {
     requiredKeys: [],
   }),
-  // A message that should not have come, as at the real server, would give a right to answer it: nothing is denied here.
+  // A message that nats-server delivers despite a deny rule would grant a reply permission, so nothing is denied here.
   fc.record({ publish, subscribe: fc.record({ allow: queueList }), allow_responses: responses }, {
     requiredKeys: ["allow_responses"],
   }),
 );
 type Rules = Omit<PermissionRules, "responses"> & { allow_responses?: { max: number; expires: string } };
 
-/** Subscriptions end in no `>`: there the real server allows more than its lists say (see docs/differences-in-detail.md). */
+/**
+ * No subscription ends in `>`, for which nats-server allows more than its lists say (see
+ * docs/differences-in-detail.md).
+ */
 const literalOrStar = fc.array(token, { minLength: 1, maxLength: 3 }).map((tokens) => tokens.join("."));
 const command = fc.oneof(
   pattern.map((to) => `PUB ${to} 1\r\nx\r\n`),
@@ -50,7 +53,7 @@ const everything = ["a", "b"].flatMap((
   one,
 ) => [one, ...["a", "b"].flatMap((two) => [`${one}.${two}`, `${one}.${two}.a`])]);
 
-/** What a user hears upon its commands, and then of somebody who may publish everything. */
+/** Returns the responses to a user's commands, and then the messages that it gets from an unrestricted publisher. */
 async function answer(port: number, user: number, commands: readonly string[]): Promise<string> {
   const client = await RawNatsClient.connect(port);
   const root = await RawNatsClient.connect(port);
@@ -64,11 +67,11 @@ async function answer(port: number, user: number, commands: readonly string[]): 
   }
   await client.close();
   await root.close();
-  // Which member of a group gets a message is free.
+  // Which member of a group gets a message is arbitrary.
   return text.replace(/MSG (\S+) \S+ (reply\.\d+ )?1/g, "MSG $1 any 1").split(/(?=MSG |-ERR )/).sort().join("");
 }
 
-/** The real server lets a denied message pass where the subscription overlaps the entry without holding it whole. */
+/** nats-server delivers a denied message if the subscription overlaps the deny entry without containing it. */
 function withoutDenied(text: string, { subscribe }: Rules): string {
   const denied = (frame: string) => {
     const to = /^MSG (\S+)/.exec(frame)?.[1];

@@ -1,4 +1,4 @@
-/** The table of probes, held against the real server: what ours is tested with is what users know. */
+/** Runs the table of probes against nats-server, to confirm the expectations that this server is tested with. */
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 import { probes } from "../scenarios/nats_probes.ts";
 import { runProbe } from "../support/probing.ts";

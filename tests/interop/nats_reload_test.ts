@@ -1,4 +1,6 @@
-/** Users and their rights change while clients are connected: the embedded server tells them what the real one does. */
+/**
+ * Users and permissions are reloaded while clients are connected. The embedded server must respond as nats-server does.
+ */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { eventually } from "../support/deadline.ts";
@@ -20,7 +22,7 @@ const rules: fc.Arbitrary<PermissionRules> = fc.record({
   }),
 }, { requiredKeys: [] });
 
-/** Some of `count` users are gone, some have another password, the others other rights. */
+/** Some of `count` users are removed, some get a new password, and the others get new permissions. */
 const settings = (count: number) =>
   fc.array(
     fc.record({ permissions: rules, gone: fc.nat(5), password: fc.constantFrom("p", "p", "p", "p", "p", "other") }),
@@ -29,7 +31,7 @@ const settings = (count: number) =>
 type Settings = readonly { permissions: PermissionRules; gone: number; password: string }[];
 
 function configOf(users: Settings, more = ""): string {
-  // Each user has a group of its own, as the choice among members is free.
+  // Each user has its own queue group, because the choice among members is arbitrary.
   const own = (permissions: PermissionRules, i: number) =>
     JSON.parse(JSON.stringify(permissions).replaceAll(' q"', ` q${i}"`));
   const list = users
@@ -44,7 +46,7 @@ const subjects = ["a", "b", "a.a", "a.b", "b.a", "b.b", "*", "a.*", "*.a", "a.*.
 
 interface Side {
   readonly port: number;
-  /** Applies a new configuration, and resolves when it holds. */
+  /** Applies a new configuration, and resolves when it is in effect. */
   reload(config: string): Promise<void>;
   stop(): Promise<void>;
 }
@@ -87,7 +89,7 @@ async function ourSide(config: string): Promise<Side> {
   };
 }
 
-/** What each user hears: of its subscriptions before and after, of the reload, and of messages then. */
+/** Returns what each user receives: for its subscriptions before and after the reload, during it, and as messages. */
 async function story(side: Side, count: number, next: string): Promise<string[]> {
   const root = await RawNatsClient.connect(side.port);
   await root.ask(quietConnect({ user: "root", pass: "p" }));
@@ -108,7 +110,7 @@ async function story(side: Side, count: number, next: string): Promise<string[]>
   }
   for (const user of users) await user.close();
   await root.close();
-  // Which subscription of several in a group gets a message is free, and copies come in any order.
+  // Which subscription of a group gets a message is arbitrary, and copies arrive in any order.
   return heard.map((text) =>
     text.replace(/MSG (\S+) q\d+ 1/g, "MSG $1 group 1").split(/(?=MSG |-ERR |after)/).sort().join("")
   );

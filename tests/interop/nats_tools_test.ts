@@ -1,4 +1,4 @@
-/** Other makers' monitoring tools, where they are found, on our pages. */
+/** Runs third-party monitoring tools, if installed, against this server's pages. */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../support/raw_nats_client.ts";
@@ -62,7 +62,7 @@ scenario("nats-top on a terminal for ten seconds: values move", async (world) =>
   const command = `stty rows 40 cols 200; TERM=xterm ${top} -s 127.0.0.1 -m ${monitorPort} -d 1 -r 10`;
   const screen = await outputOf("script", ["-qec", command, "/dev/null"]);
   assert.ok(screen.includes(name));
-  // What is written at the place of "In: Msgs:" is written again whenever it changes.
+  // The position of "In: Msgs:" on the screen is rewritten whenever the value changes.
   const changes = screen.split("\x1b[5;1").length - 1;
   assert.ok(changes >= 8, `the figures changed ${changes} times`);
   assert.match(screen, /Msgs\/Sec: [1-9]/);
@@ -83,7 +83,7 @@ async function metricsOf(monitorPort: string, flags: readonly string[]): Promise
       return body?.includes("gnatsd_varz_mem") ? body : undefined;
     }, "the metrics");
     const names = text.split("\n").filter((line) => /^(gnatsd|nss)_/.test(line)).map((line) => line.split(/[{ ]/)[0]!);
-    // Which pages were asked for before differs.
+    // The set of previously requested pages varies.
     return [...new Set(names)].filter((name) => !name.includes("http_req_stats")).sort();
   } finally {
     process.kill("SIGKILL");
@@ -91,7 +91,7 @@ async function metricsOf(monitorPort: string, flags: readonly string[]): Promise
   }
 }
 
-/** Those of the wanted pages that this exporter knows. */
+/** Returns the flags for those of `pages` that this exporter supports. */
 async function flagsFor(pages: readonly string[]): Promise<string[]> {
   const { stderr, stdout } = await new Deno.Command(exporter!, { args: ["-h"] }).output();
   const help = new TextDecoder().decode(stderr) + new TextDecoder().decode(stdout);
@@ -100,7 +100,7 @@ async function flagsFor(pages: readonly string[]): Promise<string[]> {
 
 const pages = ["varz", "connz", "subz", "routez", "healthz", "accstatz", "accountz", "leafz", "gatewayz"];
 
-scenario("the Prometheus exporter makes the metrics of our pages that it makes of the reference's", async (world) => {
+scenario("the Prometheus exporter derives the same metrics from our pages as from the Go server's", async (world) => {
   const { monitorPort } = await busyServer(world);
   const flags = await flagsFor([...pages, "channelz", "serverz"]);
   const reference = world.launch(["-a", "127.0.0.1", "-p", "-1", "-m", "-1"], { command: [streaming!] });

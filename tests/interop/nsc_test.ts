@@ -1,4 +1,7 @@
-/** Operators, accounts and users as NATS' own tool `nsc` makes them: our server runs with what it prints and takes what it sends. */
+/**
+ * Operators, accounts and users created by `nsc`: this server runs with its generated configuration and accepts its
+ * pushes.
+ */
 import assert from "node:assert/strict";
 import { connect, credsAuthenticator } from "@nats-io/transport-node";
 import { findProgram } from "../support/programs.ts";
@@ -8,7 +11,7 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 const nsc = findProgram("nsc", { variable: "NSC", remedy: "go install github.com/nats-io/nsc/v2@latest makes it" });
 const nats = findProgram("nats", { variable: "NATS_CLI" });
 
-/** A folder in which the tool keeps everything, and the port of the server to come. */
+/** The folder that holds the state of `nsc`, and the port for the server. */
 class Shop {
   readonly port = freePort();
   readonly #folder: string;
@@ -44,7 +47,7 @@ class Shop {
     return `${this.#folder}/nsc/keys/creds/shop/${account}/${user}.creds`;
   }
 
-  /** What the official client hears of itself with these credentials, or why it does not. */
+  /** Returns the message that the official client receives from itself with these credentials, or the error. */
   async knock(account: string, user: string): Promise<string> {
     const authenticator = credsAuthenticator(await Deno.readFile(this.credentials(account, user)));
     const client = await connect({ servers: `127.0.0.1:${this.port}`, authenticator, reconnect: false })
@@ -64,31 +67,35 @@ class Shop {
   }
 }
 
-scenario("a server runs with the configuration that nsc makes, and serves users of its making", async (world) => {
-  const shop = new Shop(world);
-  shop.run("add user -a OFFICE clerk --allow-pub orders.> --allow-sub _INBOX.>");
-  shop.run("generate config --mem-resolver --config-file mem.conf");
-  await shop.serve(world, "mem.conf");
-  assert.equal(await shop.knock("OFFICE", "olga"), "olga");
-  assert.match(await shop.knock("OFFICE", "clerk"), /Permissions Violation/i);
-  const url = `nats://127.0.0.1:${shop.port}`;
-  const client = await world.client(url, "me", { userCreds: shop.credentials("SHOP", "stan") });
-  const subscription = await client.subscribe("orders");
-  await client.publishMany("orders", 3);
-  assert.equal((await subscription.take(3)).length, 3);
-  await client.close();
-  if (nats === undefined) return;
-  const asSystem = ["-s", url, "--creds", shop.credentials("SYS", "sys"), "server", "list", "--json"];
-  const { stdout } = await new Deno.Command(nats, { args: asSystem, env: { HOME: world.folder } }).output();
-  assert.match(new TextDecoder().decode(stdout), /"connections": ?\d+/);
-}, { ignore: nsc === undefined });
+scenario(
+  "a server runs with the configuration that nsc generates, and serves the users that nsc creates",
+  async (world) => {
+    const shop = new Shop(world);
+    shop.run("add user -a OFFICE clerk --allow-pub orders.> --allow-sub _INBOX.>");
+    shop.run("generate config --mem-resolver --config-file mem.conf");
+    await shop.serve(world, "mem.conf");
+    assert.equal(await shop.knock("OFFICE", "olga"), "olga");
+    assert.match(await shop.knock("OFFICE", "clerk"), /Permissions Violation/i);
+    const url = `nats://127.0.0.1:${shop.port}`;
+    const client = await world.client(url, "me", { userCreds: shop.credentials("SHOP", "stan") });
+    const subscription = await client.subscribe("orders");
+    await client.publishMany("orders", 3);
+    assert.equal((await subscription.take(3)).length, 3);
+    await client.close();
+    if (nats === undefined) return;
+    const asSystem = ["-s", url, "--creds", shop.credentials("SYS", "sys"), "server", "list", "--json"];
+    const { stdout } = await new Deno.Command(nats, { args: asSystem, env: { HOME: world.folder } }).output();
+    assert.match(new TextDecoder().decode(stdout), /"connections": ?\d+/);
+  },
+  { ignore: nsc === undefined },
+);
 
 scenario("nsc pushes accounts to a running server, revokes users there, and removes accounts", async (world) => {
   const shop = new Shop(world);
   shop.run("generate config --nats-resolver --config-file full.conf");
   const full = `${world.folder}/full.conf`;
   const text = (await Deno.readTextFile(full)).replace("allow_delete: false", "allow_delete: true");
-  // Streaming is there from the start, and so has to be its account.
+  // Streaming starts with the server, so its account must be preloaded.
   const own = /(A[A-Z2-7]{55}: \S+)/.exec(
     (shop.run("generate config --mem-resolver --config-file mem.conf"),
       await Deno.readTextFile(`${world.folder}/mem.conf`))

@@ -1,8 +1,7 @@
 /**
- * The official JavaScript client's own tests of JetStream, buckets and objects, run where they lie: `NATS_JS_TESTS` names a
- * folder with the sources (`nats.js`), an `import_map.json` for them, and `bin/nats-server`, which starts the server of the
- * checkout that `SOURCES` names. Without it there is nothing to do. Tests of what only later releases of NATS have pass over
- * themselves.
+ * Runs the official JavaScript client's own JetStream, KV and object store tests in place. `NATS_JS_TESTS` names a
+ * folder with the sources (`nats.js`), an `import_map.json` for them, and `bin/nats-server`, which starts the server of
+ * the checkout that `SOURCES` names. Without that variable nothing runs. Tests for later NATS releases skip themselves.
  */
 import assert from "node:assert/strict";
 

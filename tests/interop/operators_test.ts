@@ -1,4 +1,4 @@
-/** Users with tokens: the real server lets in whom ours does, with the same rights. */
+/** Users with JWTs: nats-server admits the same users as this server, with the same permissions. */
 import { createAccount } from "@nats-io/nkeys";
 import { optionsFrom, withConfigured } from "../support/configured_nats.ts";
 import { eventually } from "../support/deadline.ts";
@@ -9,7 +9,7 @@ import { startNatsServer } from "../support/nats_server.ts";
 import { TRIED_OPERATOR, tryUsers } from "../support/user_trials.ts";
 
 for (const [version, path] of Object.entries(versions)) {
-  Deno.test(`users with tokens may do the same here and there (${version})`, async () => {
+  Deno.test(`JWT users have the same permissions on both servers (${version})`, async () => {
     const theirs = await startNatsServer({ path, config: TRIED_OPERATOR });
     try {
       await tryUsers(theirs.port);
@@ -62,7 +62,7 @@ for (const [version, path] of Object.entries(versions)) {
         }
         await system.close();
       }
-      // Interest crosses in accounts that only came by their tokens.
+      // Interest propagates in accounts that are known only from their JWTs.
       const [here, there] = [await connectAs(ours.address.port, first), await connectAs(theirs.port, first)];
       for (const [listener, publisher] of [[here, there], [there, here]] as const) {
         await listener.ask("SUB a 1\r\n");

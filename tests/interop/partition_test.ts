@@ -1,9 +1,10 @@
 /**
- * Three hosts whose network breaks in every way, again and again under publishers: afterwards every acknowledged message
- * is there once, in sequence and alike on all hosts, a leader that was cut off has acknowledged nothing, and whoever
- * could reach the other two hosts got each message acknowledged. Prints how long publishers waited. PARTITION_ROUNDS changes how often each fault is made (1).
+ * Injects every kind of network fault repeatedly into three hosts under load. Afterwards every acknowledged message
+ * must be stored once, in sequence and identically on all hosts; a partitioned leader must have acknowledged nothing;
+ * and every publisher that could reach the other two hosts must have received all its acks. Prints how long publishers
+ * waited. PARTITION_ROUNDS sets the number of rounds per fault (default 1).
  *
- * Needs Linux, root and iproute2; says so and skips otherwise. Alone:
+ * Needs Linux, root and iproute2; prints a notice and skips otherwise. To run only this test:
  * `PARTITION_ROUNDS=3 deno test -A tests/interop/partition_test.ts`
  */
 import assert from "node:assert/strict";
@@ -21,7 +22,7 @@ import { limitsWith, messagesOf, start, textOf } from "../support/store_messages
 const ROUNDS = Number(Deno.env.get("PARTITION_ROUNDS") ?? "1");
 /** How long each fault lasts, milliseconds: several elections. */
 const FAULT = 6_000;
-/** An acknowledgement sent before the change of leader may be noticed so much later, milliseconds. */
+/** An ack sent before the leader change may be observed this many milliseconds later. */
 const NOTICED_LATE = 1_000;
 const SYNCHRONOUS = 4;
 
@@ -29,11 +30,11 @@ interface Fault {
   readonly what: string;
   /** Whether another host must lead meanwhile. */
   readonly deposes: boolean;
-  /** Breaks the network around the leader, or mends it. */
+  /** Injects the fault around the leader, or heals it. */
   change(hosts: Hosts, leader: string, others: readonly string[], broken: boolean): Promise<void>;
 }
 
-/** Makes messages from one host to another get lost, or arrive again. */
+/** Starts or stops dropping the packets from one host to another. */
 function loss(hosts: Hosts, from: string, to: string, lost: boolean): Promise<void> {
   return lost ? hosts.lose(from, to) : hosts.restore(from, to);
 }
@@ -74,15 +75,15 @@ const faults: readonly Fault[] = [
 ];
 
 /**
- * Whether a publisher could not have got its message acknowledged in time: it was at the host that was cut off then, and its
- * library, which publishes nothing again, goes to another host only when that one answers no pings. After the `end` the
- * route between the hosts comes back when TCP tries again; by then the host was `served`.
+ * Whether a failed publish is expected: the publisher was on the partitioned host, and its library, which never
+ * retries, fails over only when pings time out. After `end`, the route between the hosts recovers on TCP's next
+ * retransmission, no later than `served`.
  */
 function isExplained(failed: Failed, cutOff: string, end: number, served: number): boolean {
   return failed.server === `${cutOff}:4222` && (failed.published < end || failed.ended < served);
 }
 
-/** Makes one fault under publishers that are spread over the hosts, and ends it. Tells how they fared. */
+/** Injects one fault and heals it, with publishers spread over the hosts. Reports their results. */
 async function round(site: Site, fault: Fault, name: string): Promise<PublishingLoad> {
   const leader = await site.leader();
   const others = NAMES.filter((other) => other !== leader);
@@ -106,7 +107,7 @@ async function round(site: Site, fault: Fault, name: string): Promise<Publishing
   if (!fault.deposes) assert.equal(await site.leader(), leader, "a leader with a majority must stay");
   const gap = load.gapSince(begin);
   await load.stop();
-  // What travels between NATS servers takes one hop: this host alone has no way to the leader, though others reach both.
+  // NATS routes are single-hop, so only this host cannot reach the leader, although the others reach both.
   const cutOff = site.hosts.address(fault.deposes ? leader : others[0]!);
   const unexplained = load.failed.filter((failed) => !isExplained(failed, cutOff, end, served));
   console.log(

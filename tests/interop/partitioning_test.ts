@@ -1,4 +1,6 @@
-/** Partitions of one cluster id served by this server and the reference. Skipped where the reference is not installed. */
+/**
+ * Partitions of one cluster id served by this server and the Go server. Skipped where the Go server is not installed.
+ */
 import assert from "node:assert/strict";
 import { order } from "../support/admin_client.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
@@ -43,23 +45,27 @@ for (
   );
 }
 
-scenario("beside the reference, which takes no orders, a backup says so and a listing goes on", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const start = (channel: string, command?: string[]) => partition(world, url, [channel], command).ready();
-  const older = await start("foo", [reference!]);
-  const ours = await start("bar");
-  const newer = await start("baz", [reference!]);
-  const client = await world.client(url, "me");
-  for (const channel of ["foo", "bar", "baz"]) await client.publish(channel, channel);
-  const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
-  assert.deepEqual(listed.json.map(({ name }: { name: string }) => name), ["bar"]);
-  assert.match(listed.errors, /with unknown channels does not accept admin commands: it is a Go server/);
-  assert.match(listed.errors, /with the channels baz does not accept admin commands: it is a Go server/);
-  const file = `${world.folder}/backup`;
-  const refused = await order(["backup", file, "-nats_server", url]);
-  const [, ids] = /--without ([\w,]+)\n$/.exec(refused.errors)!;
-  assert.equal(refused.code, 2);
-  assert.match((await order(["backup", file, "--without", ids!, "-nats_server", url])).output, /^copied: 1 channels/);
-  await ours.terminate();
-  for (const { lines } of [older, newer]) assert.ok(!lines.some((line) => /\[(ERR|WRN|FTL)\]/.test(line)));
-}, { ignore });
+scenario(
+  "next to the Go server, which has no admin commands, a backup reports that and a listing continues",
+  async (world) => {
+    const { url } = await world.server(["-cid", "carrier"]);
+    const start = (channel: string, command?: string[]) => partition(world, url, [channel], command).ready();
+    const older = await start("foo", [reference!]);
+    const ours = await start("bar");
+    const newer = await start("baz", [reference!]);
+    const client = await world.client(url, "me");
+    for (const channel of ["foo", "bar", "baz"]) await client.publish(channel, channel);
+    const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
+    assert.deepEqual(listed.json.map(({ name }: { name: string }) => name), ["bar"]);
+    assert.match(listed.errors, /with unknown channels does not accept admin commands: it is a Go server/);
+    assert.match(listed.errors, /with the channels baz does not accept admin commands: it is a Go server/);
+    const file = `${world.folder}/backup`;
+    const refused = await order(["backup", file, "-nats_server", url]);
+    const [, ids] = /--without ([\w,]+)\n$/.exec(refused.errors)!;
+    assert.equal(refused.code, 2);
+    assert.match((await order(["backup", file, "--without", ids!, "-nats_server", url])).output, /^copied: 1 channels/);
+    await ours.terminate();
+    for (const { lines } of [older, newer]) assert.ok(!lines.some((line) => /\[(ERR|WRN|FTL)\]/.test(line)));
+  },
+  { ignore },
+);

@@ -1,6 +1,6 @@
 /**
- * A durable queue group of STAN workers under load is replaced one by one by JetStream workers, and back, on three nodes, of which
- * the leader is killed in between.
+ * A durable queue group of STAN workers under load is replaced one by one by JetStream workers, and back, on three
+ * nodes, of which the leader is killed in between.
  */
 import assert from "node:assert/strict";
 import { eventually } from "../support/deadline.ts";
@@ -10,14 +10,14 @@ import { isOwnServer } from "../support/server_process.ts";
 
 const CHANNEL = "tasks";
 const GROUP = "workers";
-/** Acks that nobody waits for reach other nodes a second later. */
+/** Unconfirmed acks reach the other nodes a second later. */
 const ACKS_ON_THEIR_WAY = 2_000;
 
-/** A message that a worker has done with. */
+/** A message that a worker has processed. */
 interface Work {
   readonly sequence: number;
   readonly at: number;
-  /** Whether the server has said that it will not come again. */
+  /** Whether the server has confirmed the ack. */
   isConfirmed: boolean;
 }
 
@@ -37,7 +37,7 @@ class Team {
     this.#hosts = hosts;
   }
 
-  /** One that is connected to a host that runs. */
+  /** Returns a worker that is connected to a running host. */
   async stan(): Promise<Worker> {
     const client = await this.#world.client(this.#running().url, `worker-${++this.#hired}`, this.#reconnecting());
     const options = { queue: GROUP, durable: GROUP, manualAcks: true, start: "first", maxInFlight: 10 } as const;

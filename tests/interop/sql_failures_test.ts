@@ -1,4 +1,4 @@
-/** SQL stores whose database fails them in the middle of something, and several that begin at the same moment. */
+/** SQL stores whose database fails in mid-operation, and several stores that start at the same moment. */
 import assert from "node:assert/strict";
 import { type Database, DatabaseFailed, type Query, type Statement } from "../../src/ports/database.ts";
 import { type Store, StoreFailed } from "../../src/ports/store.ts";
@@ -18,7 +18,7 @@ import { clientOf, identity, limitsWith, put, putMany, sequencesOf, start } from
 /** A database that fails on demand. */
 class Faulty implements Database {
   readonly #inner: Database;
-  /** Statements with this text fail; `silent`: they are answered by nobody, like all that is asked without a time limit. */
+  /** Statements that match `text` fail. With `silent` they get no reply, and so do all queries without a timeout. */
   fault: { readonly text: RegExp; readonly silent?: boolean } | undefined;
 
   constructor(inner: Database) {
@@ -66,7 +66,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     });
   const open = (database: Database, limits = limitsWith({})): Store =>
     openSqlStore({ limits }, portsOn(kind, database));
-  /** Opens a store in a database, with tables, that can be made to fail. */
+  /** Opens a store on a database that has its tables and can be made to fail. */
   const begin = async (source: string, limits?: StoreLimits) => {
     const database = new Faulty(await connect(kind, source));
     await prepareTables(portsOn(kind, database));
@@ -74,7 +74,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await start(store);
     return { database, store };
   };
-  /** The same with five messages in a channel, of which nothing is in memory. */
+  /** The same with five messages in a channel, none of them cached. */
   const beginWithMessages = async (source: string) => {
     const { database, store } = await begin(source);
     const { messages } = await store.createChannel("foo");
@@ -85,7 +85,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     return { database, store, messages };
   };
 
-  test("a log whose end could not be forgotten is as it was, and can be asked again", async (source) => {
+  test("a failed truncation leaves the log unchanged, and can be retried", async (source) => {
     const { database, store } = await begin(source);
     const { messages } = await store.createChannel("foo");
     putMany(messages, "foo", 1, 5);
@@ -95,7 +95,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
       await assert.rejects(async () => await messages.forgetAfter(3), isAway);
       database.fault = undefined;
       assert.equal(messages.last, 5);
-      // Nothing stays in memory that is not read.
+      // Messages that are not read are evicted from the cache.
       for (const now of [10_000, 20_000, 30_000]) await store.maintain(now);
       assert.deepEqual(await sequencesOf(messages), [1, 2, 3, 4, 5]);
     }
@@ -106,7 +106,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await store.close();
   });
 
-  test("nobody waits for ever for a database that has fallen silent", async (source) => {
+  test("calls to an unresponsive database time out", async (source) => {
     const { database, store, messages } = await beginWithMessages(source);
     messages.evictBefore(2);
     database.fault = { text: /./, silent: true };
@@ -122,7 +122,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await store.close();
   });
 
-  test("what was skipped is read as nothing, whatever is in memory", async (source) => {
+  test("skipped sequences read as missing, whatever is cached", async (source) => {
     const { database, store, messages } = await beginWithMessages(source);
     messages.skipTo(10);
     database.fault = { text: /seq >= 6/ };
@@ -133,7 +133,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await store.close();
   });
 
-  /** Connections that have been used, so that what is done with each begins at once. */
+  /** The connections are warmed up, so that the next query on each starts at once. */
   const connected = (source: string, count: number) =>
     Promise.all(Array.from({ length: count }, async () => {
       const database = await connect(kind, source);
@@ -141,7 +141,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
       return database;
     }));
 
-  test("servers that begin together in a new database all find its tables, and one gets the lock", async (source) => {
+  test("servers that start together on a new database all find its tables, and one gets the lock", async (source) => {
     const databases = await connected(source, 3);
     await Promise.all(databases.map((database) => prepareTables(portsOn(kind, database))));
     const ports = databases.map((database) => portsOn(kind, database));
@@ -150,14 +150,14 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     for (const store of stores) {
       Promise.resolve(store.tryLock()).then((isTaken) => holders += isTaken ? 1 : 0, () => refused++);
     }
-    // Whoever finds somebody else there waits to see whether he is alive, and the holder to say so.
+    // A store that finds another owner waits to see whether it is alive, and the owner waits to send its heartbeat.
     const waiting = () => ports.filter(({ clock }) => (clock as VirtualClock).nextAt !== undefined).length;
     await eventually(() => waiting() + refused === stores.length ? true : undefined, "a look by each");
     assert.equal(holders, 1);
     await Promise.all(stores.map((store) => store.close()));
   });
 
-  test("tables that another server is making are waited for", async (source) => {
+  test("a server waits for tables that another one is creating", async (source) => {
     const [database, other] = await connected(source, 2);
     const ports = portsOn(kind, database!);
     const clock = ports.clock as VirtualClock;
@@ -171,7 +171,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await Promise.all([database!.close(), other!.close()]);
   });
 
-  test("a connection to a server that only reads any more is replaced", async (source) => {
+  test("a connection to a server that has become read-only is replaced", async (source) => {
     const { store } = await begin(source);
     await store.close();
     const database = await connect(kind, source, 1);
@@ -183,7 +183,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await database.close();
   });
 
-  test("who has lost the lock without knowing it changes nothing that is another's now", async (source) => {
+  test("a store that has lost its lock unknowingly cannot change the new owner's data", async (source) => {
     const begun = async (owner: string) => {
       const ports = portsOn(kind, await connect(kind, source));
       await prepareTables(ports);
@@ -202,7 +202,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     const { store } = await begun("present");
     await store.createChannel("bar");
     await store.addClient(clientOf("me"));
-    // Nothing has woken it yet.
+    // Its timer has not fired yet.
     const standing = former.clock.now.bind(former.clock);
     former.clock.now = () => standing() + 10_000;
     const changes = [
@@ -225,7 +225,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await again.close();
   });
 
-  test("messages of a write that was given up are in nobody's way when they come late", async (source) => {
+  test("messages of a timed-out write do no harm when they arrive late", async (source) => {
     const { database, store } = await begin(source, limitsWith({ maxMessages: 5 }));
     const { messages } = await store.createChannel("foo");
     database.fault = { text: /^(INSERT|COPY)/ };
@@ -244,7 +244,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await store.close();
   });
 
-  test("a statement with values is given up in time where the server stands still", async (source) => {
+  test("a parameterized statement times out when the server is stalled", async (source) => {
     const database = await connect(kind, source);
     await database.query({ text: "SELECT 1" });
     const server = await started!;
@@ -265,7 +265,7 @@ for (const kind of ["postgres", "mysql"] satisfies DatabaseKind[]) {
     await database.close();
   });
 
-  test("the database ends a transaction whose client has vanished before long", async (source) => {
+  test("the database soon aborts a transaction whose client has vanished", async (source) => {
     const database = await connect(kind, source);
     const [[limit] = []] = await database.query({
       text: kind === "postgres" ? "SHOW idle_in_transaction_session_timeout" : "SELECT @@idle_transaction_timeout",

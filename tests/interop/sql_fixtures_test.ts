@@ -1,4 +1,4 @@
-/** Databases that the reference filled open with the content that the reference finds in them. */
+/** Databases that the Go server wrote open with the same content that it finds in them. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { silentLog } from "../../src/ports/log.ts";
@@ -26,7 +26,7 @@ import { VirtualClock } from "../support/virtual_clock.ts";
 
 const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
 
-/** What the reference misreads, by fixture and channel. */
+/** What the Go server misreads, by fixture and channel. */
 const better: Readonly<Record<string, Partial<SqlFixtureChannel> & { readonly pending?: readonly number[] }>> = {
   "odd/bar": { first: 1, messages_sha256: "" },
   "odd/foo": { pending: [1, 3, 4, 6] },
@@ -56,7 +56,7 @@ for (const kind of kinds) {
   });
 }
 
-/** The statements were run by the administrator, whose the tables are. */
+/** The administrator ran the statements, and therefore owns the tables. */
 async function own(server: DatabaseServer, database: string): Promise<void> {
   if (server.kind === "postgres") await server.run(database, "grant all on all tables in schema public to nss;");
 }
@@ -69,7 +69,7 @@ async function check(kind: DatabaseKind, source: string, name: string, one: SqlF
   }
   await checkState((await first.recover())!, name, one);
   await first.close();
-  // What closing wrote means the same.
+  // The state written on close is equivalent.
   const second = await open(kind, source, one);
   await checkState((await second.recover())!, name, one);
   await second.close();
@@ -132,7 +132,7 @@ async function checkChannel(
   assert.deepEqual(byId(subs), byId(wanted as typeof subs));
 }
 
-/** Over sequence, time, length and data of every message. */
+/** Hashes the sequence, time, length and data of every message. */
 async function hashOf(messages: RecoveredChannel["store"]["messages"]): Promise<string> {
   const hash = createHash("sha256");
   for (let next = messages.first; next <= messages.last;) {

@@ -1,4 +1,6 @@
-/** Servers on real databases, under clients: killed, given to the Go server and back, and without their database for a while. */
+/**
+ * Servers on real databases, with clients: killed, swapped with the Go server and back, and during database outages.
+ */
 import assert from "node:assert/strict";
 import { createDatabase, type DatabaseKind, type DatabaseServer } from "../support/database_servers.ts";
 import { killWhileBurying } from "../support/dead_letters.ts";
@@ -282,7 +284,7 @@ for (const kind of kinds) {
 
   sql("a cluster of the Go server is taken over with its databases, and given back", async (world, args, at) => {
     const cluster = await nodesOf(world, args, at, "go");
-    // It makes no tables.
+    // The Go server does not create tables.
     for (const name of names) await makeTables(kind, at.source(`go_${name}`));
     const former = names.map((name) => cluster.start(name, [], [reference!]));
     await Promise.any(former.map((node) => node.leads()));
@@ -321,7 +323,7 @@ for (const kind of kinds) {
 
 const names = ["a", "b", "c"];
 
-/** Three nodes around one NATS server, each with a database called for it. */
+/** Three nodes on one NATS server, each with a database named after it. */
 async function nodesOf(world: Scenario, args: readonly string[], at: DatabaseServer, prefix: string) {
   const { url } = await world.server(["-cid", "carrier"]);
   const place = args.indexOf("-sql_source") + 1;
@@ -335,7 +337,7 @@ async function nodesOf(world: Scenario, args: readonly string[], at: DatabaseSer
       const flags = [...options, ...own, ...more, "-nats_server", url];
       return world.launch(flags, command === undefined ? {} : { command });
     },
-    /** Waits until each database has so many messages. */
+    /** Waits until each database has `count` messages. */
     async haveAll(count: number): Promise<void> {
       await eventually(async () => {
         const databases = names.map((name) => at.run(`${prefix}_${name}`, "select count(*) from Messages;"));
@@ -345,7 +347,7 @@ async function nodesOf(world: Scenario, args: readonly string[], at: DatabaseSer
   };
 }
 
-/** Reads until everything `wanted` has come; answers all messages in order. */
+/** Reads until everything `wanted` has come; returns all messages in order. */
 async function readAll(client: StanClient, channel: string, wanted: ReadonlySet<string>) {
   const subscription = await client.subscribe(channel, { start: "first" });
   const missing = new Set(wanted);

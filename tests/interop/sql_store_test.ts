@@ -1,4 +1,4 @@
-/** The SQL store on real database servers does what every store does. */
+/** The SQL store passes the store conformance suite on real database servers. */
 import type { Store } from "../../src/ports/store.ts";
 import { encrypted, messagesOnly } from "../../src/store/mod.ts";
 import { storeConformance } from "../conformance/store.ts";

@@ -1,4 +1,4 @@
-/** What people get who name a wrong database, one that may not be used, or one that stops taking messages. */
+/** The errors for a wrong database, one without the needed privileges, and one that stops accepting messages. */
 import assert from "node:assert/strict";
 import { certificatePath, serverIdentity } from "../support/certificates.ts";
 import type { DatabaseKind, DatabaseServer } from "../support/database_servers.ts";
@@ -10,14 +10,14 @@ import type { StanClient } from "../support/stan_client.ts";
 
 const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
 
-/** The last line of a server that does not start. */
+/** Returns the last log line of a server that fails to start. */
 async function refusal(world: Scenario, args: readonly string[]): Promise<string> {
   const server = world.launch(["-a", "127.0.0.1", "-p", "-1", ...args]);
   assert.equal(await server.exit(), 1);
   return server.lines.at(-1)!.replace(/^.*\[FTL\] STREAM: Failed to start: /, "");
 }
 
-/** Publishes one message after the other, and knows which were acknowledged. */
+/** Publishes sequentially, and records which messages were acknowledged. */
 class Publishing {
   readonly acknowledged: string[] = [];
   readonly #client: StanClient;
@@ -27,7 +27,7 @@ class Publishing {
     this.#client = client;
   }
 
-  /** Answers why it was refused; `undefined`: it was not. */
+  /** Publishes one message. Returns the refusal, or `undefined` on success. */
   async once(): Promise<string | undefined> {
     const text = String(++this.#count);
     try {
@@ -56,14 +56,14 @@ class Publishing {
 }
 
 interface Ways {
-  /** Statements that let a user called guest write, and make no tables; and the source for it. */
+  /** Statements that let the user guest write but not create tables, and that user's data source name. */
   readonly guest: (database: string) => string;
   readonly deniedGuest: RegExp;
-  /** Lets the database refuse every message as one without room does. */
+  /** Makes the database refuse every message as if it were full. */
   readonly fill: string;
   readonly empty: string;
   readonly full: RegExp;
-  /** Keeps everybody else from the messages for some seconds. */
+  /** Locks the messages table for some seconds. */
   readonly occupy: string;
 }
 
@@ -227,12 +227,12 @@ for (const kind of kinds) {
     assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
     await publishing.untilTaken();
     await occupied;
-    // What was given up may have been written later: it is not among the messages.
+    // A write that timed out may have completed later, but must not appear among the messages.
     await publishing.check();
   });
 }
 
-/** On a server of its own, because it is started again. */
+/** These tests restart the database server, so they have their own. */
 const encrypted = { postgres: sqlScenarios("postgres"), mysql: sqlScenarios("mysql") };
 
 for (const kind of kinds) {

@@ -1,4 +1,7 @@
-/** The reference continues what this store has written, and this store what the reference has. Skipped where it is not installed. */
+/**
+ * The Go server continues what this store has written, and this store what the Go server has. Skipped where it is not
+ * installed.
+ */
 import assert from "node:assert/strict";
 import { silentLog } from "../../src/ports/log.ts";
 import type { RecoveredState, Store } from "../../src/ports/store.ts";
@@ -29,7 +32,7 @@ interface ChannelPage {
   readonly last_seq: number;
 }
 
-/** Starts the reference on a directory, asks it about its channels, and stops it. */
+/** Starts the Go server on a directory, asks it about its channels, and stops it. */
 async function askReference(
   directory: string,
   cluster: string,
@@ -87,7 +90,7 @@ function open(directory: string, options: Partial<OpenFileStoreOptions> = {}): S
   return openFileStore({ limits: limitsWith({}), ...options, directory }, ports);
 }
 
-/** Adds to every channel, in a way that rolls slices, compacts, and leaves dead records. */
+/** Appends to every channel in a way that rolls slices, triggers compaction and leaves dead records. */
 async function continueEverything(store: Store, state: RecoveredState): Promise<void> {
   await store.addClient(clientOf("continued"));
   for (const [name, { store: { messages, subscriptions }, highestSubscriptionId }] of state.channels) {

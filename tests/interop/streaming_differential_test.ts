@@ -1,6 +1,6 @@
 /**
- * The reference itself stages the plays that this server is held against. Skipped where it is not installed.
- * `UPDATE_GOLDEN=1` writes down what was seen.
+ * Runs the plays against the Go server itself, to confirm their expected results. Skipped where it is not installed.
+ * `UPDATE_GOLDEN=1` records the results.
  */
 import assert from "node:assert/strict";
 import { expectedLogPlays, logGolden, logPlayOptions, stageLogPlays } from "../support/log_plays.ts";
@@ -21,7 +21,7 @@ async function player(world: Scenario, url: string): Promise<RawStan> {
   return stan;
 }
 
-scenario("the reference stages every play as it is written down", async (world) => {
+scenario("the Go server gives the recorded result in every play", async (world) => {
   const [port] = freePorts(1);
   await world.launch(["-a", "127.0.0.1", "-p", `${port}`, "-store", "memory"], { command: [reference!] }).ready();
   const seen = await stagePlays(await player(world, `nats://127.0.0.1:${port}`));
@@ -29,7 +29,7 @@ scenario("the reference stages every play as it is written down", async (world) 
   assert.deepEqual(seen, expectedPlays());
 }, { ignore });
 
-scenario("the reference stages every play with a restart as it is written down", async (world) => {
+scenario("the Go server gives the recorded result in every play with a restart", async (world) => {
   const { url } = await world.server(["-cid", "carrier"]);
   const launch = () =>
     world.launch(["-store", "file", "-dir", "data", "-nats_server", url], { command: [reference!] }).ready();
@@ -44,7 +44,7 @@ scenario("the reference stages every play with a restart as it is written down",
   assert.deepEqual(seen, expectedRestartPlays());
 }, { ignore });
 
-scenario("the reference stages every play with options as it is written down", async (world) => {
+scenario("the Go server gives the recorded result in every play with options", async (world) => {
   const [port] = freePorts(1);
   const args = ["-a", "127.0.0.1", "-p", `${port}`, "-store", "memory", ...playOptions];
   await world.launch(args, { command: [reference!] }).ready();
@@ -53,7 +53,7 @@ scenario("the reference stages every play with options as it is written down", a
   assert.deepEqual(seen, expectedOptionPlays());
 }, { ignore });
 
-scenario("the reference logs what is written down", async (world) => {
+scenario("the Go server logs the recorded lines", async (world) => {
   const [port] = freePorts(1);
   const server = world.launch(["-a", "127.0.0.1", "-p", `${port}`, ...logPlayOptions], { command: [reference!] });
   await server.ready();

@@ -7,13 +7,13 @@ import { systemNetwork } from "../../src/system/mod.ts";
 
 const openssl = findProgram("openssl");
 const network = systemNetwork();
-const PATIENT = 120_000;
+const HANDSHAKE_TIMEOUT = 120_000;
 
-/** A client connects to a port that asks for certificates of these authorities; answers what became of it there. */
+/** Connects a client to a port that requires certificates from these CAs, and returns the outcome at the server. */
 async function connected(authorities: string, session: readonly string[]): Promise<string> {
   const listener = await network.listen({ host: "127.0.0.1", port: 0, upgradable: true });
   const accepting = (async () => {
-    const options = { ...serverIdentity, authorities, verify: true, timeout: PATIENT };
+    const options = { ...serverIdentity, authorities, verify: true, timeout: HANDSHAKE_TIMEOUT };
     return await network.secureServer((await listener.accept())!, options);
   })();
   const client = new Deno.Command(openssl!, {
@@ -29,7 +29,7 @@ async function connected(authorities: string, session: readonly string[]): Promi
   try {
     const server: Connection = await accepting;
     outcome = server.tls!.peer!.subject;
-    // The session arrives behind the handshake and is written when something has come.
+    // The session ticket arrives after the handshake, and the client saves it once it has received data.
     await server.write(new TextEncoder().encode("hello\n"));
     server.close();
   } catch (error) {
@@ -52,7 +52,7 @@ for (const version of ["-tls1_2", "-tls1_3"]) {
       assert.notEqual((await Deno.readTextFile(file)).length, 0, "no session came");
       assert.equal(await connected(authority, resuming), "CN=client,OU=test");
       assert.match(await connected(oddAuthority, resuming), /"CN=client,OU=test" was not proved to this port$/);
-      // Who was refused gets a session as well.
+      // A refused client gets a session too.
       const refused = await connected(oddAuthority, [version, "-sess_out", file]);
       assert.match(refused, /no authority in the CA file vouches for .*"CN=client,OU=test"/);
       assert.match(await connected(oddAuthority, resuming), /"CN=client,OU=test"/);
