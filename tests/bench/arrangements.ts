@@ -1,11 +1,14 @@
-/** How servers stand while they are measured, and what all their processes cost, those of a NATS server among them. */
+/** The server topologies that benchmarks measure, and the resource usage of all their processes, including NATS. */
 import { eventually } from "../support/deadline.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
 import { freePorts } from "../support/ports.ts";
 import type { Scenario } from "../support/scenario.ts";
 import type { LaunchOptions, ServerProcess } from "../support/server_process.ts";
 
-/** `beside`: one server and a NATS server; `cluster`: three nodes and one; `hosts`: three nodes with NATS inside, joined by routes. */
+/**
+ * `beside`: one server and a NATS server; `cluster`: three nodes and one; `hosts`: three nodes with NATS inside, joined
+ * by routes.
+ */
 export type Arrangement = "alone" | "beside" | "cluster" | "hosts";
 
 export interface Arranged {
@@ -19,7 +22,7 @@ const UNLIMITED = ["-mm", "0", "-mb", "0"];
 /** What the machine's NATS server logs, in the scenario's folder. */
 export const NATS_LOG = "nats.log";
 
-/** Starts the servers and waits until they serve. `args`: further ones for each. */
+/** Starts the servers and waits until they are ready. `args` are passed to each. */
 export async function arrange(
   world: Scenario,
   arrangement: Arrangement,
@@ -48,7 +51,7 @@ export async function arrange(
   return { url: nats.url, pids: [nats.pid, ...nodes.map(({ pid }) => pid)] };
 }
 
-/** The same NATS server for everybody where this machine has one; else each candidate brings its own along. */
+/** All candidates use nats-server if it is installed. Otherwise each uses its own embedded server. */
 async function startNats(world: Scenario, launch: LaunchOptions): Promise<{ url: string; pid: number }> {
   if (natsServerPath === undefined) {
     const { server, url } = await world.server(["-cid", "carrier"], launch);
@@ -81,7 +84,7 @@ streaming {
   return { url: `nats://127.0.0.1:${ports[0]}`, pids: nodes.map(({ pid }) => pid) };
 }
 
-/** Waits until one of the servers says so. */
+/** Waits until one of the servers logs `text`. */
 async function logged(servers: readonly ServerProcess[], text: string): Promise<void> {
   await eventually(
     () => servers.some(({ lines }) => lines.some((line) => line.includes(text))) || undefined,
@@ -89,7 +92,7 @@ async function logged(servers: readonly ServerProcess[], text: string): Promise<
   );
 }
 
-/** Seconds of CPU that these processes have used, by Linux's count of hundredths. */
+/** Returns the CPU seconds that these processes have used, from Linux's ticks of 10 ms. */
 export function cpuOf(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {

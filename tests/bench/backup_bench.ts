@@ -1,9 +1,9 @@
 /**
- * What a backup costs those who publish meanwhile, and whether it is what was there. A backup is made while somebody
- * publishes; a second server gets it, and what that one has is compared. Then another one is held and let go every second,
- * so that the same publishers are measured with and without it on a machine that has other things to do.
+ * Measures the cost of a backup to publishers, and verifies its contents. A backup is taken under load, restored to a
+ * second server and compared. Another backup is then paused and resumed every second, so that the same publishers are
+ * measured with and without it under the same background load.
  *
- *     deno run -A tests/bench/backup_bench.ts [messages] [seconds] [nodes: 1 or 3] [publishes under way, e.g. 16384,1]
+ *     deno run -A tests/bench/backup_bench.ts [messages] [seconds] [nodes: 1 or 3] [publishes in flight, e.g. 16384,1]
  */
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
@@ -16,7 +16,7 @@ import { client } from "./load_client.ts";
 
 const [messages = 1_000_000, seconds = 40, nodes = 1] = Deno.args.slice(0, 3).map(Number);
 const SIZE = "256";
-/** Others than those that are copied, of which old ones go. */
+/** The load goes to a channel that is not backed up, and whose old messages are evicted. */
 const CHANNEL = "busy";
 const WINDOWS = (Deno.args[3] ?? "16384,1").split(",");
 
@@ -59,7 +59,7 @@ function command(...args: string[]): { readonly process: Deno.ChildProcess; read
   return { process, done };
 }
 
-/** A backup that nothing is done with, so that its disk does not matter. */
+/** The backup's output is discarded, so that disk speed does not matter. */
 function startCopying(url: string) {
   const { process, done } = command("backup", "-", "--channels", "bench", "-nats_server", url);
   let isOver = false;
@@ -79,7 +79,7 @@ async function compareRates(url: string, monitor: string, window: string): Promi
     const page = await (await fetch(`${monitor}/streaming/channelsz?channel=${CHANNEL}`)).json();
     return { sequence: page.last_seq as number, at: performance.now() };
   };
-  /** Messages a second while a second passes. */
+  /** Measures the throughput over one second. */
   const rate = async () => {
     const before = await last();
     await wait(1_000);
@@ -135,7 +135,7 @@ async function compareContents(url: string): Promise<void> {
   await target.server.kill();
 }
 
-/** Of all messages in their order, with their sequences and times. */
+/** Hashes all messages in order, with their sequences and times. */
 function contentOf(name: string): { readonly messages: number; readonly bytes: number; readonly checksum: number } {
   using file = Deno.openSync(`${world.folder}/${name}`);
   let checksum = 0;

@@ -1,5 +1,5 @@
 /**
- * How fast the bus to an external NATS server publishes and receives 256-byte messages, beside the bare library.
+ * How fast the bus to an external NATS server publishes and receives 256-byte messages, compared with the bare library.
  *
  *     deno run -A tests/bench/client_bus_bench.ts [messages]
  *
@@ -27,10 +27,10 @@ function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Publishes as fast as the bus takes it; a turn's pause wherever it refuses. */
+/** Publishes as fast as the bus accepts, and yields for one turn on backpressure. */
 async function publishAll(bus: MessageBus): Promise<void> {
   for (let i = 0; i < count;) {
-    // Pauses of a turn every 2,000 messages, as a server that also reads would make them.
+    // Yields every 2,000 messages, as a server that also reads would.
     for (let burst = 0; burst < 2000 && i < count; burst++, i++) {
       if (bus.publish(subject, payload)) continue;
       i--;
@@ -47,7 +47,7 @@ async function publishing(): Promise<void> {
   await bus.close();
 }
 
-/** Another process publishes, so that only receiving is this one's work. */
+/** Another process publishes, so that this one only receives. */
 async function receiving(): Promise<void> {
   const bus = await connectBus({ servers, name: "bench" }, ports);
   let left = count;

@@ -1,7 +1,8 @@
 /**
- * How long a cluster of real processes takes to start, and a fourth node to get everything: by the log, and by a snapshot
- * once the log is cut. Against one NATS server: the real one where it is, else this project's. Tells CPU seconds and what
- * each node logged when, for wall time means little on a machine that is busy. Usage: `deno task bench cluster_start`.
+ * Measures how long a cluster of real processes takes to start, and a fourth node to catch up: from the log, and from a
+ * snapshot once the log is compacted. Uses nats-server if it is installed, otherwise this project's. Prints CPU seconds
+ * and each node's timed log lines, because wall time means little on a busy machine. Usage:
+ * `deno task bench cluster_start`.
  */
 import { Cluster, type ClusterNode } from "../support/cluster.ts";
 import { eventually } from "../support/deadline.ts";
@@ -11,7 +12,7 @@ import { Scenario } from "../support/scenario.ts";
 const MESSAGES = 100_000;
 const SIZE = 128;
 const carrier = natsServerPath === undefined ? "embedded" : "real";
-/** Lines that tell what a node was doing. */
+/** Log lines that show a node's progress. */
 const TELLING = /start report|Recovering|leader|fetching|installed|members|ready|Recovered/;
 
 interface Timed {
@@ -20,7 +21,7 @@ interface Timed {
   readonly events: string[];
 }
 
-/** Notes when a node logs something telling. */
+/** Records the time of each progress line of a node. */
 function timed(node: ClusterNode, begun: number): Timed {
   const events: string[] = [];
   let seen = 0;
@@ -38,7 +39,7 @@ function timed(node: ClusterNode, begun: number): Timed {
   return { node, begun, events };
 }
 
-/** Seconds of processor time that a process has used. */
+/** Seconds of CPU time that a process has used. */
 function cpu(node: ClusterNode): number {
   try {
     const fields = Deno.readTextFileSync(`/proc/${node.process.pid}/stat`).split(") ")[1]!.split(" ");
@@ -86,7 +87,7 @@ async function fourthNode(world: Scenario, how: "log" | "snapshot"): Promise<voi
     await Promise.all(Array.from({ length: 2000 }, () => client.publish("foo", text)));
   }
   if (how === "snapshot") {
-    // Entries are what a snapshot is taken for: these are few to an entry.
+    // Snapshots are triggered by the number of entries, so these messages are sent with little batching.
     for (let sent = many; sent < MESSAGES; sent++) await client.publish("foo", text);
     await eventually(
       async () => Deno.readDirSync(`${world.folder}/log-a/test-cluster/snapshots`).some(() => true) || undefined,

@@ -1,4 +1,4 @@
-/** This server beside the Go server: who is measured, and how figures of several rounds are shown. */
+/** Compares this server with the Go server: the candidates, and the presentation of results over several rounds. */
 import { natsServerPath } from "../support/nats_server.ts";
 import type { Carrier } from "../support/cluster.ts";
 import { findGoStreamingServer } from "../support/programs.ts";
@@ -7,7 +7,7 @@ import { serverCommand } from "../support/server_process.ts";
 export interface Candidate {
   readonly name: string;
   readonly command: readonly string[];
-  /** This server: it knows options that the other does not. */
+  /** Whether it is this server, which has options that the Go server lacks. */
   readonly isOwn: boolean;
 }
 
@@ -18,10 +18,10 @@ export function candidates(): Candidate[] {
   return reference === undefined ? [ours] : [ours, { name: "Go server", command: [reference], isOwn: false }];
 }
 
-/** The NATS server of clusters: the same for all candidates where this machine has one, else each its own. */
+/** Clusters use nats-server for all candidates if it is installed, otherwise each candidate's embedded server. */
 export const carrier: Carrier = natsServerPath === undefined ? "embedded" : "real";
 
-/** Measures all candidates in turn, round after round, so that what else the machine does concerns all alike. */
+/** Measures the candidates in interleaved rounds, so that background load affects all equally. */
 export async function inTurns(rounds: number, measure: (candidate: Candidate) => Promise<number>): Promise<void> {
   const times = new Map(candidates().map((candidate) => [candidate, [] as number[]]));
   for (let round = 0; round < rounds; round++) {
@@ -34,7 +34,7 @@ export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!;
 }
 
-/** Median, least and most of some times, in seconds. */
+/** Formats the median, minimum and maximum of some times, in seconds. */
 export function spread(millis: readonly number[]): string {
   const [middle, least, most] = [median(millis), Math.min(...millis), Math.max(...millis)].map((time) =>
     (time / 1_000).toFixed(2)

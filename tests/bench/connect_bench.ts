@@ -1,6 +1,6 @@
 /**
- * How long a cluster of three takes until clients that all come at once are connected and have a subscription each, over ten
- * NATS connections and on ten channels.
+ * Measures how long a cluster of three takes to connect a burst of clients and give each a subscription, over ten NATS
+ * connections and on ten channels.
  *
  *     deno run -A tests/bench/connect_bench.ts [clients] [rounds]
  */

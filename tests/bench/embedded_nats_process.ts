@@ -1,6 +1,6 @@
 /**
- * The embedded NATS server alone in a process, for benches: prints its port and runs until it is killed. Argument: `tls`; `hub`,
- * which prints the port for leaf nodes as well; or that port, to be a leaf node there.
+ * The embedded NATS server alone in a process, for benches: prints its port and runs until it is killed. Argument:
+ * `tls`; `hub`, which prints the port for leaf nodes as well; or that port, to be a leaf node there.
  */
 import { serverIdentity } from "../support/certificates.ts";
 import { startEmbedded } from "../support/embedded_nats.ts";

@@ -1,6 +1,7 @@
 /**
- * How long publishers wait when the leader of three nodes is killed (-9), and how many publishes fail: four that publish one
- * message after the other, and one that does not wait, ten messages a second. A publish fails after four seconds.
+ * Measures how long publishers wait when the leader of three nodes gets SIGKILL, and how many publishes fail. Four
+ * publishers are synchronous, and one is asynchronous at ten messages per second. A publish times out after four
+ * seconds.
  *
  *     deno run -A tests/bench/failover_bench.ts [rounds]
  */
@@ -16,7 +17,7 @@ const ACK_TIMEOUT = 4_000;
 
 async function measure(world: Scenario, { name, command }: Candidate): Promise<string> {
   const cluster = await Cluster.ofThree(world, carrier, { command });
-  // By chance several of a client's pings in a row go nowhere, when leaders die so often.
+  // Leaders die so often here that several of a client's pings in a row can be lost.
   const options = { ackTimeout: ACK_TIMEOUT, stanMaxPingOut: 60 };
   const connect = (id: string) => world.client(cluster.url, id, options);
   const publishers = await Promise.all(Array.from({ length: PUBLISHERS }, (_, i) => connect(`publisher-${i}`)));
@@ -37,7 +38,7 @@ async function measure(world: Scenario, { name, command }: Candidate): Promise<s
   return `${name}: no acknowledgement for ${spread(gaps)}; ${load.failed.length} failed publishes in ${rounds} rounds`;
 }
 
-/** Waits until all nodes have as many messages as the leader had: any of them may be lost next. */
+/** Waits until all nodes have caught up with the leader, because any of them may be killed next. */
 async function catchUp(cluster: Cluster): Promise<void> {
   const wanted = (await (await cluster.leader()).page())?.total_msgs ?? 0;
   for (const node of cluster.nodes.values()) {

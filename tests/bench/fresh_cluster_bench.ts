@@ -1,7 +1,7 @@
 /**
- * Fresh clusters under their first load: 100,000 messages, then 60,000 more with a subscriber, rates a second. A NATS server
- * that has too much waiting for a slow node stops reading from publishers, and logs how long: those clusters have stalled.
- * Needs a real nats-server on PATH.
+ * Measures the throughput of fresh clusters under their first load: 100,000 messages, then 60,000 more with a
+ * subscriber. A NATS server that has buffered too much for a slow node stops reading from publishers and logs for how
+ * long; such a cluster counts as stalled. Needs nats-server on PATH.
  *
  *     deno run -A tests/bench/fresh_cluster_bench.ts [clusters]
  */

@@ -1,7 +1,7 @@
 /**
- * How long a start takes: from the process's begin to the `INFO` that greets the first client, and the processor time used
- * until then, which tells more on a busy machine. The sources, the binary where there is one, and the Go server where it is
- * installed, each with either store. Usage: `deno task bench greeting`.
+ * Measures start-up: the time from process launch to the first client's `INFO`, and the CPU time until then, which is
+ * more reliable on a busy machine. Covers the sources, and the binary and the Go server if present, each with both
+ * stores. Usage: `deno task bench greeting`.
  */
 import { findGoStreamingServer } from "../support/programs.ts";
 import { freePort } from "../support/ports.ts";
@@ -9,7 +9,7 @@ import { serverCommand } from "../support/server_process.ts";
 
 const RUNS = 9;
 /** How long a start may take. */
-const PATIENCE = 30_000;
+const START_TIMEOUT = 30_000;
 
 const binary = decodeURIComponent(new URL("../../dist/nats-streaming-server", import.meta.url).pathname);
 const reference = findGoStreamingServer();
@@ -37,8 +37,8 @@ async function start([program, ...first]: readonly string[], store: readonly str
     stderr: "null",
   }).spawn();
   try {
-    await greeting(port, begun + PATIENCE);
-    return { wall: performance.now() - begun, cpu: processorTime(server.pid) };
+    await greeting(port, begun + START_TIMEOUT);
+    return { wall: performance.now() - begun, cpu: cpuTime(server.pid) };
   } finally {
     server.kill("SIGKILL");
     await server.status;
@@ -46,7 +46,7 @@ async function start([program, ...first]: readonly string[], store: readonly str
   }
 }
 
-/** Asks until somebody listens, and reads the first bytes. */
+/** Retries until the port accepts a connection, and reads the first bytes. */
 async function greeting(port: number, deadline: number): Promise<void> {
   while (performance.now() < deadline) {
     try {
@@ -62,8 +62,8 @@ async function greeting(port: number, deadline: number): Promise<void> {
   throw new Error("the server does not greet clients");
 }
 
-/** Milliseconds that all threads of a process have used; NaN where the system does not tell. */
-function processorTime(pid: number): number {
+/** Returns the CPU milliseconds of all threads of a process; NaN if the system does not report them. */
+function cpuTime(pid: number): number {
   try {
     const threads = [...Deno.readDirSync(`/proc/${pid}/task`)].map(({ name }) => name);
     const nanos = threads.map((thread) => Deno.readTextFileSync(`/proc/${pid}/task/${thread}/schedstat`).split(" ")[0]);
@@ -81,7 +81,7 @@ function exists(path: string): boolean {
   }
 }
 
-/** The least and the middle one, in whole milliseconds. */
+/** Formats the minimum and the median, in whole milliseconds. */
 function shown(values: readonly number[]): string {
   const sorted = values.toSorted((a, b) => a - b);
   return [sorted[0]!, sorted[sorted.length >> 1]!].map((value) => value.toFixed(0).padStart(5)).join(" ");
@@ -93,7 +93,7 @@ if (import.meta.main) {
     for (const store of ["memory", "file"]) {
       if (command === undefined) continue;
       const args = store === "file" ? ["-store", "file", "-dir", "data"] : [];
-      // The first start fills caches.
+      // The first start warms the caches.
       await start(command, args);
       const starts: Start[] = [];
       for (let i = 0; i < RUNS; i++) starts.push(await start(command, args));

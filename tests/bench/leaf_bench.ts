@@ -1,6 +1,6 @@
 /**
- * Messages from a leaf node to its hub and back, with both servers ours and both real ones: messages a second, and the
- * processor time of each server for a message.
+ * Measures the throughput from a leaf node to its hub and back, and each server's CPU time per message, for a pair of
+ * our servers and a pair of nats-servers.
  *
  *     deno run -A tests/bench/leaf_bench.ts [rounds] [messages] [size]
  */
@@ -23,7 +23,7 @@ interface Pair {
 
 interface Result {
   readonly perSecond: number;
-  /** Microseconds a message. */
+  /** Microseconds per message. */
   readonly hub: number;
   readonly leaf: number;
 }
@@ -57,7 +57,7 @@ class Running {
     try {
       this.process.kill("SIGKILL");
     } catch {
-      // It has ended by itself.
+      // The process has already exited.
     }
     await this.process.status;
   }
@@ -83,7 +83,7 @@ async function startReal(): Promise<Pair> {
   return { name: "nats-server", hub, leaf, stop: async () => void await Promise.all([hub.stop(), leaf.stop()]) };
 }
 
-/** Processor time of a process in microseconds. */
+/** CPU time of a process in microseconds. */
 function cpuOf({ pid }: Server): number {
   const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).split(") ")[1]!.split(" ");
   return (Number(fields[11]) + Number(fields[12])) * 10_000;
@@ -92,7 +92,7 @@ function cpuOf({ pid }: Server): number {
 async function measure({ hub, leaf }: Pair, from: Server, to: Server): Promise<Result> {
   const receiver = new Running("nats_load.ts", [to.port, "plain", "sub", count, size]);
   await receiver.line();
-  // Until the other side knows what is wanted.
+  // Wait for the subscription to propagate.
   await new Promise((resolve) => setTimeout(resolve, 300));
   const before = [cpuOf(hub), cpuOf(leaf)] as const;
   const publisher = new Running("nats_load.ts", [from.port, "plain", "pub", count, size]);

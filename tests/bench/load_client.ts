@@ -8,7 +8,7 @@ export interface LoadClient {
   stop(): void;
 }
 
-/** Starts one: `seconds` is what it prints in the end. */
+/** Starts a client. `seconds` is the duration that it prints at the end. */
 export function client(url: string, role: string, ...args: string[]): LoadClient {
   const process = new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "-A", "--no-check", load, url, "test-cluster", role, ...args],

@@ -1,6 +1,6 @@
 /**
- * How many messages a second the machine alone publishes, delivers and has acknowledged, in batches, with effects thrown
- * away. Usage: `deno run tests/bench/machine_bench.ts [seconds for each case]`.
+ * Measures the machine's throughput of batched publishes, deliveries and acks, with its effects discarded. Usage:
+ * `deno run tests/bench/machine_bench.ts [seconds for each case]`.
  */
 import { DEFAULT_LIMITS } from "../../src/protocol/limits.ts";
 import { Machine, type Subscription } from "../../src/streaming/mod.ts";
@@ -62,7 +62,7 @@ function prepare({ subscribers, queueGroup }: Case): { machine: Machine; subscri
   return { machine, subscriptions };
 }
 
-/** Publishes one batch, delivers it and acknowledges it; answers the number of deliveries. */
+/** Publishes one batch, delivers it and acknowledges it; returns the number of deliveries. */
 function turn(machine: Machine, batch: number, index: number, now: number): number {
   machine.apply({ kind: "publish", channel: "foo", time: 1n, messages: { count: batch, ...MESSAGES } }, index, now);
   machine.deliver("foo", 1, now);

@@ -1,7 +1,7 @@
 /**
- * How little memory a server needs: servers whose control group has a limit, under load of 20 kB messages, 1,000 of them
- * unacknowledged, then of 256 B. One that needs more is killed by the kernel. Then what they keep a minute later. Needs Linux
- * and root; `STREAMING_SERVER` names another program, as a binary.
+ * Measures how much memory a server needs. Servers run in a cgroup with a limit, under a load of 20 kB messages, 1,000
+ * of them in flight, and then of 256 B messages. The kernel kills a server that exceeds the limit. Memory is measured
+ * again a minute later. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
  *
  *     deno run -A tests/bench/memory_limit_bench.ts [MB ...]
  */
@@ -16,7 +16,7 @@ const LOADS = [["5000", "20000"], ["5000", "20000"], ["5000", "20000"], ["100000
 const WINDOW = "1000";
 const given = Deno.args.map(Number);
 
-/** What the kernel cannot take back from a process, in MB; `undefined` when it is gone. */
+/** Returns a process's unreclaimable memory in MB, or `undefined` if it has exited. */
 function keptBy(pid: number): number | undefined {
   try {
     const text = Deno.readTextFileSync(`/proc/${pid}/smaps_rollup`);

@@ -1,6 +1,6 @@
 /**
- * What it costs to copy a channel to JetStream: time, and the processor time of everybody who has a part in it, which says more
- * on a machine that has other things to do; and how long those who publish meanwhile wait. Needs a `nats-server`.
+ * Measures the cost of copying a channel to JetStream: elapsed time, the CPU time of each process involved, which is
+ * more reliable on a busy machine, and the latency of concurrent publishes. Needs a `nats-server`.
  *
  *     deno run -A tests/bench/migration_bench.ts [messages]
  */
@@ -12,13 +12,13 @@ import { client } from "./load_client.ts";
 const messages = Number(Deno.args[0] ?? 600_000);
 const TICKS_A_SECOND = 100;
 
-/** Seconds of a core that a process has used, and its children that have ended. */
-function processorTime(pid: number): number {
+/** Returns the CPU seconds of a process and of its exited children. */
+function cpuTime(pid: number): number {
   const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /, "").split(" ");
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / TICKS_A_SECOND;
 }
 
-/** Publishes one message after the other until `over` settles; how long they took, in milliseconds. */
+/** Publishes sequentially until `over` settles, and returns the latencies in milliseconds. */
 async function publishUntil(over: Promise<unknown>, publisher: StanClient): Promise<string> {
   let isOver = false;
   void over.finally(() => isOver = true);
@@ -39,14 +39,14 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const target = await JetStreamServer.start(world, path);
     await client(url, "pub", String(messages), "256", "16384").seconds;
     const others = { "streaming server": server.pid, "nats-server": target.pid };
-    const before = Object.values(others).map(processorTime);
-    const own = processorTime(Deno.pid);
+    const before = Object.values(others).map(cpuTime);
+    const own = cpuTime(Deno.pid);
     const begun = performance.now();
     const copying = world.launch(["jetstream", "copy", "--once", "-nats_server", url, "--to", target.url]);
     if (await copying.exit() !== 0) throw new Error(copying.tail());
     const seconds = (performance.now() - begun) / 1_000;
-    const costs = Object.entries({ command: processorTime(Deno.pid) - own }).concat(
-      Object.entries(others).map(([who, pid], i) => [who, processorTime(pid) - before[i]!]),
+    const costs = Object.entries({ command: cpuTime(Deno.pid) - own }).concat(
+      Object.entries(others).map(([who, pid], i) => [who, cpuTime(pid) - before[i]!]),
     );
     const micros = costs.map(([who, cost]) => `${who} ${(cost * 1e6 / messages).toFixed(1)} µs`).join(", ");
     console.log(`${name} nats-server: ${Math.round(messages / seconds)} messages a second; a message costs ${micros}`);

@@ -1,11 +1,11 @@
 /**
- * The embedded NATS server beside the real one: messages per second and the server's CPU per published message, plain and
- * with TLS; round trips of requests; memory with idle connections.
+ * Compares the embedded NATS server with nats-server: throughput and server CPU per published message, with and without
+ * TLS; request latency; memory with idle connections.
  *
  *     deno run -A tests/bench/nats_bench.ts [rounds] [idle connections] [part of a row's name, e.g. `tls 256 1:0`] [share]
  *
- * Runs are interleaved and medians shown, because machines change their mind from minute to minute. `share` makes the runs
- * shorter than usual, e.g. 0.3. Without a real nats-server on PATH only ours is measured.
+ * Runs are interleaved and medians are shown, because a machine's speed varies over time. `share` shortens the runs,
+ * e.g. 0.3. Without nats-server on PATH, only this server is measured.
  */
 import { certificatePath } from "../support/certificates.ts";
 import { natsServerPath, startNatsServer } from "../support/nats_server.ts";
@@ -30,7 +30,7 @@ interface Load {
   readonly size: number;
   readonly publishers: number;
   readonly subscribers: number;
-  /** Messages in all. */
+  /** The total number of messages. */
   readonly count: number;
 }
 
@@ -176,7 +176,7 @@ function median(values: number[]): number {
   return values.sort((a, b) => a - b)[values.length >> 1]!;
 }
 
-/** Measures each server in turn, `rounds` times, and shows a line for each, made of the medians. */
+/** Measures each server in turn, `rounds` times, and prints one line of medians per server. */
 async function compare<Result extends object>(
   title: string,
   servers: readonly Server[],

@@ -1,5 +1,5 @@
 /**
- * One client of a NATS load test, made of bytes so that it costs little beside the server:
+ * One client of a NATS load test, written at the byte level so that it uses little CPU:
  *
  *     deno run -A nats_load.ts <port> <plain|tls> <role> …
  *       pub <messages> <size>          publishes, prints the seconds until all was taken
@@ -37,7 +37,7 @@ async function dial(): Promise<Deno.Conn> {
   return await Deno.startTls(connection, { hostname: "localhost", caCerts: [authority] });
 }
 
-/** Reads until `text` has come; more may come before or after it. */
+/** Reads until the input contains `text`. */
 async function until(connection: Deno.Conn, text: string): Promise<void> {
   const buffer = new Uint8Array(65_536);
   let tail = "";
@@ -48,7 +48,7 @@ async function until(connection: Deno.Conn, text: string): Promise<void> {
   }
 }
 
-/** Connects, says `lines` and waits until the server has taken them. */
+/** Connects, sends `lines` and waits until the server has processed them. */
 async function open(lines = ""): Promise<Deno.Conn> {
   const connection = await dial();
   await writeWhole(connection, encoder.encode(`${connectLine}${lines}PING\r\n`));
@@ -85,7 +85,7 @@ async function store(): Promise<void> {
   const begun = performance.now();
   for (let stored = 0; stored < count; stored += batch) {
     for (let i = 0; i < (digits === 0 ? 0 : batch); i++) {
-      // Every subject has its turn, in an order that is none.
+      // Visits every subject, in a scattered order.
       let number = (stored + i) * SCATTER % Number(subjectsText);
       for (let at = i * frame.length + tokenEnd, left = digits; left > 0; left--, number = Math.floor(number / 10)) {
         block[--at] = ZERO + number % 10;
@@ -96,7 +96,7 @@ async function store(): Promise<void> {
       const n = await connection.read(buffer);
       if (n === null) throw new Error("the server hung up");
       const answers = buffer.subarray(0, n);
-      // An acknowledgement is a JSON object without another in it; an error has one.
+      // An ack is a flat JSON object. An error contains a nested one.
       for (let at = answers.indexOf(BRACE); at >= 0; at = answers.indexOf(BRACE, at + 1)) acked++;
       if (acked > batch) throw new Error(new TextDecoder().decode(answers.subarray(0, 300)));
     }
@@ -121,7 +121,7 @@ async function receive(): Promise<void> {
   connection.close();
 }
 
-/** Every reply subject is four digits, so that requests are all of one length. */
+/** Every reply subject has four digits, so that all requests have the same length. */
 async function answer(): Promise<void> {
   const connection = await open(`SUB ${subject} 1\r\n`);
   console.log("ready");
@@ -139,7 +139,7 @@ async function answer(): Promise<void> {
     let at = 0;
     let written = 0;
     for (; filled - at >= length; at += length) {
-      // A ping of the server's.
+      // A PING from the server.
       if (buffer[at] === 80) at += 6;
       if (filled - at < length) break;
       out.set(reply, written);
@@ -171,7 +171,7 @@ async function ask(): Promise<void> {
       for (let got = 0; got < answerLength;) {
         const n = await connection.read(buffer);
         if (n === null) throw new Error("the server hung up");
-        // A ping of the server's before the answer does not count.
+        // A PING from the server before the reply does not count.
         got += buffer[0] === 80 ? n - 6 : n;
       }
       trips[trip] = performance.now() - start;

@@ -1,9 +1,9 @@
 /**
- * Publishing to a stream by today's clients: this server beside `nats-server`, alone and as three hosts, as it comes and with
- * a sync before each acknowledgement, which this server always does in a cluster; `NATS_SERVERS` names releases that can. Messages of 128 bytes a second, and the
- * processor time that one costs all servers together; medians.
+ * Measures JetStream publishes on this server and on `nats-server`: standalone and on three hosts, with default
+ * settings and with an fsync before each ack. This server always fsyncs in a cluster; `NATS_SERVERS` names releases
+ * that can. Prints the median throughput of 128-byte messages, and the CPU time per message of all servers together.
  *
- *     deno run -A tests/bench/publish_to_stream_bench.ts [part of a row's name] [rounds] [publishes under way]
+ *     deno run -A tests/bench/publish_to_stream_bench.ts [part of a row's name] [rounds] [publishes in flight]
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
@@ -13,8 +13,8 @@ import { Scenario } from "../support/scenario.ts";
 import { arrange, type Arranged, cpuOf } from "./arrangements.ts";
 import { median } from "./comparison.ts";
 
-/** `underWay`: what a publisher leaves unacknowledged. */
-const [only = "", rounds = "3", underWay = "500"] = Deno.args;
+/** `inFlight` is the publisher's limit of unacknowledged messages. */
+const [only = "", rounds = "3", inFlight = "500"] = Deno.args;
 
 interface Row {
   readonly name: string;
@@ -63,7 +63,7 @@ async function startReal(
 async function createStream(url: string, replicas: number): Promise<void> {
   const connection = await connect({ servers: url });
   const manager = await jetstreamManager(connection, { checkAPI: false });
-  // Three servers that have just begun need a moment to agree on a leader.
+  // Three new servers need a moment to elect a leader.
   for (let tries = 50;; tries--) {
     try {
       await manager.streams.add({ name: "bench", subjects: ["bench.subject"], num_replicas: replicas });
@@ -90,10 +90,10 @@ async function measure({ messages, start }: Row): Promise<Figures> {
   }
 }
 
-/** The seconds it took. */
+/** Returns the duration in seconds. */
 async function publish(url: string, messages: number): Promise<number> {
   const load = decodeURIComponent(new URL("nats_load.ts", import.meta.url).pathname);
-  const args = [new URL(url).port, "plain", "store", messages, 128, underWay].map(String);
+  const args = [new URL(url).port, "plain", "store", messages, 128, inFlight].map(String);
   const { stdout, success } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--no-check", load, ...args],
     stderr: "inherit",

@@ -1,6 +1,6 @@
 /**
- * How long a server takes from its start until it serves, with a store full of messages of 128 bytes. Both servers start on
- * the same store, which this one has filled.
+ * Measures the time until a server is ready, with a store full of 128-byte messages. Both servers start on the same
+ * store, which this server has filled.
  *
  *     deno run -A tests/bench/restart_bench.ts [messages] [rounds]
  */
@@ -13,7 +13,7 @@ const SIZE = 128;
 const load = decodeURIComponent(new URL("streaming_load.ts", import.meta.url).pathname);
 const flags = ["-store", "file", "-dir", "data", "-mm", "0", "-mb", "0"];
 
-/** Milliseconds until the server serves; it is stopped then. */
+/** Returns the milliseconds until the server is ready, and stops it. */
 async function start(world: Scenario, launch: LaunchOptions): Promise<number> {
   const begun = performance.now();
   const { server } = await world.server(flags, launch);
@@ -36,7 +36,7 @@ try {
   await fill(world);
   console.log(`Start on ${messages.toLocaleString("en")} messages, ${rounds} rounds: median, least and most`);
   await inTurns(rounds, async ({ command }) => {
-    // The start after the other server's may find more to do.
+    // The first start after the other server may have extra work to do.
     await start(world, { command });
     return await start(world, { command });
   });

@@ -1,9 +1,9 @@
 /**
- * Servers on databases: messages per second published, every acknowledged one being in the database, and then read and
- * acknowledged after a restart; beside the reference where it is installed, and the database's own inserts. Rounds are
- * interleaved; medians are shown, with the lowest and the highest.
+ * Measures servers on databases: the throughput of acknowledged publishes, each of which is in the database, and of
+ * reads with acks after a restart. It compares them with the Go server, if installed, and with the database's own
+ * insert rate. Rounds are interleaved; the median, minimum and maximum are shown.
  *
- * A new process needs its first 30,000 messages to become fast: fewer tell little of a server that runs.
+ * A new process needs 30,000 messages to warm up, so shorter runs say little about a long-running server.
  *
  *     deno run -A tests/bench/sql_bench.ts [messages] [rounds] [postgres|mysql]
  */
@@ -61,7 +61,7 @@ async function measure({ command, args }: Candidate, at: DatabaseServer): Promis
   }
 }
 
-/** What the database takes of itself: many rows a statement, one statement after the other. */
+/** Measures the database's own insert rate, with sequential multi-row statements. */
 async function ownInserts(at: DatabaseServer): Promise<number> {
   const name = `bench${++databases}`;
   const source = await createDatabase(at, name);

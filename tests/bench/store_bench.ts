@@ -1,11 +1,11 @@
 /**
- * How fast the file store takes messages, and how fast it reads them back after a restart.
+ * Measures the write throughput of the file store, and its read throughput after a restart.
  *
  *     deno run -A tests/bench/store_bench.ts [rounds] [part of a case's name]
  *
- * Figures are medians; 256-byte payloads on one channel unless told otherwise, in a temporary directory. `CPU` is this process's
- * time for one message (for a recovery: in all), which other programs on the machine disturb less; `memory` is its resident size
- * after the case.
+ * Figures are medians. Unless stated otherwise, payloads have 256 bytes and go to one channel in a temporary directory.
+ * `CPU` is this process's time per message (for a recovery, in total), which background load disturbs less. `memory` is
+ * its resident size after the case.
  */
 import { cpuUsage } from "node:process";
 import { silentLog } from "../../src/ports/log.ts";
@@ -72,7 +72,7 @@ async function fill(channel: ChannelStore, count: number, batch: number, size = 
   }
 }
 
-/** How long something took, and how much of the processor; in milliseconds. */
+/** Elapsed time and CPU time, in milliseconds. */
 interface Took {
   readonly wall: number;
   readonly cpu: number;

@@ -1,7 +1,7 @@
 /**
- * How long a server takes from its start until it tells what a stream of many subjects has, after it was stopped and after it was
- * killed, and its memory then; each server on what it has stored itself. Messages of 128 bytes. `NATS_SERVERS` names releases of
- * nats-server.
+ * Measures the time from a server's start until it reports the state of an indexed stream, after a stop and after a
+ * kill, and its memory at that point. Each server starts on its own store. Messages have 128 bytes. `NATS_SERVERS`
+ * names releases of nats-server.
  *
  *     deno run -A tests/bench/stream_restart_bench.ts [messages] [subjects] [rounds] [part of a server's name]
  */
@@ -14,10 +14,10 @@ import { spread } from "./comparison.ts";
 
 const [messages = "10000000", subjects = "1000000", rounds = "3", only = ""] = Deno.args;
 const SIZE = 128;
-/** What the publisher leaves unacknowledged. */
+/** The publisher's limit of unacknowledged messages. */
 const BATCH = 1_000;
 const INTERVAL = 5;
-/** What was asked while a server reads its streams may never be answered. */
+/** A request that arrives while a server recovers its streams may get no reply. */
 const ANSWER_TIMEOUT = 250;
 const SUBJECT = "bench.subject.*";
 
@@ -50,7 +50,7 @@ function candidatesIn(world: Scenario): Candidate[] {
   return [ours, ...others].filter(({ name }) => name.includes(only));
 }
 
-/** Asks the JetStream API once; `undefined`: nobody listens yet, or nobody answers soon. */
+/** Sends one JetStream API request. Returns `undefined` if the port is closed or the request times out. */
 async function ask(port: number, what: string, request = ""): Promise<string | undefined> {
   let connection: Deno.Conn | undefined;
   let giveUp: ReturnType<typeof setTimeout> | undefined;
@@ -133,7 +133,7 @@ try {
         times.push(performance.now() - begun);
         const server = await starting;
         memory.push(memoryOf(server.pid));
-        // What comes next is its start after that.
+        // The next start recovers from this kind of exit.
         await server.end(how === "stopped" ? "SIGKILL" : "SIGTERM");
       }
     }

@@ -1,13 +1,12 @@
 /**
- * Whole servers under load, alone and as a cluster, beside the Go server where it is installed: messages of 256 B per second,
- * their ratio, and the CPU that a message costs all server processes together, in microseconds. Servers are started anew for
- * each round, in turn; medians are shown. Where one row says "synced", this server syncs its cluster's log and the Go
- * server does not, as are their defaults.
+ * Measures whole servers under load, standalone and clustered, against the Go server if it is installed: throughput of
+ * 256 B messages, its ratio, and the CPU microseconds per message of all server processes together. Servers are
+ * restarted for each round, in turn, and medians are shown. In a row marked "synced", this server fsyncs its Raft log
+ * and the Go server does not, as are their defaults.
  *
  *     deno run -A tests/bench/streaming_bench.ts [part of a row's name] [rounds] [messages before]
  *
- * `messages before`: how many a server has taken before it is measured, as servers run for months. One that has just been
- * started still compiles what it runs.
+ * `messages before` warms a server up before it is measured, because a new process is still compiling its hot code.
  */
 import { Scenario } from "../support/scenario.ts";
 import { arrange, type Arrangement, cpuOf } from "./arrangements.ts";
@@ -19,7 +18,7 @@ const [only = "", rounds = "3", before = "0"] = Deno.args;
 interface Row {
   readonly name: string;
   readonly arrangement: Arrangement;
-  /** For this server alone, and for both. */
+  /** Arguments for this server only, and for both. */
   readonly own?: readonly string[];
   readonly args?: readonly string[];
   readonly messages: number;
@@ -34,7 +33,7 @@ interface Figures {
   readonly cpu: number;
 }
 
-/** What a publisher leaves unacknowledged that does not wait. */
+/** The limit of unacknowledged messages for an asynchronous publisher. */
 const WINDOW = 16_384;
 const file = ["-store", "file", "-dir", "data"];
 const unsynced = ["-cluster_sync=false"];

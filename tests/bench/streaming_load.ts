@@ -1,12 +1,11 @@
 /**
- * One client of a streaming load test, made of bytes so that it costs little beside the server:
+ * One client of a streaming load test, written at the byte level so that it uses little CPU:
  *
  *     deno run -A streaming_load.ts <nats url> <cluster id> pub <messages> <size> <window> [channel]
  *     deno run -A streaming_load.ts <nats url> <cluster id> sub <messages> [first]
  *
- * `pub` keeps up to `window` publishes unacknowledged (1: one at a time) and prints the seconds until all are acknowledged.
- * `sub` prints `ready`, acknowledges what it gets, from now on or from the `first` message, and prints the seconds from the
- * first one to the last.
+ * `pub` keeps up to `window` publishes in flight and prints the seconds until all are acknowledged. `sub` prints
+ * `ready`, acknowledges new messages, or all with `first`, and prints the seconds from the first message to the last.
  */
 import { readVarint } from "./varint_reader.ts";
 import {
@@ -32,13 +31,13 @@ const decoder = new TextDecoder();
 /** Handles one message: where its payload and its reply subject are in the buffer. */
 type OnMessage = (buffer: Uint8Array, start: number, end: number, reply: string) => void;
 
-/** Just enough NATS. */
+/** A minimal NATS client. */
 class Link {
   readonly #connection: Deno.TcpConn;
   readonly #handlers = new Map<number, OnMessage>();
   #lastSid = 0;
   #writing: Promise<unknown> = Promise.resolve();
-  /** What goes out together when the input at hand is handled. */
+  /** Output that is sent in one write after the current input is handled. */
   #pending: Uint8Array[] = [];
 
   constructor(connection: Deno.TcpConn) {
@@ -74,7 +73,7 @@ class Link {
     void this.send(encoder.encode(`SUB ${subject} ${this.#lastSid}${CRLF}`));
   }
 
-  /** The first answer. */
+  /** Returns the first reply. */
   request(subject: string, payload: Uint8Array): Promise<Uint8Array> {
     const reply = `_INBOX.load.${Deno.pid}.${this.#lastSid}`;
     return new Promise((resolve) => {
@@ -101,7 +100,7 @@ class Link {
     }
   }
 
-  /** Handles every whole frame before `end`; answers where the rest begins. */
+  /** Handles every complete frame before `end`, and returns the offset of the remainder. */
   #handOut(buffer: Uint8Array, end: number): number {
     let at = 0;
     for (;;) {
@@ -168,9 +167,9 @@ async function publish(session: Session, count: number, size: number, window: nu
   const payload = PubMsg.encode(message);
   const head = `PUB ${response.pubPrefix}.${SUBJECT} ${inbox} ${payload.length}${CRLF}`;
   const frame = new Uint8Array([...encoder.encode(head), ...payload, 13, 10]);
-  // Two bytes of field and length stand before the client id, and again before the guid.
+  // Two bytes of tag and length precede the client id, and two more precede the guid.
   const guidAt = head.length + 2 + clientId.length + 2;
-  // Each message tells which one it is, where it has room for that.
+  // Each message carries its number, if it is large enough.
   const dataEnd = frame.lastIndexOf(MARK) + 1;
   const perBlock = Math.max(1, Math.min(window, Math.floor(65_536 / frame.length)));
   const begun = performance.now();
@@ -209,7 +208,7 @@ async function receive(session: Session, count: number, startPosition: number): 
   let received = 0;
   let begun = 0;
   let ackInbox = "";
-  /** The first messages may come before the answer that says where acknowledgements go. */
+  /** The first messages may arrive before the reply that names the ack inbox. */
   const early: Uint8Array[] = [];
   const done = new Promise<void>((resolve) => {
     link.subscribe(inbox, (buffer, start) => {

@@ -15,7 +15,7 @@ class Wish extends Interest {
 
 const rounds = 200_000;
 
-/** Best of five, nanoseconds an operation. */
+/** Best of five, in nanoseconds per operation. */
 function cost(operation: (i: number) => void): string {
   let best = Infinity;
   for (let trial = 0; trial < 5; trial++) {
