@@ -1,6 +1,7 @@
 /**
- * The container image takes the place of the official one: the store that this left as root is served, by a user who is not
- * root, from a file system that cannot be written to. Needs Linux, root, debootstrap, and `deno task compile` before.
+ * The container image replaces the official one: it serves the store that the official image wrote as root, while
+ * running as a non-root user on a read-only file system. Needs Linux, root, debootstrap, and a prior
+ * `deno task compile`.
  */
 import assert from "node:assert/strict";
 import { cannotContain, Image, run } from "../support/container.ts";
@@ -9,7 +10,7 @@ import { scenario } from "../support/scenario.ts";
 
 const official = decodeURIComponent(new URL("../golden/store_tiny", import.meta.url).pathname);
 
-scenario("containers go on with the store of the official image, and stop when asked", async (world) => {
+scenario("containers take over the store of the official image, and stop on request", async (world) => {
   const image = await Image.build(`${world.folder}/image`);
   const volume = `${world.folder}/volume`;
   Deno.mkdirSync(volume);
@@ -28,7 +29,7 @@ scenario("containers go on with the store of the official image, and stop when a
     await container.server.ready();
     assert.equal(container.user, 10_001);
     assert.ok(await container.isHealthy());
-    // In the words of the official image's shell.
+    // Written for the official image's shell.
     const probe = `state=$(wget -qO- 127.0.0.1:${port}/streaming/serverz) && [[ $state == *STANDALONE* ]]`;
     assert.ok(await container.succeeds("/bin/sh", "-c", `${probe} && nc -z 127.0.0.1 ${port}`));
     const client = await world.client(await container.server.natsUrl(), starter, { clusterId: "tiny" });

@@ -1,4 +1,4 @@
-/** `install.sh` of a release that was made here, fetched from a web server. Skipped when there is no release. */
+/** Runs `install.sh` of a locally built release, fetched from a web server. Skipped when there is no release. */
 import assert from "node:assert/strict";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
@@ -30,7 +30,7 @@ async function install(world: Scenario, ...args: string[]): Promise<{ code: numb
 
 scenario("the script installs the binary for this platform, which serves a client", async (world) => {
   const address = published(world);
-  // The second time over a binary that is there.
+  // The second run overwrites the installed binary.
   for (const _ of [1, 2]) {
     const { code, stdout, stderr } = await install(world, address, "own/bin");
     assert.equal(code, 0, stderr);
@@ -45,7 +45,7 @@ scenario("the script installs the binary for this platform, which serves a clien
   await client.close();
 }, { ignore });
 
-scenario("the script installs nothing that is damaged or not there", async (world) => {
+scenario("the script refuses a corrupt or missing download", async (world) => {
   const damaged = published(world, (name, bytes) => {
     if (name.endsWith(".tar.gz")) bytes[bytes.length >> 1]! ^= 1;
     return bytes;

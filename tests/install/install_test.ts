@@ -1,6 +1,6 @@
 /**
- * Every way of installing, as a user goes it: in an empty folder, with an empty home, outside of this repository. What came
- * out serves a client whose password is a hash, so that packages and threads are tried as well. Needs the npm registry.
+ * Every installation method, run as a user would: in an empty folder, with an empty home, outside this repository. The
+ * result serves a client with a hashed password, which exercises packages and threads too. Needs the npm registry.
  */
 import assert from "node:assert/strict";
 import { hashSync } from "bcryptjs";
@@ -12,7 +12,7 @@ const root = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 
 const isRepository = await Deno.stat(`${root}.git`).then(() => true, () => false);
 
-/** A user who has nothing yet but npm and Deno. */
+/** A user who has only npm and Deno. */
 class Newcomer {
   readonly #world: Scenario;
   readonly home: string;
@@ -37,7 +37,7 @@ class Newcomer {
     };
   }
 
-  /** Answers what the command printed, and fails with it. */
+  /** Runs a command and returns its output. Fails if the command fails. */
   async type(program: string, ...args: string[]): Promise<string> {
     const command = new Deno.Command(program, { args, cwd: this.folder, env: this.#env, stdin: "null" });
     const hangs = () => new Error(`${program} ${args.join(" ")} does not end`);
@@ -47,7 +47,7 @@ class Newcomer {
     return printed!.trim();
   }
 
-  /** Node 22.15 and 23.11 can, and later ones, but not on Windows. */
+  /** Node can replace its own process since 22.15 and 23.11, but not on Windows. */
   async #canNodeBecomeOthers(): Promise<boolean> {
     return await this.type("node", "-p", "process.execve !== undefined") === "true";
   }
@@ -57,10 +57,10 @@ class Newcomer {
     Deno.writeTextFileSync(`${this.folder}/server.conf`, configuration);
     const options = { command, cwd: this.folder, env: this.#env };
     const { server, url } = await this.#world.server(["-c", "server.conf", "-store", "file", "-dir", "data"], options);
-    // The command may have started the server as a process of its own, which would outlive it.
+    // The command may have started the server as a child process, which would outlive it.
     const pid = Number(/^\[(\d+)\]/.exec(server.lines.find((line) => line.endsWith("is ready"))!)![1]);
     this.#world.finally(() => endIfThere(pid));
-    // Who ends the command, by whatever signal, means the server.
+    // Any signal that ends the command must also end the server.
     if (command[0] !== "nats-streaming-server" || await this.#canNodeBecomeOthers()) assert.equal(pid, server.pid);
     const client = await this.#world.client(url, "me", { user: "shop", pass: "secret" });
     await client.publish("foo", "Hello");
@@ -83,11 +83,11 @@ function endIfThere(pid: number): void {
   try {
     Deno.kill(pid, "SIGKILL");
   } catch {
-    // It ended with its command.
+    // The server exited with its command.
   }
 }
 
-/** The repository as a web server has it. */
+/** Serves the repository over HTTP. */
 function published(world: Scenario): string {
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async ({ url }) => {
     const file = await Deno.readFile(root + new URL(url).pathname.slice(1)).catch(() => undefined);
