@@ -38,7 +38,7 @@ for (const clustered of [false, true]) {
         await connection.close();
       });
       assert.deepEqual(filesWith("telling", world.folder), []);
-      await assert.rejects(startServer(flags), clustered ? Error : /the store holds encrypted streams/);
+      await assert.rejects(startServer(flags), clustered ? /is encrypted/ : /the store holds encrypted streams/);
       await assert.rejects(startServer({ ...flags, encryption_key: "other" }), /key/);
       await withBucket(async (bucket) => {
         assert.deepEqual(await Array.fromAsync(await bucket.keys()), ["telling.1", "telling.3"]);

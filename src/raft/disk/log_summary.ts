@@ -9,6 +9,7 @@ import { entryFrom, kindNumber } from "../wire/mod.ts";
 
 const MEMBERSHIP = kindNumber("membership");
 const IDENTITY = kindNumber("identity");
+const SPACE = 0x20;
 
 /** Throws FileFailed, or StartFailed if an entry cannot be decrypted. */
 export function summarize(wal: Wal, snapshot: Snapshot | undefined): LogSummary {
@@ -44,6 +45,8 @@ export function summarize(wal: Wal, snapshot: Snapshot | undefined): LogSummary 
 /** The record's checksum matched, so a payload that cannot be decoded was written with a key. */
 function decodeEntry(wal: Wal, { kind, index, term, payload }: WalEntry): Entry {
   try {
+    // Ciphertext can pass for a membership by chance, but never for an identity: it begins with the cipher's number.
+    if (kind === IDENTITY && payload[0]! < SPACE) throw new Malformed("the identity is not text", 0);
     return entryFrom(kind, index, term, payload);
   } catch (cause) {
     if (!(cause instanceof Malformed)) throw cause;
