@@ -1,6 +1,6 @@
 /**
  * NATS Streaming server, as a library: `startServer({ store: "file", dir: "data" })` starts one with the flags of the
- * command line. `serve(options, host)` is the level below, for whoever brings log, clock and files. The command line is
+ * command line. `serve(options, host)` is the level below, for programs with their own log, clock and files. The command line is
  * `cli.ts`.
  */
 export * from "./src/library/mod.ts";

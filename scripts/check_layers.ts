@@ -9,7 +9,7 @@ interface Layer {
 }
 
 const throughPorts = "talk through an interface in src/ports and let a plugin in src/compose/plugins/ connect the two";
-const infrastructure = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/standstill/", "src/system/"];
+const infrastructure = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/disk_stall/", "src/system/"];
 
 const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
 /** Each folder of the server, followed by the lower folders that it may import. */
@@ -72,7 +72,7 @@ const layers: readonly Layer[] = [
     place: "src/compose/",
     mayImport: [
       "src/server/",
-      "src/standstill/mod.ts",
+      "src/disk_stall/mod.ts",
       "src/streaming/",
       "src/config/",
       "src/ports/",

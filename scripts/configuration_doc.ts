@@ -1,5 +1,5 @@
 /** Writes docs/configuration.md from the option rows. Usage: `deno run -A scripts/configuration_doc.ts`. */
-import { STORES } from "../src/compose/parts.ts";
+import { STORES } from "../src/compose/plugin_list.ts";
 import { helpOf } from "../src/config/mod.ts";
 import { goDuration } from "../src/protocol/measures.ts";
 import { defaultOptions } from "../src/config/defaults.ts";

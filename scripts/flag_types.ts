@@ -1,7 +1,7 @@
 /** Writes src/library/server_flags.ts, the types of the library's options, from the option rows. Usage: `deno run -A scripts/flag_types.ts`. */
 import type { OptionRow, ValueKind } from "../src/config/rows/option_row.ts";
 import { OPTION_ROWS } from "../src/config/rows/option_rows.ts";
-import { STORES } from "../src/compose/parts.ts";
+import { STORES } from "../src/compose/plugin_list.ts";
 import { helpOf } from "../src/config/mod.ts";
 import { COMMAND_FLAGS } from "../src/library/flag_arguments.ts";
 

@@ -39,11 +39,11 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/three_hosts_test.ts",
   "tests/scenarios/whole_numbers_test.ts",
   "tests/simulation/hosts/hosts_test.ts",
-  "tests/simulation/raft_world_test.ts",
+  "tests/simulation/raft_simulation_test.ts",
   "tests/simulation/servers/inheritance_test.ts",
-  "tests/simulation/servers/jetstream_worlds_test.ts",
+  "tests/simulation/servers/jetstream_simulation_test.ts",
   "tests/simulation/servers/server_mutants_test.ts",
-  "tests/simulation/servers/worlds_test.ts",
+  "tests/simulation/servers/server_simulation_test.ts",
   "tests/simulation/streams/planted_bugs_test.ts",
 ];
 

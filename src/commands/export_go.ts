@@ -4,7 +4,7 @@ import { writeGoNode } from "../go_cluster/mod.ts";
 import type { StoppedNode } from "../raft/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";
 import { StoreFailed } from "../ports/store.ts";
-import { choiceOf, loadParts, type System } from "../compose/mod.ts";
+import { choiceOf, loadPlugins, type System } from "../compose/mod.ts";
 import { inspectServer } from "../store/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
@@ -57,7 +57,7 @@ async function checkAlone(options: Options, system: System): Promise<string> {
 
 async function checkDatabase(options: Options, system: System): Promise<string> {
   try {
-    const node = await (await loadParts(choiceOf(options))).get("store", "SQL").nodeOf!(options, system);
+    const node = await (await loadPlugins(choiceOf(options))).get("store", "SQL").nodeOf!(options, system);
     if (node !== undefined) throw nodeWithoutCluster("this database", node.nodeId);
   } catch (error) {
     throw error instanceof StartFailed || error instanceof StoreFailed ? new CommandFailed(error.message) : error;

@@ -1,8 +1,8 @@
 /** All built-in plugins at once, for library users. A server process loads only those that it needs. */
-import { loadParts } from "./parts.ts";
+import { loadPlugins } from "./plugin_list.ts";
 import type { Registry } from "./registry.ts";
 
-const all = await loadParts();
+const all = await loadPlugins();
 
 /** Returns a registry with all built-in plugins, to which others can be added. */
 export function builtIns(): Registry {

@@ -1,6 +1,6 @@
 /** Every cluster option and its misuses, checked before anything is written. */
 import assert from "node:assert/strict";
-import { STORES } from "./parts.ts";
+import { STORES } from "./plugin_list.ts";
 import { checkStart, parseCommandLine } from "../config/mod.ts";
 import { builtIns } from "./built_ins.ts";
 import { checkOptions } from "../raft/mod.ts";

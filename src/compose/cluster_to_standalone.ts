@@ -12,21 +12,21 @@ import type { Registry, StorePlugin, System } from "./registry.ts";
 import { readStoppedServer, type Serve, type StoppedServer } from "./stopped_server.ts";
 
 /**
- * `node` is the store's server record, `parts` opens the store, and `serve` starts a server. The next start repeats an
+ * `node` is the store's server record, `plugins` opens the store, and `serve` starts a server. The next start repeats an
  * interrupted conversion. Throws StartFailed if the log is unreadable, because acknowledged messages could be lost.
  */
 export async function leaveCluster(
   options: Options,
   system: System,
   node: ServerInfo,
-  parts: Registry,
+  plugins: Registry,
   serve: Serve,
 ): Promise<void> {
   const { log } = system;
-  const plugin = parts.get("store", options.streaming.store);
+  const plugin = plugins.get("store", options.streaming.store);
   let found: StoppedServer;
   try {
-    found = await readNode(options, system, node, parts, serve);
+    found = await readNode(options, system, node, plugins, serve);
   } catch (error) {
     if (!(error instanceof StartFailed || error instanceof StoreFailed)) throw error;
     // The Go server writes to the store before it acknowledges.
@@ -61,7 +61,7 @@ async function readNode(
   options: Options,
   { log, ...system }: System,
   { nodeId }: ServerInfo,
-  parts: Registry,
+  plugins: Registry,
   serve: Serve,
 ): Promise<StoppedServer> {
   const node = withStreaming(options, {
@@ -73,7 +73,7 @@ async function readNode(
     error: log.error.bind(log),
     fatal: log.fatal.bind(log),
   };
-  const found = await readStoppedServer(node, { ...system, log: troubles, natsLog: silentLog }, serve, { parts });
+  const found = await readStoppedServer(node, { ...system, log: troubles, natsLog: silentLog }, serve, { plugins });
   if (found === undefined) throw new StartFailed("its log could not be read to the end");
   return found;
 }

@@ -57,20 +57,20 @@ class NotApplied extends Error {
 }
 
 export class Declarations {
-  readonly #dependencies: DeclarationDependencies;
+  readonly #deps: DeclarationDependencies;
   #run = 0;
   #attempt: Promise<void> = Promise.resolve();
   #cancelRetry = () => {};
   #reported = "[]";
 
-  constructor(dependencies: DeclarationDependencies) {
-    this.#dependencies = dependencies;
+  constructor(deps: DeclarationDependencies) {
+    this.#deps = deps;
   }
 
   /** Resolves after one attempt at each declaration. Transient failures are retried in the background. */
   apply(streams: readonly DeclaredStream[]): Promise<void> {
     this.stop();
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     const run = this.#run;
     const quietUntil = clock.now() + QUIET_TIME;
     const refused: string[] = [];
@@ -78,7 +78,7 @@ export class Declarations {
       this.#attempt = this.#attempt.then(async () => {
         const retries = new Map<DeclaredStream, string[]>();
         for (const stream of pending) {
-          const failures = await new StreamUpdate(stream, this.#dependencies, () => run === this.#run).apply();
+          const failures = await new StreamUpdate(stream, this.#deps, () => run === this.#run).apply();
           const texts = failures.map(({ message }) => message);
           if (failures.some(({ isTransient }) => isTransient)) retries.set(stream, texts);
           else refused.push(...texts);
@@ -99,7 +99,7 @@ export class Declarations {
 
   #report(problems: readonly string[]): void {
     const text = JSON.stringify(problems);
-    if (text !== this.#reported) this.#dependencies.report(problems);
+    if (text !== this.#reported) this.#deps.report(problems);
     this.#reported = text;
   }
 }
@@ -107,12 +107,12 @@ export class Declarations {
 /** One attempt to apply the declaration of one stream and its consumers. */
 class StreamUpdate {
   readonly #declared: DeclaredStream;
-  readonly #dependencies: DeclarationDependencies;
+  readonly #deps: DeclarationDependencies;
   readonly #isCurrent: () => boolean;
 
-  constructor(declared: DeclaredStream, dependencies: DeclarationDependencies, isCurrent: () => boolean) {
+  constructor(declared: DeclaredStream, deps: DeclarationDependencies, isCurrent: () => boolean) {
     this.#declared = declared;
-    this.#dependencies = dependencies;
+    this.#deps = deps;
     this.#isCurrent = isCurrent;
   }
 
@@ -131,7 +131,7 @@ class StreamUpdate {
   async #step(label: string, apply: () => Promise<string | undefined>): Promise<NotApplied[]> {
     try {
       const change = await apply();
-      if (change !== undefined) this.#dependencies.log.notice(`JetStream: ${change} ${label} from the configuration`);
+      if (change !== undefined) this.#deps.log.notice(`JetStream: ${change} ${label} from the configuration`);
       return [];
     } catch (error) {
       if (!(error instanceof NotApplied)) throw error;
@@ -163,7 +163,7 @@ class StreamUpdate {
   }
 
   async #usageOf({ config, state }: StreamInfo, wanted: StreamConfig): Promise<StreamUsage> {
-    const oldest = Number(this.#dependencies.clock.wall() - (parseApiTime(state.first_ts) ?? 0n));
+    const oldest = Number(this.#deps.clock.wall() - (parseApiTime(state.first_ts) ?? 0n));
     let longestSubject = 0;
     const needsCounts = isTightened(config.max_msgs_per_subject, wanted.max_msgs_per_subject);
     for (let offset = 0, total = needsCounts ? 1 : 0; offset < total;) {
@@ -200,7 +200,7 @@ class StreamUpdate {
   async #request<T extends object>(operation: string, body: object, expected?: ApiError): Promise<T | undefined> {
     if (!this.#isCurrent()) throw new NotApplied("a newer configuration has replaced it", true);
     const payload = new TextEncoder().encode(JSON.stringify(body));
-    const reply = await this.#dependencies.bus.request(`$JS.API.${operation}`, payload, REQUEST_TIMEOUT);
+    const reply = await this.#deps.bus.request(`$JS.API.${operation}`, payload, REQUEST_TIMEOUT);
     if (reply.kind !== "reply") throw new NotApplied(`the JetStream API did not reply (${reply.kind})`, true);
     const result = parseReply<T>(reply.payload);
     const { error } = result;

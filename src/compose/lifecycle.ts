@@ -26,7 +26,7 @@ export class Lifecycle {
   }
 
   /** Called when the store has been read, or the server stops. */
-  noteOpened(): void {
+  recordOpened(): void {
     this.#opened.resolve();
   }
 

@@ -1,12 +1,12 @@
 /**
  * Turns options into a running server. A new store, NATS transport or journal is a file in `plugins/` and a row in
- * `parts.ts`.
+ * `plugin_list.ts`.
  * Knows each component through its plugin, and the server that they are assembled into.
  * Must not access the system or the process directly: both come with {@link Host}.
  *
  * `built_ins.ts` and `stopped_server.ts` are imported directly, because they load more than a start needs.
  */
-export { choiceOf, loadParts, STORES } from "./parts.ts";
+export { choiceOf, loadPlugins, STORES } from "./plugin_list.ts";
 export { listenFailure, readTextFile } from "./plugins/texts.ts";
 export {
   type BusPlugin,

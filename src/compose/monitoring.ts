@@ -15,7 +15,7 @@ import {
   statusPage,
   streamingPage,
 } from "../server/mod.ts";
-import type { PausablePart } from "../standstill/mod.ts";
+import type { PausablePart } from "../disk_stall/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
 import { limitsPage } from "./channel_limits.ts";
 import { assetHealthPage, natsPage } from "./jetstream_pages.ts";

@@ -24,14 +24,14 @@ import {
   subjectLines,
   watchForDuplicateServer,
 } from "../server/mod.ts";
-import { PausablePart } from "../standstill/mod.ts";
+import { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
 import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
-import { type Choice, choiceOf, loadParts } from "./parts.ts";
+import { type Choice, choiceOf, loadPlugins } from "./plugin_list.ts";
 import type { JournalPlugin, Nats, Registry, StoreOwner, StorePlugin, System } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
 import { storeWarnings } from "./store_warnings.ts";
@@ -42,7 +42,7 @@ export type { Host, RunningServer };
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
 export async function serve(options: Options, host: Host): Promise<RunningServer> {
   const choice = choiceOf(options);
-  const serving = new Serving(options, host, choice, host.registry ?? await loadParts(choice));
+  const serving = new Serving(options, host, choice, host.registry ?? await loadPlugins(choice));
   try {
     await serving.start();
     return serving;
@@ -167,7 +167,7 @@ class Serving implements RunningServer {
     }
     await this.#checkPartitions(nats);
     const server = this.#lifecycle.server = await this.#openServer(bus, store, nats);
-    this.#lifecycle.noteOpened();
+    this.#lifecycle.recordOpened();
     if (this.#stopped !== undefined) return;
     const { log } = this.#host.system;
     for (const line of subjectLines(server.info)) log.debug(line);
@@ -284,7 +284,7 @@ class Serving implements RunningServer {
 
   async #stop(): Promise<void> {
     const { ft, server, store } = this.#lifecycle;
-    this.#lifecycle.noteOpened();
+    this.#lifecycle.recordOpened();
     this.#served.resolve();
     ft?.stop();
     this.#jetstream.stop();
@@ -362,7 +362,7 @@ class Serving implements RunningServer {
       this.serverId,
       startTime,
     );
-    if (this.#part !== undefined) this.#part.onStandstill = (since) => server.journal.standsStill?.(since);
+    if (this.#part !== undefined) this.#part.onStall = (since) => server.journal.standsStill?.(since);
     if (!streaming.cluster.clustered && ft === undefined && this.#partitions === undefined) {
       await refuseDuplicateServer(bus, server.info, this.#nuid);
       system.log.debug("Did not detect another server instance");

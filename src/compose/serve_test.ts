@@ -14,7 +14,7 @@ import { openMemoryStore } from "../store/mod.ts";
 
 const none = { maxSubscriptions: 0, maxMessages: 0, maxBytes: 0, maxAge: 0n, maxInactivity: 0n };
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly log = new RecordingLog();
@@ -89,35 +89,35 @@ class World {
 }
 
 Deno.test("streaming pages wait until the store is read", async () => {
-  const world = new World();
-  const started = world.start();
-  await world.clock.settle();
+  const fixture = new Fixture();
+  const started = fixture.start();
+  await fixture.clock.settle();
   let answer: unknown;
-  world.page("/streaming/serverz", "state").then((state) => answer = state);
-  await world.clock.advance(5_000);
+  fixture.page("/streaming/serverz", "state").then((state) => answer = state);
+  await fixture.clock.advance(5_000);
   assert.equal(answer, undefined);
-  world.stored.resolve(undefined);
-  await world.clock.until(() => answer !== undefined, 5_000, "the answer");
+  fixture.stored.resolve(undefined);
+  await fixture.clock.until(() => answer !== undefined, 5_000, "the answer");
   assert.equal(answer, "STANDALONE");
-  await world.clock.until(() => world.server !== undefined, 5_000, "the start");
+  await fixture.clock.until(() => fixture.server !== undefined, 5_000, "the start");
   await started;
-  assert.equal(await world.page("/streaming/isFTActive", ""), 204);
-  assert.equal(await world.page("/streamings", ""), undefined);
-  await world.server!.stop();
-  assert.equal(await world.page("/streaming/serverz", "state"), "SHUTDOWN");
+  assert.equal(await fixture.page("/streaming/isFTActive", ""), 204);
+  assert.equal(await fixture.page("/streamings", ""), undefined);
+  await fixture.server!.stop();
+  assert.equal(await fixture.page("/streaming/serverz", "state"), "SHUTDOWN");
 });
 
 Deno.test("clients get INFO when JetStream is ready, or after a timeout", async () => {
   const greetedAt = async (jetstream: boolean, readAt: number) => {
-    const world = new World(({ nats }) => Object.assign(nats, { jetstream }));
-    world.clock.wakeAt(readAt, () => world.stored.resolve(undefined));
-    const started = world.start();
-    await world.clock.until(() => world.isGreeting, 60_000, "the greeting");
-    const at = world.clock.now();
+    const fixture = new Fixture(({ nats }) => Object.assign(nats, { jetstream }));
+    fixture.clock.wakeAt(readAt, () => fixture.stored.resolve(undefined));
+    const started = fixture.start();
+    await fixture.clock.until(() => fixture.isGreeting, 60_000, "the greeting");
+    const at = fixture.clock.now();
     // Lazy imports take real time.
-    while (world.server === undefined) await world.clock.advance(1);
+    while (fixture.server === undefined) await fixture.clock.advance(1);
     await started;
-    await world.server!.stop();
+    await fixture.server!.stop();
     return at;
   };
   // Loads JetStream.
@@ -133,68 +133,68 @@ function faultTolerant({ streaming }: Options): void {
 }
 
 Deno.test("a standby serves its pages at once, and later becomes active", async () => {
-  const world = new World(faultTolerant);
-  world.stored.resolve(undefined);
-  await world.start();
-  assert.equal(await world.page("/streaming/serverz", "state"), "FT_STANDBY");
-  assert.equal(await world.page("/streaming/serverz", "cluster_id"), "");
-  assert.equal(await world.page("/streaming/isFTActive", ""), 204);
-  await world.clock.advance(3_000);
-  assert.equal(await world.page("/streaming/serverz", "state"), "FT_ACTIVE");
-  assert.equal(await world.page("/streaming/serverz", "cluster_id"), "test-cluster");
-  assert.equal(await world.page("/streaming/isFTActive", ""), 200);
-  assert.deepEqual(world.fatal, []);
-  await world.server!.stop();
+  const fixture = new Fixture(faultTolerant);
+  fixture.stored.resolve(undefined);
+  await fixture.start();
+  assert.equal(await fixture.page("/streaming/serverz", "state"), "FT_STANDBY");
+  assert.equal(await fixture.page("/streaming/serverz", "cluster_id"), "");
+  assert.equal(await fixture.page("/streaming/isFTActive", ""), 204);
+  await fixture.clock.advance(3_000);
+  assert.equal(await fixture.page("/streaming/serverz", "state"), "FT_ACTIVE");
+  assert.equal(await fixture.page("/streaming/serverz", "cluster_id"), "test-cluster");
+  assert.equal(await fixture.page("/streaming/isFTActive", ""), 200);
+  assert.deepEqual(fixture.fatal, []);
+  await fixture.server!.stop();
 });
 
 Deno.test("a store with another cluster ID fails the server at activation", async () => {
-  const world = new World(faultTolerant);
+  const fixture = new Fixture(faultTolerant);
   const info = serverInfo("another", "_STAN.discover", "");
-  world.stored.resolve({ info, clients: [], channels: new Map() });
-  await world.start();
-  assert.equal(await world.page("/streaming/serverz", "state"), "FT_STANDBY");
-  await world.clock.advance(3_000);
+  fixture.stored.resolve({ info, clients: [], channels: new Map() });
+  await fixture.start();
+  assert.equal(await fixture.page("/streaming/serverz", "state"), "FT_STANDBY");
+  await fixture.clock.advance(3_000);
   const reason = 'cluster ID "test-cluster" does not match recovered value of "another"';
-  assert.deepEqual(world.fatal, [`1 ${reason}`]);
-  assert.ok(world.log.lines.includes(`FTL ${reason}`));
-  assert.equal(await world.page("/streaming/serverz", "state"), "FAILED");
-  assert.equal(await world.page("/streaming/isFTActive", ""), 204);
-  await world.server!.stop();
+  assert.deepEqual(fixture.fatal, [`1 ${reason}`]);
+  assert.ok(fixture.log.lines.includes(`FTL ${reason}`));
+  assert.equal(await fixture.page("/streaming/serverz", "state"), "FAILED");
+  assert.equal(await fixture.page("/streaming/isFTActive", ""), 204);
+  await fixture.server!.stop();
 });
 
 Deno.test("a standby that is stopped has not read the store", async () => {
-  const world = new World(faultTolerant);
-  await world.start();
-  await world.clock.advance(500);
-  await world.server!.stop();
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.fatal, []);
-  assert.ok(!world.log.lines.some((line) => line.includes("Recovering")));
+  const fixture = new Fixture(faultTolerant);
+  await fixture.start();
+  await fixture.clock.advance(500);
+  await fixture.server!.stop();
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.fatal, []);
+  assert.ok(!fixture.log.lines.some((line) => line.includes("Recovering")));
 });
 
 Deno.test("every page reports an unwritable store, although no client publishes", async () => {
-  const world = new World(({ streaming }) => Object.assign(streaming, { store: "FILE", dir: "data" }));
-  world.stored.resolve(undefined);
-  const started = world.start();
-  await world.clock.until(() => world.server !== undefined, 5_000, "the start");
+  const fixture = new Fixture(({ streaming }) => Object.assign(streaming, { store: "FILE", dir: "data" }));
+  fixture.stored.resolve(undefined);
+  const started = fixture.start();
+  await fixture.clock.until(() => fixture.server !== undefined, 5_000, "the start");
   await started;
   const told = async () => {
-    await world.clock.advance(5_000);
+    await fixture.clock.advance(5_000);
     const pages = ["/healthz", "/streaming/healthz", "/streaming/statusz", "/metrics"]
-      .map(async (path) => (await world.monitor!(path, new URLSearchParams()))!);
+      .map(async (path) => (await fixture.monitor!(path, new URLSearchParams()))!);
     const [health, streaming, status, metrics] = await Promise.all(pages);
     assert.deepEqual(health, { ...streaming, headers: health!.headers });
     const serving = /^nss_server_serving{[^}]*} (.)$/m.exec(metrics!.body)![1];
     return [health!.status, serving, JSON.parse(status!.body).health.text];
   };
   assert.deepEqual(await told(), [200, "1", "All is well"]);
-  world.away = "the database is away";
+  fixture.away = "the database is away";
   assert.deepEqual(await told(), [503, "0", "Publishes are refused: the database is away"]);
-  assert.equal((await world.monitor!("/healthz", new URLSearchParams("live=1")))!.status, 200);
-  world.away = "";
-  world.free = 1e9;
+  assert.equal((await fixture.monitor!("/healthz", new URLSearchParams("live=1")))!.status, 200);
+  fixture.away = "";
+  fixture.free = 1e9;
   assert.deepEqual(await told(), [200, "1", "953.67 MB of 931.32 GB are left on the disk of data"]);
-  world.free = 0;
+  fixture.free = 0;
   assert.deepEqual(await told(), [503, "0", "Publishes are refused: no room is left on the disk of data"]);
-  await world.server!.stop();
+  await fixture.server!.stop();
 });

@@ -1,6 +1,6 @@
 /** Reads a stopped server's state with its own options and recovery code, without any network. */
 import type { Options } from "../config/mod.ts";
-import { choiceOf, loadParts } from "./parts.ts";
+import { choiceOf, loadPlugins } from "./plugin_list.ts";
 import { noNats } from "./plugins/no_nats.ts";
 import { stoppedJournals, type StoppedServer } from "./plugins/stopped_journals.ts";
 import type { Registry, System } from "./registry.ts";
@@ -12,7 +12,7 @@ export type { StoppedServer };
 export type Serve = (options: Options, host: Host) => Promise<RunningServer>;
 
 /**
- * Starts the server until it has recovered, calls `use` while everything is open, and stops it. `parts` provides the
+ * Starts the server until it has recovered, calls `use` while everything is open, and stops it. `plugins` provides the
  * store and encryption; the built-in ones by default. Returns `undefined` if recovery did not finish; the log says
  * why. Rejects as `serve` does.
  */
@@ -20,7 +20,7 @@ export async function readStoppedServer(
   options: Options,
   system: System,
   serve: Serve,
-  { use = () => {}, parts }: { readonly use?: (server: StoppedServer) => void; readonly parts?: Registry } = {},
+  { use = () => {}, plugins }: { readonly use?: (server: StoppedServer) => void; readonly plugins?: Registry } = {},
 ): Promise<StoppedServer | undefined> {
   let found: StoppedServer | undefined;
   const journals = stoppedJournals((server) => {
@@ -28,7 +28,7 @@ export async function readStoppedServer(
     use(server);
   });
   const choice = choiceOf(options);
-  const registry = (parts?.copy() ?? await loadParts({ ...choice, bus: "none", journal: "" }))
+  const registry = (plugins?.copy() ?? await loadPlugins({ ...choice, bus: "none", journal: "" }))
     .add("bus", choice.bus, noNats)
     .add("journal", "solo", journals.solo)
     .add("journal", "raft", journals.raft);

@@ -58,25 +58,25 @@ export function parseCommandLine(args: readonly string[], io: CommandLineIo): Co
   if ("mistake" in flags) return { kind: "exit", code: 0, stdout: usage(io.stores), stderr: `${flags.mistake}\n` };
   const answer = handleInfoFlags(flags, io);
   if (answer !== undefined) return answer;
-  const gathered: Gathered = { options: defaultOptions(), warnings: lostBytes(flags), stderr: "" };
+  const parsed: ParsedOptions = { options: defaultOptions(), warnings: lostBytes(flags), stderr: "" };
   const refuse = (code: number, stdout: string, stderr: string): ExitRequest => ({
     kind: "exit",
     code,
     stdout,
-    stderr: gathered.stderr + stderr,
+    stderr: parsed.stderr + stderr,
   });
   try {
     const signal = givenValue(flags, "flag.signal");
     if (typeof signal === "string" && signal !== "") return { kind: "signal", ...parseSignalRequest(signal, io) };
-    gatherOptions(flags, io, gathered);
-    const options = effectiveOptions(gathered.options, io.env);
+    parseOptions(flags, io, parsed);
+    const options = effectiveOptions(parsed.options, io.env);
     const refusal = checkBeforeLogging(options, io.stores);
     // An ignored setting may be the cause of the refusal.
-    const ignored = [...gathered.warnings, ...options.process.securityErrors ?? []].map((line) => `${line}\n`).join("");
+    const ignored = [...parsed.warnings, ...options.process.securityErrors ?? []].map((line) => `${line}\n`).join("");
     if (refusal !== undefined) return refuse(1, `${refusal}\n`, ignored);
     const unused = [...unusedFolder(options, io.stores), ...unusedKey(options, io.env, io.stores)];
-    const warnings = [...gathered.warnings, ...unused];
-    return { kind: "run", options, warnings, stderr: gathered.stderr };
+    const warnings = [...parsed.warnings, ...unused];
+    return { kind: "run", options, warnings, stderr: parsed.stderr };
   } catch (cause) {
     if (!(cause instanceof ConfigError)) throw cause;
     return refuse(1, "", `${cause.message}\n`);
@@ -95,9 +95,9 @@ export function optionsOfServers(args: readonly string[], io: ConfigIo): Options
   if ("mistake" in flags) throw new ConfigError(flags.mistake);
   const odd = flags.given.find(({ row }) => ["flag.version", "flag.help_tls", "flag.signal"].includes(settingOf(row)));
   if (odd !== undefined) throw new ConfigError(`-${odd.name} does not say which servers are meant`);
-  const gathered: Gathered = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
-  gatherOptions(flags, { ...io, startsNothing: true, canSpare: (key) => OF_ONE_NODE.has(key) }, gathered);
-  return effectiveOptions(gathered.options, io.env);
+  const parsed: ParsedOptions = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
+  parseOptions(flags, { ...io, startsNothing: true, isOptional: (key) => OF_ONE_NODE.has(key) }, parsed);
+  return effectiveOptions(parsed.options, io.env);
 }
 
 /**
@@ -127,7 +127,7 @@ function handleInfoFlags(
 }
 
 /** The options from files and flags, before effective values are filled in. It is updated as they are read. */
-export interface Gathered {
+export interface ParsedOptions {
   readonly options: Options;
   readonly warnings: string[];
   /** Warnings of the NATS part. */
@@ -141,7 +141,7 @@ export interface Gathered {
  * `-cluster_peers` and `-encryption_key`, and a file given only with `-sc` overrides `-DV` and `-routes`. Throws
  * {@link ConfigError}.
  */
-export function gatherOptions(flags: ParsedFlags, io: CommandLineIo, into: Gathered): void {
+export function parseOptions(flags: ParsedFlags, io: CommandLineIo, into: ParsedOptions): void {
   const { options } = into;
   applyPlainFlags(options, flags);
   const { configFile, streamingConfigFile, strict } = options.process;
@@ -184,7 +184,7 @@ function applyJetStreamKey({ nats, streaming }: Options): void {
 }
 
 /** Collects the mistakes that the binders accept. With `-t`, throws for an ignored security setting. */
-function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, lenient }: Gathered): void {
+function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, lenient }: ParsedOptions): void {
   warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
   const errors = ignoredSecurityKeys(tree);
   if (errors.length === 0) return;
@@ -193,7 +193,7 @@ function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, 
 }
 
 /** Binds the NATS part. Throws when there are errors, or warnings that count as such. */
-function readNatsPart(tree: ConfigMap, into: Gathered, file: string, strict: boolean, io: ConfigIo): void {
+function readNatsPart(tree: ConfigMap, into: ParsedOptions, file: string, strict: boolean, io: ConfigIo): void {
   const problems = bindNats(tree, into.options, file, io);
   const fatalWarnings = strict && into.lenient !== true && problems.warnings.length > 0;
   if (problems.errors.length > 0 || fatalWarnings) throw new ConfigError(problems.text());
@@ -201,7 +201,7 @@ function readNatsPart(tree: ConfigMap, into: Gathered, file: string, strict: boo
 }
 
 /** Reads the `-sc` file. Without `-c`, it is also read for the NATS part, in strict mode. */
-function readStreamingFile(into: Gathered, io: ConfigIo): ConfigMap {
+function readStreamingFile(into: ParsedOptions, io: ConfigIo): ConfigMap {
   const { configFile, streamingConfigFile } = into.options.process;
   if (configFile !== "") return parseFile(streamingConfigFile, io, "error opening config file: ");
   const tree = parseFile(streamingConfigFile, io);

@@ -1,14 +1,14 @@
 /** The options or the output that result from a command line and its files. */
 import assert from "node:assert/strict";
-import { STORES } from "../compose/parts.ts";
+import { STORES } from "../compose/plugin_list.ts";
 import { checkStart } from "./start_checks.ts";
-import { optionsOf, parse, world } from "../../tests/support/command_lines.ts";
+import { fixture, optionsOf, parse } from "../../tests/support/command_lines.ts";
 import { parseCommandLine } from "./command_line.ts";
 import type { Options } from "./options.ts";
 import { usage } from "./usage.ts";
 import { ownVersionText } from "./version.ts";
 
-function exits(args: readonly string[], code: number, stderr: string, stdout = "", io = world()): void {
+function exits(args: readonly string[], code: number, stderr: string, stdout = "", io = fixture()): void {
   assert.deepEqual(parseCommandLine(args, io), { kind: "exit", code, stdout, stderr });
 }
 
@@ -49,7 +49,7 @@ Deno.test("a boolean flag takes no separate value argument", () => {
 });
 
 Deno.test("a flag whose value is not UTF-8 is named in a warning, without the value", () => {
-  const result = parseCommandLine(["-store", "file", "-dir", "donn\ufffdes", "-cid", "é"], world());
+  const result = parseCommandLine(["-store", "file", "-dir", "donn\ufffdes", "-cid", "é"], fixture());
   assert.deepEqual(result.kind === "run" && result.warnings, [
     "the value of -dir was not given in UTF-8: bytes that are no text became \ufffd",
   ]);
@@ -57,7 +57,7 @@ Deno.test("a flag whose value is not UTF-8 is named in a warning, without the va
 
 Deno.test("a directory without a file store warns that nothing is stored there", () => {
   const warnings = (...args: string[]) => {
-    const result = parseCommandLine(args, { ...world(), stores: STORES });
+    const result = parseCommandLine(args, { ...fixture(), stores: STORES });
     return result.kind === "run" && result.warnings;
   };
   assert.deepEqual(warnings("-dir", "data"), [
@@ -98,7 +98,7 @@ Deno.test("sizes are applied in the order of their names; integers take Go's pre
 
 Deno.test("-t needs -c and does not end the process", () => {
   exits(["-t"], 1, "must specify [-c, --config] option to check configuration file syntax\n");
-  assert.equal(parse("-t -c good.conf", world({ "good.conf": "port: 4222\n" })).kind, "run");
+  assert.equal(parse("-t -c good.conf", fixture({ "good.conf": "port: 4222\n" })).kind, "run");
 });
 
 const startErrors: readonly [args: string, line: string | undefined][] = [
@@ -175,14 +175,14 @@ Deno.test("routing by flags", () => {
 });
 
 Deno.test("an empty -cluster switches the routing of the file off", () => {
-  const io = world({ "a.conf": "cluster { listen: 127.0.0.1:6222 }\nstreaming {}\n" });
+  const io = fixture({ "a.conf": "cluster { listen: 127.0.0.1:6222 }\nstreaming {}\n" });
   assert.equal(optionsOf("-c a.conf", io).nats.cluster.port, 6222);
   assert.equal(optionsOf("-c a.conf -cluster=", io).nats.cluster.port, 0);
 });
 
 Deno.test("-tls=false removes the TLS of the file", () => {
   const pem = { "c.pem": "-----BEGIN CERTIFICATE-----\n", "k.pem": "-----BEGIN PRIVATE KEY-----\n" };
-  const io = world({ ...pem, "a.conf": "tls { cert_file: c.pem, key_file: k.pem }\n" });
+  const io = fixture({ ...pem, "a.conf": "tls { cert_file: c.pem, key_file: k.pem }\n" });
   assert.equal(optionsOf("-c a.conf", io).nats.tls?.certFile, "c.pem");
   assert.equal(optionsOf("-c a.conf -tls=false -tls_client_cacert c.pem", io).nats.tls, undefined);
   assert.equal(optionsOf("-tls -tlscert c.pem -tlskey k.pem -tlsverify", io).nats.tls?.verify, true);
@@ -203,14 +203,14 @@ Deno.test("combined debug and trace flags", () => {
     true,
     true,
   ]);
-  const io = world({ "a.conf": "streaming { sd: true, sv: true }\ntrace_verbose: true\n" });
+  const io = fixture({ "a.conf": "streaming { sd: true, sv: true }\ntrace_verbose: true\n" });
   const off = optionsOf("-c a.conf -SDV=false", io);
   assert.deepEqual([off.streaming.debug, off.streaming.trace, off.nats.trace], [false, false, true]);
   assert.equal(optionsOf("-DVV").nats.traceVerbose, true);
 });
 
 Deno.test("-clustered=false beats the cluster group of the file", () => {
-  const io = world({ "a.conf": "streaming { store: file, dir: d, cluster {} }\n" });
+  const io = fixture({ "a.conf": "streaming { store: file, dir: d, cluster {} }\n" });
   assert.equal(optionsOf("-c a.conf", io).streaming.cluster.clustered, true);
   assert.equal(optionsOf("-c a.conf -clustered=false", io).streaming.cluster.clustered, false);
 });
@@ -219,18 +219,18 @@ Deno.test("peers: split, trimmed, without the own id; those of the file win", ()
   const base = "-clustered -store file -dir d -cluster_node_id a";
   const { cluster } = parseCommandLineOptions([...base.split(" "), "-cluster_peers", "a, b ,c"]).streaming;
   assert.deepEqual(cluster.peers, ["b", "c"]);
-  const io = world({ "a.conf": 'streaming { cluster { peers: ["a", "x"] } }\n' });
+  const io = fixture({ "a.conf": 'streaming { cluster { peers: ["a", "x"] } }\n' });
   assert.deepEqual(optionsOf(`${base} -cluster_peers b -c a.conf`, io).streaming.cluster.peers, ["x"]);
 });
 
 function parseCommandLineOptions(args: readonly string[]): Options {
-  const result = parseCommandLine(args, world());
+  const result = parseCommandLine(args, fixture());
   assert.equal(result.kind, "run");
   return (result as { options: Options }).options;
 }
 
 Deno.test("an empty file is a warning with -c and fatal with -sc or -t", () => {
-  const io = world({ "empty.conf": "" });
+  const io = fixture({ "empty.conf": "" });
   const result = parse("-c empty.conf", io);
   assert.equal(result.kind === "run" ? result.stderr : "", "empty.conf: config has no values or is empty\n");
   exits(["-sc", "empty.conf"], 1, "empty.conf: config has no values or is empty\n\n", "", io);
@@ -239,12 +239,12 @@ Deno.test("an empty file is a warning with -c and fatal with -sc or -t", () => {
 
 Deno.test("a NATS cluster block alone does not switch streaming clustering on; an empty one and node_id do", () => {
   const clustered = (text: string, args = "-c n.conf -sc a.conf") =>
-    optionsOf(args, world({ "a.conf": `store: file\ndir: d\n${text}`, "n.conf": "port: 1\n" })).streaming.cluster
+    optionsOf(args, fixture({ "a.conf": `store: file\ndir: d\n${text}`, "n.conf": "port: 1\n" })).streaming.cluster
       .clustered;
   for (const key of ["listen: 6222", "host: a", "port: 6222", "routes: []", "name: x", "Listen: 6222"]) {
     assert.equal(clustered(`cluster { ${key} }\n`), false, key);
     assert.equal(clustered(`cluster { ${key} }\n`, "-c a.conf"), false, key);
-    const inside = world({ "a.conf": `streaming { store: file, dir: d, cluster { ${key} } }\n` });
+    const inside = fixture({ "a.conf": `streaming { store: file, dir: d, cluster { ${key} } }\n` });
     assert.equal(optionsOf("-c a.conf", inside).streaming.cluster.clustered, true, key);
   }
   assert.equal(clustered("cluster {}\n"), true);
@@ -252,7 +252,7 @@ Deno.test("a NATS cluster block alone does not switch streaming clustering on; a
 });
 
 Deno.test("missing files", () => {
-  const io = world({ "good.conf": "port: 1\n" });
+  const io = fixture({ "good.conf": "port: 1\n" });
   exits(["-c", "nofile.conf"], 1, "open nofile.conf: no such file or directory\n", "", io);
   exits(["-sc", "nofile.conf"], 1, "open nofile.conf: no such file or directory\n", "", io);
   exits(
@@ -265,20 +265,20 @@ Deno.test("missing files", () => {
 });
 
 Deno.test("warnings printed before a later error stay", () => {
-  const io = world({ "a.conf": "write_deadline: 2\nstreaming: 5\n" });
+  const io = fixture({ "a.conf": "write_deadline: 2\nstreaming: 5\n" });
   const warning =
     'a.conf:1:0: invalid use of field "write_deadline": write_deadline should be converted to a duration\n';
   exits(["-c", "a.conf"], 1, `${warning}expected streaming section to be a map/struct, got 5\n`, "", io);
 });
 
 Deno.test("each part reads its own file when both are given", () => {
-  const io = world({ "n.conf": "port: 5\nstreaming { id: other }\n", "s.conf": "port: 6\nstreaming { id: stan }\n" });
+  const io = fixture({ "n.conf": "port: 5\nstreaming { id: other }\n", "s.conf": "port: 6\nstreaming { id: stan }\n" });
   const { nats, streaming } = optionsOf("-c n.conf -sc s.conf", io);
   assert.deepEqual([nats.port, streaming.clusterId, nats.configFile], [5, "stan", "n.conf"]);
 });
 
 Deno.test("strings with control characters warn, because most are Windows paths", () => {
-  const io = world({
+  const io = fixture({
     "n.conf": 'log_file: "C:\\temp.log"\npid_file: "D:\\\\x\\rsa"\n',
     "s.conf":
       `streaming { dir: "C:\\nats\\test", encryption_key: "a\\x07b"\n file_options { slice_archive_script: 'C:\\new' } }\n`,
@@ -295,7 +295,7 @@ Deno.test("strings with control characters warn, because most are Windows paths"
 });
 
 Deno.test("a repeated block warns; a repeated value does not", () => {
-  const io = world({
+  const io = fixture({
     "a.conf": `port: 1
 streaming { id: shop, store: file, dir: d }
 port: 2
@@ -312,7 +312,7 @@ streaming { store_limits { channels { a { max_msgs: 1 }, a { max_subs: 1 } } } }
 });
 
 Deno.test("unknown streaming keys warn, with where they belong; NATS keys and variables do not", () => {
-  const io = world({
+  const io = fixture({
     "a.conf":
       "size: 3\nstreaming { cluster_size: $size, max_msgs: 5\n store_limits { n: 1, max_subs: $n } }\nport: 1\n",
     "flat.conf": "port: 1\nid: x\nwrong: 2\ncluster { listen: 6222 }\ntls {}\n",
@@ -341,7 +341,7 @@ streaming {
   tls { cert_file: x }
   store_limits { hbi: "1s" }
 }`;
-  const io = world({ "a.conf": file });
+  const io = fixture({ "a.conf": file });
   const result = parse("-c a.conf -store file -dir d", io);
   const top = "to the top level of the file, outside of the streaming block";
   assert.deepEqual(result.kind === "run" ? result.warnings : [], [
@@ -368,7 +368,7 @@ streaming {
 });
 
 Deno.test("requests to signal a server", () => {
-  const io = world({ "f.pid": "42", "bad.pid": "42\n" });
+  const io = fixture({ "f.pid": "42", "bad.pid": "42\n" });
   exits(["-sl", "bogus=1"], 1, 'unknown signal "bogus"\n');
   exits(["-sl", "stop=abc"], 1, "invalid pid: abc\n");
   exits(["-sl", "bogus=abc"], 1, "invalid pid: abc\n");
@@ -427,7 +427,7 @@ Deno.test("errors and warnings never reveal a password", () => {
     `accounts { A: { users: { user: me, password: ${secret} } } }`,
   ];
   for (const file of files) {
-    const result = parse("-c a.conf", world({ "a.conf": file }));
+    const result = parse("-c a.conf", fixture({ "a.conf": file }));
     const told = result.kind === "run" ? [result.stderr, ...result.warnings].join() : JSON.stringify(result);
     assert.notEqual(told, "", file);
     assert.doesNotMatch(told, /hunter2|9999/, file);

@@ -3,7 +3,7 @@
  * with the Go server. `docs/differences-in-detail.md` explains the exceptions.
  */
 import assert from "node:assert/strict";
-import { STORES } from "../compose/parts.ts";
+import { STORES } from "../compose/plugin_list.ts";
 import { parseCommandLine } from "./command_line.ts";
 import { checkStart } from "./start_checks.ts";
 

@@ -1,11 +1,11 @@
 /** How environment variables affect the options. */
 import assert from "node:assert/strict";
-import { optionsOf, parse, world } from "../../tests/support/command_lines.ts";
+import { fixture, optionsOf, parse } from "../../tests/support/command_lines.ts";
 import { optionsOfServers } from "./command_line.ts";
 
 Deno.test("a key without encryption enabled warns that nothing is encrypted", () => {
   const warnings = (line: string, key: string) => {
-    const result = parse(line, world({}, { NATS_STREAMING_ENCRYPTION_KEY: key }));
+    const result = parse(line, fixture({}, { NATS_STREAMING_ENCRYPTION_KEY: key }));
     return result.kind === "run" && result.warnings;
   };
   assert.deepEqual(warnings("-store file -dir d", "k"), [
@@ -30,7 +30,7 @@ Deno.test("names and passwords from the environment are text, whatever they look
       "$2b$11$7DvMzwkXDniS9",
     ]
   ) {
-    const { nats, streaming } = optionsOf("-c a.conf", world({ "a.conf": file }, { X }));
+    const { nats, streaming } = optionsOf("-c a.conf", fixture({ "a.conf": file }, { X }));
     const { user, password } = nats.users[0]!;
     const { clusterId, cluster } = streaming;
     assert.deepEqual([user, password, clusterId, streaming.password, cluster.nodeId], Array(5).fill(X));
@@ -40,10 +40,10 @@ Deno.test("names and passwords from the environment are text, whatever they look
 
 Deno.test("the environment's encryption key wins where encryption is on, and does not switch it on", () => {
   const env = { NATS_STREAMING_ENCRYPTION_KEY: "of the environment" };
-  assert.equal(optionsOf("", world({}, env)).streaming.encryptionKey, null);
-  assert.equal(optionsOf("", world({}, env)).streaming.encrypt, false);
-  assert.equal(optionsOf("-encryption_key flag", world({}, env)).streaming.encryptionKey, "of the environment");
-  assert.equal(optionsOf("-encrypt", world({}, env)).streaming.encryptionKey, "of the environment");
+  assert.equal(optionsOf("", fixture({}, env)).streaming.encryptionKey, null);
+  assert.equal(optionsOf("", fixture({}, env)).streaming.encrypt, false);
+  assert.equal(optionsOf("-encryption_key flag", fixture({}, env)).streaming.encryptionKey, "of the environment");
+  assert.equal(optionsOf("-encrypt", fixture({}, env)).streaming.encryptionKey, "of the environment");
 });
 
 Deno.test("a command that connects to a server does not need the variables for the server's name or directory", () => {

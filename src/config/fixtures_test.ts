@@ -3,11 +3,11 @@
  * places where this server does better are named with their reason.
  */
 import assert from "node:assert/strict";
-import { STORES } from "../compose/parts.ts";
+import { STORES } from "../compose/plugin_list.ts";
 import { fixtureView } from "../../tests/support/config_view.ts";
 import { checkFiles } from "./file_checks.ts";
 import { checkStart } from "./start_checks.ts";
-import { gatherOptions, parseCommandLine } from "./command_line.ts";
+import { parseCommandLine, parseOptions } from "./command_line.ts";
 import { defaultOptions } from "./defaults.ts";
 import { parseFlags } from "./flags.ts";
 import type { CommandLineIo } from "./command_line.ts";
@@ -103,7 +103,7 @@ function checkOptions(name: string, run: Run, parsed: Record<string, unknown>): 
   const flags = parseFlags(run.args);
   assert.ok("given" in flags);
   const gathered = { options: defaultOptions(), warnings: [], stderr: "" };
-  gatherOptions(flags, ioOf(run), gathered);
+  parseOptions(flags, ioOf(run), gathered);
   const expected = overlaid(defaults, parsed) as { streaming: { cluster: { clustered: boolean } } };
   if (name === "nats-cluster-implies-clustering") expected.streaming.cluster.clustered = false;
   assert.deepEqual(fixtureView(gathered.options), expected);

@@ -1,6 +1,6 @@
 /** Compares the configuration language with the Go server's results for the same texts. */
 import assert from "node:assert/strict";
-import { STORES } from "../compose/parts.ts";
+import { STORES } from "../compose/plugin_list.ts";
 import { parseCommandLine } from "./command_line.ts";
 import { ConfigError } from "./language/errors.ts";
 import type { CommandLineIo } from "./command_line.ts";
@@ -14,11 +14,11 @@ function missing(): never {
   throw Object.assign(new Error("not there"), { code: "ENOENT" });
 }
 
-function world(files: Record<string, string> = {}, env: Record<string, string> = {}): CommandLineIo {
+function fixture(files: Record<string, string> = {}, env: Record<string, string> = {}): CommandLineIo {
   return { read: (path) => files[path] ?? missing(), env: (name) => env[name], stores: STORES };
 }
 
-function valueOrError(text: string, io = world()): { value: string } | { error: string } {
+function valueOrError(text: string, io = fixture()): { value: string } | { error: string } {
   try {
     return { value: shownValue(parseText(text, "b.conf", io)) };
   } catch (cause) {
@@ -84,7 +84,7 @@ const mistakes = JSON.parse(Deno.readTextFileSync(new URL("nats_errors.json", fo
 for (const { text, stderr } of mistakes) {
   if (nondeterministic.includes(text)) continue;
   Deno.test(`NATS part: ${JSON.stringify(text)}`, () => {
-    const result = parseCommandLine(["-c", "t.conf", "-sc", "none.conf"], world({ "t.conf": text }));
+    const result = parseCommandLine(["-c", "t.conf", "-sc", "none.conf"], fixture({ "t.conf": text }));
     assert.equal(result.kind, "exit");
     const expected = otherErrors.get(text) ?? stderr;
     assert.deepEqual(
@@ -100,7 +100,7 @@ Deno.test("every streaming key with values of every type", () => {
     stderr: string;
   }[];
   for (const { text, stderr } of cases) {
-    const result = parseCommandLine(["-c", "t.conf", "-mb", "x"], world({ "t.conf": text }));
+    const result = parseCommandLine(["-c", "t.conf", "-mb", "x"], fixture({ "t.conf": text }));
     assert.deepEqual(result, { kind: "exit", code: 1, stdout: "", stderr }, text);
   }
   assert.ok(cases.length > 600);
@@ -113,7 +113,7 @@ Deno.test("every flag with a word and a number", () => {
     stderr: string;
   }[];
   for (const { args, code, stderr } of cases) {
-    const result = parseCommandLine(args, world());
+    const result = parseCommandLine(args, fixture());
     assert.equal(result.kind, "exit", args.join(" "));
     if (result.kind === "exit") assert.deepEqual([result.code, result.stderr], [code, stderr], args.join(" "));
   }
@@ -188,7 +188,7 @@ Deno.test("an environment variable that is not valid text is named in the error"
     throw new Error("not valid unicode");
   };
   const error = "the environment variable DATA is not valid UTF-8";
-  assert.deepEqual(valueOrError("dir: $DATA", { ...world(), env }), { error });
+  assert.deepEqual(valueOrError("dir: $DATA", { ...fixture(), env }), { error });
 });
 
 Deno.test("a byte order mark is skipped", () => {
@@ -206,11 +206,11 @@ Deno.test("a block string may end the file or have Windows line ends", () => {
 
 Deno.test("environment variables are parsed as values of the language", () => {
   const env = { N: "7", S: '"a b"', T: "a b", L: "[x, y]", EMPTY: "", SELF: "$SELF" };
-  assert.deepEqual(valueOrError("a: $N, b: $S, c: $L, d: $EMPTY\n", world({}, env)), {
+  assert.deepEqual(valueOrError("a: $N, b: $S, c: $L, d: $EMPTY\n", fixture({}, env)), {
     value: "map[a:7 b:a b c:[x y] d:]",
   });
-  assert.deepEqual(valueOrError("a: $T\n", world({}, env)), { value: "map[a:a b]" });
-  const self = valueOrError("a: $SELF\n", world({}, env));
+  assert.deepEqual(valueOrError("a: $T\n", fixture({}, env)), { value: "map[a:a b]" });
+  const self = valueOrError("a: $SELF\n", fixture({}, env));
   assert.match("error" in self ? self.error : "", /variables refer to one another deeper than 20 levels$/);
 });
 
@@ -220,19 +220,19 @@ Deno.test("included files: relative to the including file, last definition wins,
     "conf/parts/one.conf": "a: 2\nb: 2\nz: 9\ninclude ../two.conf\n",
     "conf/two.conf": "d: 4\n",
   };
-  const tree = parseFile("conf/main.conf", world(files));
+  const tree = parseFile("conf/main.conf", fixture(files));
   assert.equal(shownValue(tree), "map[a:2 b:3 c:9 d:4 z:9]");
   const { file, at } = tree.entries.get("d") ?? {};
   assert.deepEqual([file, at], ["conf/two.conf", { line: 1, column: 0 }]);
 });
 
 Deno.test("files that include themselves are refused", () => {
-  const result = valueOrError('include "b.conf"\n', world({ "b.conf": 'include "b.conf"\n' }));
+  const result = valueOrError('include "b.conf"\n', fixture({ "b.conf": 'include "b.conf"\n' }));
   assert.match("error" in result ? result.error : "", /files include one another deeper than 20 levels$/);
 });
 
 Deno.test("positions: columns count bytes, from 0 on line 1 and from 1 later", () => {
-  const tree = parseText("a: 1, bb: 2\n  c: 3; 'd': 4\nx: é; e: 5\n", "b.conf", world());
+  const tree = parseText("a: 1, bb: 2\n  c: 3; 'd': 4\nx: é; e: 5\n", "b.conf", fixture());
   const places = [...tree.entries.values()].map(({ key, at }) => `${key} ${at.line}:${at.column}`);
   assert.deepEqual(places, ["a 1:0", "bb 1:6", "c 2:3", "d 2:10", "x 3:1", "e 3:8"]);
 });

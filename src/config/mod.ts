@@ -7,7 +7,7 @@ export { parseListenAddress } from "./addresses.ts";
 export { optionsOfServers, parseCommandLine } from "./command_line.ts";
 export type { CommandLineIo, CommandLineResult, ExitRequest, RunRequest } from "./command_line.ts";
 export { checkFiles } from "./file_checks.ts";
-export { isNatsAlone } from "./nats_alone.ts";
+export { isNatsOnly } from "./nats_only.ts";
 export { checkStart } from "./start_checks.ts";
 export type { StartRefusal } from "./start_checks.ts";
 export { defaultOptions } from "./defaults.ts";

@@ -1,6 +1,6 @@
 /** Configuration reload: which options change, which cannot, and what is logged. */
 import { checkValues } from "./start_checks.ts";
-import { type CommandLineIo, gatherOptions } from "./command_line.ts";
+import { type CommandLineIo, parseOptions } from "./command_line.ts";
 import { defaultOptions } from "./defaults.ts";
 import { effectiveOptions } from "./effective_options.ts";
 import { ConfigError, millisText } from "./language/mod.ts";
@@ -60,14 +60,14 @@ export function reloadOptions(args: readonly string[], before: Options, io: Comm
   if (configFile === "" && streamingConfigFile === "") return { kind: "refused", line: RELOAD_WITHOUT_FILE };
   const flags = parseFlags(args);
   if ("mistake" in flags) return { kind: "refused", line: `STREAM: Reload: ${flags.mistake}` };
-  const gathered = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
+  const parsed = { options: defaultOptions(), warnings: [], stderr: "", lenient: true };
   try {
-    gatherOptions(flags, io, gathered);
+    parseOptions(flags, io, parsed);
   } catch (cause) {
     if (!(cause instanceof ConfigError)) throw cause;
     return { kind: "refused", line: `STREAM: Reload: ${cause.message.trimEnd()}` };
   }
-  const after = effectiveOptions(gathered.options, io.env);
+  const after = effectiveOptions(parsed.options, io.env);
   const typo = newSecurityError(before, after);
   if (typo !== undefined) return { kind: "refused", line: `STREAM: Reload: ${typo}` };
   const refusal = checkValues({ ...before, nats: after.nats }, io.stores);

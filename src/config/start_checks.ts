@@ -3,7 +3,7 @@ import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
-import { isNatsAlone } from "./nats_alone.ts";
+import { isNatsOnly } from "./nats_only.ts";
 import { isPublicKey } from "./nats/nkeys.ts";
 import type { NatsOptions } from "./nats_options.ts";
 import { clusterRows, fileStoreRows, getField, limitRows, type OptionField, type OptionRow } from "./rows/mod.ts";
@@ -293,7 +293,7 @@ function checkCredentials(options: Options): StartRefusal | undefined {
     hint,
   });
   if (nats.operators.keys.length > 0) {
-    if (isNatsAlone(options)) return undefined;
+    if (isNatsOnly(options)) return undefined;
     return refusal("with an operator, streaming needs credentials of a user: name their file as streaming.credentials");
   }
   if (streaming.nkeySeedFile !== "") return undefined;

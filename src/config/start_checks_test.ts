@@ -1,6 +1,6 @@
 /** Invalid options are refused before anything is opened. */
 import assert from "node:assert/strict";
-import { STORES } from "../compose/parts.ts";
+import { STORES } from "../compose/plugin_list.ts";
 import { isChannelPattern } from "../protocol/subjects.ts";
 import { checkFiles } from "./file_checks.ts";
 import { emptyRemote } from "./nats/leaf_nodes.ts";

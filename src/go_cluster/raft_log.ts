@@ -45,7 +45,7 @@ export class RaftLog {
     const from = new Uint8Array(8);
     new DataView(from.buffer).setBigUint64(0, BigInt(index));
     this.#bolt.read(this.#logs, (key, value, at) => {
-      return this.#judged(at, () => {
+      return this.#checked(at, () => {
         const entry = readLogEntry(value);
         const expected = numberOf(key);
         if (entry.index !== expected) throw new Malformed(`entry ${entry.index} under key ${expected}`, 0);
@@ -54,7 +54,7 @@ export class RaftLog {
     }, from);
   }
 
-  #judged<T>(at: Offset, run: () => T): T {
+  #checked<T>(at: Offset, run: () => T): T {
     try {
       return run();
     } catch (error) {

@@ -44,13 +44,13 @@ export function newestSnapshot(
   const metas: { readonly path: string; readonly meta: SnapshotMeta }[] = [];
   for (const { name, isDirectory } of files.list(directory)) {
     if (!isDirectory || !NAME.test(name)) continue;
-    judged(damaged, () => metas.push({ path: `${directory}/${name}`, meta: readMeta(files, `${directory}/${name}`) }));
+    checked(damaged, () => metas.push({ path: `${directory}/${name}`, meta: readMeta(files, `${directory}/${name}`) }));
   }
   metas.sort((a, b) =>
     b.meta.Term - a.meta.Term || b.meta.Index - a.meta.Index || (b.path < a.path ? -1 : b.path > a.path ? 1 : 0)
   );
   for (const { path, meta } of metas) {
-    const content = judged(damaged, () => readContent(files, `${path}/state.bin`, meta));
+    const content = checked(damaged, () => readContent(files, `${path}/state.bin`, meta));
     if (content === undefined) continue;
     const members = meta.Configuration.Servers.map(({ ID, Address, Suffrage }) => ({
       id: ID,
@@ -62,7 +62,7 @@ export function newestSnapshot(
   return undefined;
 }
 
-function judged<T>(damaged: (failure: GoFileDamaged) => void, read: () => T): T | undefined {
+function checked<T>(damaged: (failure: GoFileDamaged) => void, read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {

@@ -30,9 +30,9 @@ const PASSING = new Set([
 ]);
 
 /** `absent`: the code of a refusal that stands for `undefined`. */
-export async function answerOf<T>(ask: () => Promise<T>): Promise<T>;
-export async function answerOf<T>(ask: () => Promise<T>, absent: number): Promise<T | undefined>;
-export async function answerOf<T>(ask: () => Promise<T>, absent?: number): Promise<T | undefined> {
+export async function replyOf<T>(ask: () => Promise<T>): Promise<T>;
+export async function replyOf<T>(ask: () => Promise<T>, absent: number): Promise<T | undefined>;
+export async function replyOf<T>(ask: () => Promise<T>, absent?: number): Promise<T | undefined> {
   try {
     return await ask();
   } catch (error) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { answerOf, failureOf } from "./api_replies.ts";
+import { failureOf, replyOf } from "./api_replies.ts";
 import { JetStreamApiError } from "./library.ts";
 
 /** As the servers answer, with their own words. */
@@ -23,7 +23,7 @@ Deno.test("the code of a refusal, not its status, tells whether it passes by its
 Deno.test("a refusal that stands for nothing is no failure, and silence may end", async () => {
   const refuse = (err_code: number) => () =>
     Promise.reject(new JetStreamApiError({ code: 404, err_code, description: "not found" }));
-  assert.equal(await answerOf(refuse(10059), 10059), undefined);
-  await assert.rejects(answerOf(refuse(10014), 10059), { name: "CopyFailed", code: "impossible" });
-  await assert.rejects(answerOf(() => Promise.reject(new Error("timeout"))), { name: "CopyFailed", code: "again" });
+  assert.equal(await replyOf(refuse(10059), 10059), undefined);
+  await assert.rejects(replyOf(refuse(10014), 10059), { name: "CopyFailed", code: "impossible" });
+  await assert.rejects(replyOf(() => Promise.reject(new Error("timeout"))), { name: "CopyFailed", code: "again" });
 });

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
-import { answerOf, answersOf } from "./api_replies.ts";
+import { answersOf, replyOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type JsMsg, type StreamConfig } from "./library.ts";
 import type { StreamPlan } from "./plan.ts";
@@ -42,15 +42,15 @@ export class Bridge {
       // A forwarded message is no longer needed here.
       retention: "workqueue" as StreamConfig["retention"],
     };
-    if (await this.#left() === undefined) await answerOf(() => streams.add(config));
-    else await answerOf(() => streams.update(this.#stream, { subjects: config.subjects! }));
+    if (await this.#left() === undefined) await replyOf(() => streams.add(config));
+    else await replyOf(() => streams.update(this.#stream, { subjects: config.subjects! }));
     await this.#addConsumer();
   }
 
   /** Idempotent. */
   async #addConsumer(): Promise<void> {
     const consumer = { durable_name: CONSUMER, ack_policy: AckPolicy.Explicit, max_ack_pending: AT_ONCE };
-    await answerOf(() => this.#target.manager.consumers.add(this.#stream, consumer));
+    await replyOf(() => this.#target.manager.consumers.add(this.#stream, consumer));
   }
 
   /**
@@ -59,10 +59,10 @@ export class Bridge {
    */
   async #takeOver(): Promise<void> {
     const { consumers } = this.#target.manager;
-    const present = await answerOf(() => consumers.info(this.#stream, CONSUMER), CONSUMER_NOT_FOUND);
+    const present = await replyOf(() => consumers.info(this.#stream, CONSUMER), CONSUMER_NOT_FOUND);
     if (present !== undefined) {
       if (present.num_waiting > 0 || present.num_ack_pending === 0) return;
-      await answerOf(() => consumers.delete(this.#stream, CONSUMER));
+      await replyOf(() => consumers.delete(this.#stream, CONSUMER));
     }
     await this.#addConsumer();
   }
@@ -84,8 +84,8 @@ export class Bridge {
 
   async #carryOn(publish: Publish, untilEmpty: boolean): Promise<void> {
     await this.#takeOver();
-    const consumer = await answerOf(() => this.#target.manager.jetstream().consumers.get(this.#stream, CONSUMER));
-    const messages = await answerOf(() =>
+    const consumer = await replyOf(() => this.#target.manager.jetstream().consumers.get(this.#stream, CONSUMER));
+    const messages = await replyOf(() =>
       untilEmpty
         // Another process may consume them all.
         ? consumer.fetch({ max_messages: AT_ONCE, expires: FETCH_TIMEOUT })
@@ -116,7 +116,7 @@ export class Bridge {
   async close(): Promise<boolean> {
     if (await this.#left() === undefined) return false;
     const { streams } = this.#target.manager;
-    await answerOf(() => streams.update(this.#stream, { subjects: [`_STAN.early.${this.#plan.channel}`] }));
+    await replyOf(() => streams.update(this.#stream, { subjects: [`_STAN.early.${this.#plan.channel}`] }));
     return true;
   }
 
@@ -127,7 +127,7 @@ export class Bridge {
     if (left > 0) {
       throw new CopyFailed("again", `${left} messages of stream ${this.#stream} are not in the channel yet`);
     }
-    await answerOf(() => this.#target.manager.streams.delete(this.#stream), STREAM_NOT_FOUND);
+    await replyOf(() => this.#target.manager.streams.delete(this.#stream), STREAM_NOT_FOUND);
   }
 
   async #left(): Promise<number | undefined> {

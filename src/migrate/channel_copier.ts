@@ -42,7 +42,7 @@ interface InFlight {
 
 export class ChannelCopier {
   readonly plan: StreamPlan;
-  readonly #parts: CopierDependencies;
+  readonly #deps: CopierDependencies;
   #under: InFlight | undefined;
   /** The last sequence that the restore has sent. */
   #restored: Sequence = 0;
@@ -50,9 +50,9 @@ export class ChannelCopier {
   /** The last reported reason. */
   #told = "";
 
-  constructor(plan: StreamPlan, parts: CopierDependencies) {
+  constructor(plan: StreamPlan, deps: CopierDependencies) {
     this.plan = plan;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** The last sequence that the stream is known to have; `undefined` if unknown. */
@@ -70,7 +70,7 @@ export class ChannelCopier {
    * while, which is reported once.
    */
   async copy(channel: ChannelView): Promise<void> {
-    const { clock, target, warn } = this.#parts;
+    const { clock, target, warn } = this.#deps;
     let reached: Sequence | undefined;
     let pause = FIRST_PAUSE;
     let giveUpAt = clock.now() + TIMEOUT;
@@ -107,7 +107,7 @@ export class ChannelCopier {
   }
 
   async #begin(known: ChannelView): Promise<InFlight> {
-    const { source, target, clock, copied } = this.#parts;
+    const { source, target, clock, copied } = this.#deps;
     // Another copy may be ahead of what this one knows.
     const channel = await source.look(known);
     const isNew = await target.info(this.plan.stream) === undefined;
@@ -123,7 +123,7 @@ export class ChannelCopier {
   /** Restores the history with its timestamps. If that fails the messages are published instead. */
   async #restore(channel: ChannelView): Promise<void> {
     const { plan } = this;
-    const { copied, warn } = this.#parts;
+    const { copied, warn } = this.#deps;
     // nats-server restores a memory stream without its messages.
     if (plan.storage === "memory") return;
     this.#restorations++;
@@ -134,7 +134,7 @@ export class ChannelCopier {
       copied(more);
     };
     try {
-      await restoreHistory(plan, channel, { ...this.#parts, reached });
+      await restoreHistory(plan, channel, { ...this.#deps, reached });
     } catch (error) {
       copied(-count);
       this.#restored = 0;
@@ -147,7 +147,7 @@ export class ChannelCopier {
 
   /** Detects that another client has published to the stream, so that its sequences differ from the channel's. */
   async #compareEnd(channel: ChannelView, { stream, gapSubject }: Destination, last: Sequence): Promise<void> {
-    const { source, target } = this.#parts;
+    const { source, target } = this.#deps;
     if (last > channel.last_seq) {
       throw new CopyFailed(
         "impossible",
@@ -169,7 +169,7 @@ export class ChannelCopier {
   }
 
   async #copyOn(channel: ChannelView, { destination, publishing }: InFlight): Promise<void> {
-    const { source, target } = this.#parts;
+    const { source, target } = this.#deps;
     let gaps = 0;
     const put = async (subject: string, data?: Uint8Array) => {
       const ready = this.#ready(publishing);
@@ -197,7 +197,7 @@ export class ChannelCopier {
 
   /** Returns `undefined` if the next message can be sent at once. */
   #ready(publishing: Publishing): Promise<void> | undefined {
-    const { pace, clock } = this.#parts;
+    const { pace, clock } = this.#deps;
     const now = clock.now();
     const wait = pace.waitAt(now);
     pace.count(now + wait);

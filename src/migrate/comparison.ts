@@ -41,10 +41,10 @@ const ROUND: Millis = 100;
 export async function compare(
   plan: StreamPlan,
   channel: ChannelView,
-  parts: ComparisonDependencies,
+  deps: ComparisonDependencies,
 ): Promise<Comparison> {
-  const { source, target } = parts;
-  const state = await stateAt(plan, channel.last_seq, parts);
+  const { source, target } = deps;
+  const state = await stateAt(plan, channel.last_seq, deps);
   const about = { channel: plan.channel, stream: plan.stream, first: 0, last: 0, messages: 0, hash: "" };
   if (state === undefined) return { ...about, waiting: channel.msgs, difference: "there is no such stream" };
   const { first_seq, last_seq } = state;
@@ -57,7 +57,7 @@ export async function compare(
   const first = Math.max(1, first_seq, present.first_seq);
   const hash = createHash("sha256");
   let messages = 0;
-  let difference = await lossBefore(first_seq, last_seq, present, plan, parts);
+  let difference = await lossBefore(first_seq, last_seq, present, plan, deps);
   const copies = target.messages(plan, first, last_seq)[Symbol.asyncIterator]();
   let copy = await copies.next();
   for await (const message of messagesOf(source, present, first, last_seq)) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { CopyWindow } from "./copy_window.ts";
 import { Pace } from "./pace.ts";
-import { verdictOn } from "./publish_answer.ts";
+import { verdictOn } from "./publish_reply.ts";
 
 Deno.test("an ack covers all earlier messages, and the window stays within its limits", () => {
   fc.assert(fc.property(fc.nat(1_000), fc.array(fc.tuple(fc.nat(5_000), fc.nat(20))), (last, steps) => {

@@ -36,7 +36,7 @@ const REPORT: Millis = 5_000;
 const RETRY: Millis = 2_000;
 
 export class Copying {
-  readonly #parts: CopyingDependencies;
+  readonly #deps: CopyingDependencies;
   readonly #copiers = new Map<string, ChannelCopier>();
   readonly #progress: Progress;
   /** Channels that cannot be copied. */
@@ -47,14 +47,14 @@ export class Copying {
   /** A bug. */
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(parts: CopyingDependencies) {
-    this.#parts = parts;
-    this.#progress = new Progress(parts.clock.now());
+  constructor(deps: CopyingDependencies) {
+    this.#deps = deps;
+    this.#progress = new Progress(deps.clock.now());
   }
 
   /** When following, ends only if no channel can be copied any more. Rejects with CopyFailed. */
   async run(): Promise<Copied> {
-    const { source, clock, follows, tell } = this.#parts;
+    const { source, clock, follows, tell } = this.#deps;
     let channels = await source.channels();
     const wanted = new Map(channels.map(({ name, last_seq }) => [name, last_seq]));
     let isTold = false;
@@ -90,18 +90,18 @@ export class Copying {
   async #channels(): Promise<readonly ChannelView[]> {
     for (let isTold = false;; isTold = true) {
       try {
-        return await this.#parts.source.channels();
+        return await this.#deps.source.channels();
       } catch (error) {
         if (!(error instanceof CopyFailed) || error.code === "impossible") throw error;
-        if (!isTold) this.#parts.tell(error.message);
-        await sleep(this.#parts.clock, ROUND);
+        if (!isTold) this.#deps.tell(error.message);
+        await sleep(this.#deps.clock, ROUND);
       }
     }
   }
 
   /** Returns the channels that are ahead of their streams and not being copied. */
   #behindIn(channels: readonly ChannelView[]): Behind[] {
-    const { planned, tell, clock } = this.#parts;
+    const { planned, tell, clock } = this.#deps;
     const byName = new Map(channels.map((channel) => [channel.name, channel]));
     for (const plan of planned(channels)) {
       if (!this.#copiers.has(plan.channel)) this.#copiers.set(plan.channel, this.#copierFor(plan));
@@ -136,9 +136,9 @@ export class Copying {
   #copierFor(plan: StreamPlan): ChannelCopier {
     const name = JSON.stringify(plan.channel);
     return new ChannelCopier(plan, {
-      ...this.#parts,
+      ...this.#deps,
       copied: (count) => void (this.#progress.copied += count),
-      warn: (text) => this.#parts.tell(`channel ${name}: ${text}`),
+      warn: (text) => this.#deps.tell(`channel ${name}: ${text}`),
     });
   }
 
@@ -161,9 +161,9 @@ export class Copying {
       await copier.copy(channel);
     } catch (error) {
       if (!(error instanceof CopyFailed)) throw error;
-      if (error.code === "again") return void this.#retryAt.set(name, this.#parts.clock.now() + RETRY);
+      if (error.code === "again") return void this.#retryAt.set(name, this.#deps.clock.now() + RETRY);
       this.#stopped.add(name);
-      this.#parts.tell(`channel ${JSON.stringify(name)} is not copied: ${error.message}`);
+      this.#deps.tell(`channel ${JSON.stringify(name)} is not copied: ${error.message}`);
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answerOf, answersOf } from "./api_replies.ts";
+import { answersOf, replyOf } from "./api_replies.ts";
 import { finalSettings, isReady, type Place, type Settings, settingsMeanwhile, startOf } from "./consumer_place.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type ConsumerConfig, type ConsumerInfo, DeliverPolicy, type JsMsg } from "./library.ts";
@@ -70,11 +70,11 @@ export class Handover {
     const count = state.num_deleted === 0 ? place.lastSent - start + 1 : await this.#count(start, place.lastSent);
     const waiting = await this.#acknowledge(count, new Set(place.pending));
     const { description, ...settings } = finalSettings(this.#plan);
-    await answerOf(() => consumers.update(stream, this.#plan.consumer, settings));
+    await replyOf(() => consumers.update(stream, this.#plan.consumer, settings));
     // The pending messages are now redelivered first, without delay.
     for (const message of waiting) message.nak();
-    await answerOf(() => this.#target.connection.flush());
-    await answerOf(() => consumers.update(stream, this.#plan.consumer, { description }));
+    await replyOf(() => this.#target.connection.flush());
+    await replyOf(() => consumers.update(stream, this.#plan.consumer, { description }));
   }
 
   /** Rejects with CopyFailed. */
@@ -89,7 +89,7 @@ export class Handover {
     };
     const { consumers } = this.#target.manager;
     const add = () => consumers.add(this.#stream.stream, { ...config, ...settings });
-    if (await answerOf(add, TOO_MANY_UNACKNOWLEDGED) !== undefined) return;
+    if (await replyOf(add, TOO_MANY_UNACKNOWLEDGED) !== undefined) return;
     throw new CopyFailed(
       "impossible",
       `the servers with JetStream do not let a consumer have ${settings.max_ack_pending} messages that are not ` +
@@ -110,7 +110,7 @@ export class Handover {
 
   async remove(): Promise<void> {
     const { consumers } = this.#target.manager;
-    await answerOf(() => consumers.delete(this.#stream.stream, this.#plan.consumer), CONSUMER_NOT_FOUND);
+    await replyOf(() => consumers.delete(this.#stream.stream, this.#plan.consumer), CONSUMER_NOT_FOUND);
   }
 
   /** Returns the consumer's position. Rejects with CopyFailed if an application still uses it. */
@@ -126,12 +126,10 @@ export class Handover {
     const { consumers } = this.#target.manager;
     // With `max_ack_pending` reached, only pending messages are redelivered.
     const settings = { ack_wait: SHORT_WAIT * NANOS_PER_MILLI, max_ack_pending: 1, headers_only: true };
-    await answerOf(() => consumers.update(stream, name, settings));
-    const consumer = await answerOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
+    await replyOf(() => consumers.update(stream, name, settings));
+    const consumer = await replyOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
     for (let looks = 0; looks < LOOKS; looks++) {
-      const batch = await answerOf(() =>
-        consumer.fetch({ max_messages: info.num_ack_pending, expires: FETCH_TIMEOUT })
-      );
+      const batch = await replyOf(() => consumer.fetch({ max_messages: info.num_ack_pending, expires: FETCH_TIMEOUT }));
       for await (const { seq } of answersOf(batch)) {
         if (seq <= lastSent) pending.add(seq);
         if (pending.size >= info.num_ack_pending) return { lastSent, pending: [...pending].sort((a, b) => a - b) };
@@ -144,7 +142,7 @@ export class Handover {
 
   #info(): Promise<ConsumerInfo | undefined> {
     const { consumers } = this.#target.manager;
-    return answerOf(() => consumers.info(this.#stream.stream, this.#plan.consumer), CONSUMER_NOT_FOUND);
+    return replyOf(() => consumers.info(this.#stream.stream, this.#plan.consumer), CONSUMER_NOT_FOUND);
   }
 
   async #count(first: Sequence, last: Sequence): Promise<number> {
@@ -157,11 +155,11 @@ export class Handover {
   async #acknowledge(count: number, pending: ReadonlySet<Sequence>): Promise<readonly JsMsg[]> {
     const { stream } = this.#stream;
     const { consumer: name } = this.#plan;
-    const consumer = await answerOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
+    const consumer = await replyOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
     const waiting: JsMsg[] = [];
     for (let left = count; left > 0;) {
       const before = left;
-      const batch = await answerOf(() =>
+      const batch = await replyOf(() =>
         consumer.fetch({ max_messages: Math.min(left, AT_ONCE), expires: FETCH_TIMEOUT })
       );
       for await (const message of answersOf(batch)) {

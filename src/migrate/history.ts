@@ -32,9 +32,9 @@ const LONGEST_FILE: Millis = 60_000;
 export async function restoreHistory(
   plan: StreamPlan,
   channel: ChannelView,
-  parts: HistoryDependencies,
+  deps: HistoryDependencies,
 ): Promise<void> {
-  const { source, target, clock } = parts;
+  const { source, target, clock } = deps;
   const restoration = await target.beginRestoration(plan, source.clusterId);
   const sending = new Sending(restoration, clock, Math.min(PIECE_BYTES, target.maxPayload));
   const archive = new StreamArchive(plan.stream, plan.channel);
@@ -43,7 +43,7 @@ export async function restoreHistory(
   const sent = { first: 0, last: 0, count: 0 };
   try {
     for (const piece of archive.begin(restoration.config, created)) await sending.send(piece);
-    for await (const { sequence, timestamp, data } of messagesOf(channel, parts)) {
+    for await (const { sequence, timestamp, data } of messagesOf(channel, deps)) {
       const piece = archive.add(sequence, timestamp, data) ??
         (clock.now() - sentAt > LONGEST_FILE ? archive.cut() : undefined);
       if (piece !== undefined) {

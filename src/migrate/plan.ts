@@ -35,7 +35,7 @@ export interface Plan {
   readonly losses: readonly string[];
 }
 
-export interface PlanWishes {
+export interface PlanOptions {
   readonly replicas: number;
 }
 
@@ -52,10 +52,10 @@ const EXTRA_CONSUMERS = 10;
 /** Plans channels incrementally. An assigned name never changes. */
 export class Planner {
   readonly #names = new Names();
-  readonly #wishes: PlanWishes;
+  readonly #options: PlanOptions;
 
-  constructor(wishes: PlanWishes) {
-    this.#wishes = wishes;
+  constructor(options: PlanOptions) {
+    this.#options = options;
   }
 
   /** `channels`: all channels, because names must not collide. `wanted`: those to migrate. */
@@ -80,7 +80,7 @@ export class Planner {
       channel: name,
       stream: this.#names.of(name),
       storage: "file",
-      replicas: this.#wishes.replicas,
+      replicas: this.#options.replicas,
       maxMessages: max_msgs,
       maxBytes: max_bytes === 0 ? 0 : max_bytes + EXTRA_BYTES * (max_msgs || msgs),
       maxAge: millisFromNanos(parseDuration(max_age)),

@@ -4,7 +4,7 @@ import type { Millis, Sequence } from "../protocol/units.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { CopyWindow } from "./copy_window.ts";
 import { createInbox, headers, type Msg, type NatsConnection } from "./library.ts";
-import { verdictOn } from "./publish_answer.ts";
+import { verdictOn } from "./publish_reply.ts";
 import { EXPECTED } from "./target.ts";
 
 /** Only a timeout reveals a lost reply. */

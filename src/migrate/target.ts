@@ -1,6 +1,6 @@
 /** The target of a migration, accessed through the JetStream API. */
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answerOf, answersOf, failureOf, refusalOf } from "./api_replies.ts";
+import { answersOf, failureOf, refusalOf, replyOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import {
   type ApiError,
@@ -70,7 +70,7 @@ export class Target {
 
   /** Rejects with CopyFailed if the server has no JetStream. */
   static async open(connection: NatsConnection): Promise<Target> {
-    const manager = await answerOf(() => jetstreamManager(connection, { checkAPI: false }));
+    const manager = await replyOf(() => jetstreamManager(connection, { checkAPI: false }));
     for (let tries = 1;; tries++) {
       try {
         await manager.getAccountInfo();
@@ -130,13 +130,13 @@ export class Target {
     const subjects = [...new Set([copySubject(channel), gapSubjectOf(stream), channel])];
     const present = (await this.info(stream))?.config.subjects ?? [];
     // Before 2.10 the stream has that subject from the start.
-    if (present.includes(copySubject(channel))) await answerOf(() => this.manager.streams.update(stream, { subjects }));
+    if (present.includes(copySubject(channel))) await replyOf(() => this.manager.streams.update(stream, { subjects }));
   }
 
   /** Leaves the channel's name as the stream's only subject. */
   async endCopy({ stream, channel }: Named): Promise<void> {
     const config = { subjects: [channel], subject_transform: undefined } as unknown as Partial<StreamConfig>;
-    await answerOf(() => this.manager.streams.update(stream, config));
+    await replyOf(() => this.manager.streams.update(stream, config));
   }
 
   /** Returns whether applications can publish to the stream: not yet, beside the copy, or alone. */
@@ -152,18 +152,18 @@ export class Target {
     stream: string,
     consumer: string,
   ): Promise<{ readonly delivered: Sequence; readonly unacknowledged: number } | undefined> {
-    const info = await answerOf(() => this.manager.consumers.info(stream, consumer), CONSUMER_NOT_FOUND);
+    const info = await replyOf(() => this.manager.consumers.info(stream, consumer), CONSUMER_NOT_FOUND);
     return info && { delivered: info.delivered.stream_seq, unacknowledged: info.num_ack_pending };
   }
 
   /** `undefined`: there is no such stream. */
   info(stream: string): Promise<StreamInfo | undefined> {
-    return answerOf(() => this.manager.streams.info(stream), STREAM_NOT_FOUND);
+    return replyOf(() => this.manager.streams.info(stream), STREAM_NOT_FOUND);
   }
 
   /** `undefined`: the stream does not have it any more. */
   async message(stream: string, sequence: Sequence): Promise<StoredMessage | undefined> {
-    const found = await answerOf(() => this.manager.streams.getMessage(stream, { seq: sequence }), MESSAGE_NOT_FOUND);
+    const found = await replyOf(() => this.manager.streams.getMessage(stream, { seq: sequence }), MESSAGE_NOT_FOUND);
     if (found === undefined || found === null) return undefined;
     const { subject, data, header } = found;
     const expected = header?.get(EXPECTED) ?? "";
@@ -173,7 +173,7 @@ export class Target {
   /** Deletes a message if it still exists. That also removes it from consumers' pending sets. */
   async removeMessage(stream: string, sequence: Sequence): Promise<void> {
     try {
-      await answerOf(() => this.manager.streams.deleteMessage(stream, sequence, false));
+      await replyOf(() => this.manager.streams.deleteMessage(stream, sequence, false));
     } catch (error) {
       // Several error codes mean that the message is already gone.
       if ((error as CopyFailed).code === "again" || await this.message(stream, sequence) !== undefined) throw error;
@@ -185,12 +185,12 @@ export class Target {
     const { stream, channel } = named;
     const { consumers } = this.manager.jetstream();
     const options = { filter_subjects: channel, opt_start_seq: first };
-    const consumer = await answerOf(() => consumers.get(stream, options), NO_MORE_CONSUMERS);
+    const consumer = await replyOf(() => consumers.get(stream, options), NO_MORE_CONSUMERS);
     if (consumer === undefined) return yield* this.#messagesOneByOne(named, first, last);
     try {
-      let { num_pending: left } = await answerOf(() => consumer.info(true));
+      let { num_pending: left } = await replyOf(() => consumer.info(true));
       while (left > 0) {
-        const batch = await answerOf(() => consumer.fetch({ max_messages: READ_AT_ONCE, expires: READ_TIMEOUT }));
+        const batch = await replyOf(() => consumer.fetch({ max_messages: READ_AT_ONCE, expires: READ_TIMEOUT }));
         let count = 0;
         for await (const { seq, data, info } of answersOf(batch)) {
           if (seq > last) return;
@@ -211,7 +211,7 @@ export class Target {
     const { streams } = this.manager;
     for (let next = first; next <= last;) {
       const query = { seq: next, next_by_subj: channel };
-      const found = await answerOf(() => streams.getMessage(stream, query), MESSAGE_NOT_FOUND);
+      const found = await replyOf(() => streams.getMessage(stream, query), MESSAGE_NOT_FOUND);
       if (found === undefined || found === null || found.seq > last) return;
       yield { sequence: found.seq, data: found.data };
       next = found.seq + 1;
@@ -221,16 +221,16 @@ export class Target {
   /** Purges the gap fillers. Their sequences stay in use. */
   async removeGaps({ stream, gapSubject }: Destination): Promise<void> {
     const { streams } = this.manager;
-    const { state } = await answerOf(() => streams.info(stream, { subjects_filter: gapSubject }));
+    const { state } = await replyOf(() => streams.info(stream, { subjects_filter: gapSubject }));
     if (!state.subjects?.[gapSubject]) return;
     // Before 2.10 a purge moves all consumers to the end of the stream, whatever its subject filter.
     if (this.isSince2_10 || state.consumer_count === 0) {
-      await answerOf(() => streams.purge(stream, { filter: gapSubject }));
+      await replyOf(() => streams.purge(stream, { filter: gapSubject }));
       return;
     }
     for (let from = 1;;) {
       const query = { seq: from, next_by_subj: gapSubject };
-      const gap = await answerOf(() => streams.getMessage(stream, query), MESSAGE_NOT_FOUND);
+      const gap = await replyOf(() => streams.getMessage(stream, query), MESSAGE_NOT_FOUND);
       if (gap === undefined || gap === null) return;
       await this.removeMessage(stream, gap.seq);
       from = gap.seq + 1;
@@ -239,7 +239,7 @@ export class Target {
 
   async #create(plan: StreamPlan, clusterId: string, first: Sequence): Promise<StreamInfo> {
     const config = { ...this.#configOf(plan, clusterId), ...(this.isSince2_10 ? { first_seq: first } : {}) };
-    const made = await answerOf(() => this.manager.streams.add(config), NAME_IN_USE);
+    const made = await replyOf(() => this.manager.streams.add(config), NAME_IN_USE);
     // The stream did not exist a moment ago.
     if (made === undefined) throw new CopyFailed("again", `the name of stream ${plan.stream} is not free yet`);
     return made;
@@ -283,7 +283,7 @@ export class Target {
     const api = `$JS.API.STREAM.RESTORE.${plan.stream}`;
     const { deliver_subject } = await this.#request<{ deliver_subject: string }>(api, { config, state: {} });
     const ask = async (bytes: Uint8Array, timeout: Millis) => {
-      const answer = await answerOf(() => this.connection.request(deliver_subject, bytes, { timeout }));
+      const answer = await replyOf(() => this.connection.request(deliver_subject, bytes, { timeout }));
       if (answer.data.length === 0) return undefined;
       const text = answer.string();
       if (!text.startsWith("{")) throw new CopyFailed("again", `stream ${plan.stream} is not restored: ${text}`);
@@ -301,7 +301,7 @@ export class Target {
   }
 
   async remove({ stream }: Named): Promise<void> {
-    await answerOf(() => this.manager.streams.delete(stream), STREAM_NOT_FOUND);
+    await replyOf(() => this.manager.streams.delete(stream), STREAM_NOT_FOUND);
   }
 
   get maxPayload(): number {
@@ -309,7 +309,7 @@ export class Target {
   }
 
   async #request<T>(subject: string, body: object): Promise<T> {
-    const answer = await answerOf(() =>
+    const answer = await replyOf(() =>
       this.connection.request(subject, JSON.stringify(body), { timeout: API_TIMEOUT })
     );
     return checked<T>(answer.json());

@@ -3,14 +3,14 @@ import { RecordingLog } from "../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { LimitedLog } from "./limited_log.ts";
 
-function world() {
+function fixture() {
   const clock = new VirtualClock();
   const log = new RecordingLog();
   return { clock, log, limited: new LimitedLog(log, clock, "refused requests") };
 }
 
 Deno.test("a flood is cut off within a second, and counted", async () => {
-  const { clock, log, limited } = world();
+  const { clock, log, limited } = fixture();
   for (let i = 0; i < 5_000; i++) limited.error(() => [`first ${i}`, `second ${i}`]);
   assert.equal(log.lines.length, 100);
   assert.deepEqual(log.lines.slice(-2), ["ERR first 49", "ERR second 49"]);
@@ -22,7 +22,7 @@ Deno.test("a flood is cut off within a second, and counted", async () => {
 });
 
 Deno.test("suppressed events are also reported on close", () => {
-  const { clock, log, limited } = world();
+  const { clock, log, limited } = fixture();
   for (let i = 0; i < 101; i++) limited.error(() => `x ${i}`);
   limited.close();
   limited.close();
@@ -31,7 +31,7 @@ Deno.test("suppressed events are also reported on close", () => {
 });
 
 Deno.test("a repeated event is logged once per second", async () => {
-  const { clock, log, limited } = world();
+  const { clock, log, limited } = fixture();
   for (let i = 0; i < 50; i++) limited.error(() => ["a", "b"]);
   limited.error(() => "c");
   limited.error(() => ["a", "b"]);
@@ -43,7 +43,7 @@ Deno.test("a repeated event is logged once per second", async () => {
 });
 
 Deno.test("a line with a very long name is truncated", () => {
-  const { log, limited } = world();
+  const { log, limited } = fixture();
   limited.error(() => `[Client:${"a".repeat(1e6)}]`);
   assert.ok(log.lines[0]!.length < 600 && log.lines[0]!.endsWith("a…"), `${log.lines[0]!.length}`);
 });

@@ -34,7 +34,7 @@ export interface BusSubscription {
 }
 
 /** The outcome of a request. The caller owns the bytes of a reply. */
-export type Answer =
+export type BusReply =
   | { readonly kind: "reply"; readonly payload: Uint8Array }
   | { readonly kind: "no responders" }
   | { readonly kind: "timeout" }
@@ -44,7 +44,7 @@ export type Answer =
 export type SubjectBytes = Uint8Array;
 
 /** The network path between this process and NATS. */
-export interface WayToNats {
+export interface NatsEndpoint {
   /** The process's own address on that path; a wildcard address if it listens on all interfaces. */
   readonly host: string;
   readonly encrypted: boolean;
@@ -58,7 +58,7 @@ export interface MessageBus {
   /** Where NATS clients reach this bus, e.g. `nats://127.0.0.1:4222`; for the log and the monitoring pages. */
   readonly url: string;
   /** Absent if no network is involved. */
-  readonly way?: WayToNats | undefined;
+  readonly way?: NatsEndpoint | undefined;
 
   /**
    * An invalid subject (whitespace, an empty token, `>` before the end) never reaches a wire. The in-process bus logs it
@@ -107,7 +107,7 @@ export interface MessageBus {
   isHeardAfar?(subject: SubjectBytes): boolean;
 
   /** Publishes with a private reply subject and waits for the first reply. Never rejects. */
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer>;
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply>;
 
   /**
    * Resolves when NATS has processed everything sent before, subscriptions included; rejects when the connection breaks.

@@ -42,8 +42,8 @@ export interface Replica extends StandaloneReplica {
   /** The role or the leader has changed. `attentive` is false while another node leads, so no client waits for this one. */
   attend(attentive: boolean): void;
 
-  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
-  spare(spared: boolean): void;
+  /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
+  spare(skipsPublishes: boolean): void;
 
   /** Returns the state as of the call, without messages. Operations may be applied while a large state is encoded. */
   snapshot(): Awaitable<Uint8Array>;

@@ -39,15 +39,15 @@ interface LoginDependencies {
 }
 
 export class PageLogin {
-  readonly #parts: LoginDependencies;
+  readonly #deps: LoginDependencies;
   readonly #sessions: PageSessions;
   #checks = 0;
   /** Until this time NATS is known to refuse wrong passwords. A server without users would admit anybody. */
   #guardedUntil: Millis = 0;
 
-  constructor(parts: LoginDependencies) {
-    this.#parts = parts;
-    this.#sessions = new PageSessions(parts.system.clock, parts.system.random);
+  constructor(deps: LoginDependencies) {
+    this.#deps = deps;
+    this.#sessions = new PageSessions(deps.system.clock, deps.system.random);
   }
 
   close(): void {
@@ -83,10 +83,10 @@ export class PageLogin {
       if (!await this.#isGuarded(user)) return failure(403, "NATS asks nobody for a password: it has no users");
       const commands = await this.#connect({ user, password });
       if (commands === undefined) {
-        await sleep(this.#parts.system.clock, AFTER_WRONG);
+        await sleep(this.#deps.system.clock, AFTER_WRONG);
         return failure(401, "user or password is wrong");
       }
-      this.#parts.system.log.notice(`Status page: user ${JSON.stringify(user)} has signed in`);
+      this.#deps.system.log.notice(`Status page: user ${JSON.stringify(user)} has signed in`);
       return json(200, { user }, this.#cookie(this.#sessions.begin({ user, commands }), SESSION_SECONDS));
     } catch (error) {
       if (!(error instanceof StartFailed)) throw error;
@@ -97,7 +97,7 @@ export class PageLogin {
   }
 
   async #isGuarded(user: string): Promise<boolean> {
-    const { clock, random } = this.#parts.system;
+    const { clock, random } = this.#deps.system;
     if (clock.now() < this.#guardedUntil) return true;
     const wrong = await this.#connect({ user, password: new Nuid(random).next() });
     if (wrong === undefined) this.#guardedUntil = clock.now() + GUARD_MEMORY;
@@ -106,7 +106,7 @@ export class PageLogin {
   }
 
   async #connect(login: UserLogin): Promise<UserCommands | undefined> {
-    const { options: asked, system, port } = this.#parts;
+    const { options: asked, system, port } = this.#deps;
     const isPicked = asked.streaming.natsServer === "" && asked.nats.port < 0;
     const options = isPicked ? { ...asked, nats: { ...asked.nats, port: await port() } } : asked;
     let commands: UserCommands | undefined;
@@ -137,7 +137,7 @@ export class PageLogin {
     if (what.error !== undefined) return failure(409, what.error);
     if (!LOOKS.has(name)) {
       const text = JSON.stringify(request);
-      this.#parts.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ordered ${name} ${text}`);
+      this.#deps.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ordered ${name} ${text}`);
     }
     if (name !== "channel.messages") return json(200, what);
     return json(200, {
@@ -147,7 +147,7 @@ export class PageLogin {
   }
 
   #cookie(id: string, seconds: number): Readonly<Record<string, string>> {
-    const secure = this.#parts.isSecure ? "; Secure" : "";
+    const secure = this.#deps.isSecure ? "; Secure" : "";
     return { "Set-Cookie": `${COOKIE}=${id}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}` };
   }
 }

@@ -7,11 +7,11 @@ import type { Page } from "../protocol/json_page.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
 
 /** Returns the page for a path, or `undefined`. */
-export type Pages<Answer = Page> = (
+export type Pages<Result = Page> = (
   path: string,
   query: URLSearchParams,
   address?: string,
-) => Awaitable<Answer | undefined>;
+) => Awaitable<Result | undefined>;
 
 /** A page with its body encoded. */
 export type SharedPage = Omit<Page, "body"> & { readonly body: Uint8Array | "" };

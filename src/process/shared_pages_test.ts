@@ -3,7 +3,7 @@ import { sleep } from "../ports/clock.ts";
 import { VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { SharedPages } from "./shared_pages.ts";
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   /** The pages rendered, with their times. */
   readonly made: string[] = [];
@@ -21,31 +21,31 @@ class World {
 }
 
 Deno.test("concurrent requests share one page, rendered after the last of them", async () => {
-  const world = new World();
-  const first = Array.from({ length: 300 }, () => world.ask("/metrics"));
-  await world.clock.advance(50);
+  const fixture = new Fixture();
+  const first = Array.from({ length: 300 }, () => fixture.ask("/metrics"));
+  await fixture.clock.advance(50);
   // The page is already being rendered, so it cannot show later changes.
-  const second = Array.from({ length: 300 }, () => world.ask("/metrics"));
-  await world.clock.advance(50);
+  const second = Array.from({ length: 300 }, () => fixture.ask("/metrics"));
+  await fixture.clock.advance(50);
   assert.deepEqual(new Set(await Promise.all(first)), new Set(["1"]));
-  second.push(world.ask("/metrics"));
-  await world.clock.advance(1_000);
+  second.push(fixture.ask("/metrics"));
+  await fixture.clock.advance(1_000);
   assert.deepEqual(new Set(await Promise.all(second)), new Set(["2"]));
-  assert.deepEqual(world.made, ["/metrics? 0", "/metrics? 500"]);
+  assert.deepEqual(fixture.made, ["/metrics? 0", "/metrics? 500"]);
 });
 
 Deno.test("other pages, and cheap pages, do not wait", async () => {
-  const world = new World();
-  const answers = [world.ask("/metrics"), world.ask("/metrics", "limit=1"), world.ask("/none")];
-  await world.clock.advance(100);
+  const fixture = new Fixture();
+  const answers = [fixture.ask("/metrics"), fixture.ask("/metrics", "limit=1"), fixture.ask("/none")];
+  await fixture.clock.advance(100);
   assert.deepEqual((await Promise.all(answers)).slice(1), ["3", undefined]);
-  world.cost = 1;
+  fixture.cost = 1;
   for (let i = 0; i < 3; i++) {
-    const answer = world.ask("/healthz");
-    await world.clock.advance(1);
+    const answer = fixture.ask("/healthz");
+    await fixture.clock.advance(1);
     await answer;
   }
-  assert.deepEqual(world.made.slice(3), ["/healthz? 100", "/healthz? 101", "/healthz? 102"]);
+  assert.deepEqual(fixture.made.slice(3), ["/healthz? 100", "/healthz? 101", "/healthz? 102"]);
 });
 
 Deno.test("a failing page fails every waiting request, and is retried for the next", async () => {

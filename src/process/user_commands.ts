@@ -4,14 +4,14 @@
 import type { Clock } from "../ports/clock.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
-import { type AdminCommand, adminSubject, type AnswerHead } from "../protocol/administration.ts";
+import { type AdminCommand, adminSubject, type ReplyHead } from "../protocol/administration.ts";
 import { joined } from "../protocol/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
 
 /** All parts of a server's reply. */
 export interface CommandReply {
-  readonly what: Readonly<Record<string, unknown>> & Partial<AnswerHead>;
+  readonly what: Readonly<Record<string, unknown>> & Partial<ReplyHead>;
   readonly bytes: Uint8Array;
 }
 

@@ -42,7 +42,7 @@ export function adminSubject(clusterId: string, command: AdminCommand | ">"): st
 }
 
 /** The fields that every reply has. */
-export interface AnswerHead {
+export interface ReplyHead {
   /** The server that replies. */
   readonly server: string;
   /** A long reply is split into parts, numbered from 0. `more` is set on all but the last. */

@@ -4,7 +4,7 @@
  */
 
 /** A source of random integers in `[0, bound)`. */
-export interface Chance {
+export interface RandomSource {
   below(bound: number): number;
 }
 
@@ -16,12 +16,12 @@ const STEP_MIN = 33;
 const STEP_END = 333;
 
 export class Nuid {
-  readonly #random: Chance;
+  readonly #random: RandomSource;
   #prefix = "";
   #counter = 0;
   #step = 0;
 
-  constructor(random: Chance) {
+  constructor(random: RandomSource) {
     this.#random = random;
     this.#begin();
   }

@@ -156,7 +156,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
   "delete consumer": message({ channel: string(1), consumer: string(2) }),
   "delete message": MessageBody,
   "correct time": message({ channel: string(1), time: int64(2) }),
-  "settle messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), spared: packed(4) }),
+  "settle messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), exhausted: packed(4) }),
   purge: message({
     channel: string(1),
     incarnation: uint64(2),

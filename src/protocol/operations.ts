@@ -266,14 +266,14 @@ export interface Purge {
 }
 
 /** Consumers have finished with messages of a stream that has interest or work-queue retention. */
-export interface SettleMessages {
+export interface RemoveAcknowledged {
   readonly kind: "settle messages";
   readonly channel: string;
   readonly incarnation: number;
   /** The messages to remove, as pairs of the first and last sequence of each range. */
   readonly removed: readonly Sequence[];
   /** The ranges of messages that are retained but no longer delivered. */
-  readonly spared: readonly Sequence[];
+  readonly exhausted: readonly Sequence[];
 }
 
 /** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
@@ -299,7 +299,7 @@ export type Operation =
   | RestartConsumer
   | DeleteMessage
   | Purge
-  | SettleMessages
+  | RemoveAcknowledged
   | CorrectTime;
 
 /**

@@ -103,7 +103,7 @@ export class Cluster {
       nodeId: directory.member.nodeId,
       boot: this.#boot,
       self: () => this.#presence(),
-      heard: (other, isAnswer) => this.#heard(other, isAnswer),
+      heard: (other, isResponse) => this.#heard(other, isResponse),
       message: (message) => {
         if (this.#inheritance.mayHear(message)) this.#running?.node.receive(message);
       },
@@ -325,8 +325,8 @@ export class Cluster {
       this.#isDeciding = true;
       // The operator may have corrected the peer list since an earlier start.
       this.#directory.updateMember({ founders: [] });
-      const parts = { ...this.#ports, nodeId: member.nodeId, boot: this.#boot, discovery, bus: control };
-      this.#directory.beginCluster(await decideStart({ ...parts, options: this.#options }));
+      const deps = { ...this.#ports, nodeId: member.nodeId, boot: this.#boot, discovery, bus: control };
+      this.#directory.beginCluster(await decideStart({ ...deps, options: this.#options }));
       this.#isDeciding = false;
     }
     this.#directory.reportBeginning();
@@ -376,10 +376,10 @@ export class Cluster {
   }
 
   /** A node that has lost its state is not a member, so it only watches for another process with its id. */
-  #heard(other: Presence, isAnswer: boolean): void {
+  #heard(other: Presence, isResponse: boolean): void {
     if (this.#directory.stateLoss !== undefined && other.nodeId !== this.#directory.member.nodeId) return;
     this.#inheritance.heard(other);
-    this.#notices.heard(other, isAnswer);
+    this.#notices.heard(other, isResponse);
     if (this.#roster.has(other.nodeId, other.incarnation)) {
       this.#statusPages.set(other.nodeId, other.statusPage);
       this.#versions.set(other.nodeId, other.operations);

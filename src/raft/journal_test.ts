@@ -223,12 +223,12 @@ Deno.test("under light load a commit is sent at once, and later commits of the t
   const leader = await cluster.untilLeader(1000);
   // Between two iterations of the leader's loop.
   await cluster.clock.advance(105.7);
-  const underWay = () => leader.journal.status().peers.map((peer) => peer.messagesInFlight);
-  assert.deepEqual(underWay(), [0, 0]);
+  const outstanding = () => leader.journal.status().peers.map((peer) => peer.messagesInFlight);
+  assert.deepEqual(outstanding(), [0, 0]);
   const first = leader.propose("calm");
-  assert.deepEqual(underWay(), [1, 1]);
+  assert.deepEqual(outstanding(), [1, 1]);
   const others = [leader.propose("soon"), leader.propose("after")];
-  assert.deepEqual(underWay(), [1, 1]);
+  assert.deepEqual(outstanding(), [1, 1]);
   await cluster.clock.advance(100);
   await Promise.all([first, ...others]);
 });

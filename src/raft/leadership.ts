@@ -30,7 +30,7 @@ const HAND_OVER_TIMEOUT: Millis = 2000;
 const YIELD_TIMEOUT: Millis = 250;
 
 export class Leadership {
-  readonly #parts: LeadershipDependencies;
+  readonly #deps: LeadershipDependencies;
   /** The term in which the replica was told to lead, or 0 while it follows. */
   #servedTerm = 0;
   /** Whether the replica was told that only the preferred successor buffers publishes. */
@@ -38,40 +38,40 @@ export class Leadership {
   #roleChanged: (() => void)[] = [];
   #handingOver: Promise<void> | undefined;
 
-  constructor(parts: LeadershipDependencies) {
-    this.#parts = parts;
+  constructor(deps: LeadershipDependencies) {
+    this.#deps = deps;
   }
 
   /** Whether the core is in the leader role. */
   get isHeld(): boolean {
-    return !this.#parts.stopped() && this.#parts.running()?.node.raft.role === "leader";
+    return !this.#deps.stopped() && this.#deps.running()?.node.raft.role === "leader";
   }
 
   /** Whether the replica leads and holds the lease. */
   get mayServe(): boolean {
-    const running = this.#parts.running();
-    return running !== undefined && !this.#parts.stopped() && this.#servedTerm === running.node.raft.term &&
+    const running = this.#deps.running();
+    return running !== undefined && !this.#deps.stopped() && this.#servedTerm === running.node.raft.term &&
       running.node.mayServe;
   }
 
   roleChange({ role, term, leader }: RoleChange): void {
-    this.#parts.replica()?.attend(role !== "follower" || leader === "");
+    this.#deps.replica()?.attend(role !== "follower" || leader === "");
     if (role !== "leader" || term !== this.#servedTerm) this.end();
     for (const resolve of this.#roleChanged.splice(0)) resolve();
   }
 
   /** Called after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void {
-    const { term, skipsPublishes } = this.#parts.running()!.node.raft;
-    if (skipsPublishes !== this.#skipsPublishes) this.#parts.replica()?.spare(this.#skipsPublishes = skipsPublishes);
-    if (!leading || this.#servedTerm === term || this.#parts.stopped()) return;
+    const { term, skipsPublishes } = this.#deps.running()!.node.raft;
+    if (skipsPublishes !== this.#skipsPublishes) this.#deps.replica()?.spare(this.#skipsPublishes = skipsPublishes);
+    if (!leading || this.#servedTerm === term || this.#deps.stopped()) return;
     this.#servedTerm = term;
     void this.#begin();
   }
 
   /** Stops the replica from serving, and only then fails the pending proposals. */
   end(): void {
-    const { running, replica, follow, inheritance, proposals } = this.#parts;
+    const { running, replica, follow, inheritance, proposals } = this.#deps;
     if (this.#servedTerm !== 0) {
       this.#servedTerm = 0;
       replica()?.follow();
@@ -92,14 +92,14 @@ export class Leadership {
   }
 
   async #handOver(target: string | undefined): Promise<void> {
-    const { running } = this.#parts;
+    const { running } = this.#deps;
     if (!this.isHeld || running()!.node.update((raft) => raft.transfer(target)).kind === "refused") return;
     await this.#changeWithin(HAND_OVER_TIMEOUT);
   }
 
   /** Waits until the role, term or leader changes, or until the timeout. */
   #changeWithin(timeout: Millis): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     return new Promise((resolve) => {
       const cancel = clock.wakeAt(clock.now() + timeout, resolve);
       this.#roleChanged.push(() => {
@@ -110,7 +110,7 @@ export class Leadership {
   }
 
   async #begin(): Promise<void> {
-    const { running, replica, failed } = this.#parts;
+    const { running, replica, failed } = this.#deps;
     try {
       running()!.membershipService.serve(true);
       if (!await this.#settleInheritance()) return;
@@ -125,7 +125,7 @@ export class Leadership {
 
   /** Imports a Go cluster's state if one is pending. Returns whether this node still leads and has that state. */
   async #settleInheritance(): Promise<boolean> {
-    const { inheritance, network, running, replica, stopped } = this.#parts;
+    const { inheritance, network, running, replica, stopped } = this.#deps;
     if (!inheritance.isOpen) return true;
     const term = this.#servedTerm;
     return await inheritance.settle({

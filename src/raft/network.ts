@@ -25,8 +25,8 @@ export interface NetworkDependencies {
   readonly boot: string;
   /** Returns this node's presence. */
   self(): Presence;
-  /** Receives another process's presence. `isAnswer` is true if it replies to a current survey. */
-  heard(other: Presence, isAnswer: boolean): void;
+  /** Receives another process's presence. `isResponse` is true if it replies to a current survey. */
+  heard(other: Presence, isResponse: boolean): void;
   message(message: Message): void;
   /** All messages of one read have been delivered. */
   batchEnded(): void;
@@ -52,27 +52,27 @@ export interface Links {
 }
 
 export class Network {
-  readonly #parts: NetworkDependencies;
+  readonly #deps: NetworkDependencies;
   readonly #buses: MessageBus[] = [];
   #links: Links | undefined;
 
-  constructor(parts: NetworkDependencies) {
-    this.#parts = parts;
+  constructor(deps: NetworkDependencies) {
+    this.#deps = deps;
   }
 
   /** Resolves when other nodes can reach this one. Throws StartFailed. */
   async open(): Promise<Links> {
-    const { options: { clusterId, heartbeatTimeout }, ports: { clock }, nodeId, boot, ...events } = this.#parts;
+    const { options: { clusterId, heartbeatTimeout }, ports: { clock }, nodeId, boot, ...events } = this.#deps;
     const control = await this.#connect("raft");
     const bulk = await this.#connect("raft_snap");
     const direct = this.#openDirectLinks((bytes) => transport.receive(bytes));
     const silence = heartbeatTimeout * MISSED_HEARTBEATS;
     const transport = new Transport({
-      ...{ clusterId, nodeId, boot, control, bulk, events, clock, silence, shortWay: direct },
+      ...{ clusterId, nodeId, boot, control, bulk, events, clock, silence, directPath: direct },
     });
-    const heard = (other: Presence, isAnswer: boolean) => {
+    const heard = (other: Presence, isResponse: boolean) => {
       direct?.heard(other);
-      events.heard(other, isAnswer);
+      events.heard(other, isResponse);
     };
     const discovery = new Discovery(control, clock, clusterId, events.self, heard);
     this.#links = { control, bulk, operators: this.#buses[0]!, transport, discovery, direct };
@@ -108,7 +108,7 @@ export class Network {
   }
 
   #openDirectLinks(message: (bytes: Uint8Array) => void): DirectLinks | undefined {
-    const { options, ports, nodeId, boot, identity, isMember, batchEnded, linkBroken: broken } = this.#parts;
+    const { options, ports, nodeId, boot, identity, isMember, batchEnded, linkBroken: broken } = this.#deps;
     const { clusterId, secret, links, linksListen: { host, port } } = options;
     const { network, clock, random, log } = ports;
     if (!links || network === undefined) return undefined;
@@ -123,12 +123,12 @@ export class Network {
   }
 
   async #connect(role: string): Promise<MessageBus> {
-    const bus = await this.#parts.ports.openBus(role);
+    const bus = await this.#deps.ports.openBus(role);
     this.#buses.push(bus);
     if (bus.maxPayload < MIN_PAYLOAD) {
       throw new StartFailed(`NATS takes messages of ${bus.maxPayload} bytes at most; clustering needs ${MIN_PAYLOAD}`);
     }
-    const { options: { secret, clusterId }, dropped } = this.#parts;
+    const { options: { secret, clusterId }, dropped } = this.#deps;
     return secret === "" ? bus : new SignedBus(bus, secret, clusterId, () => dropped(UNSIGNED));
   }
 }

@@ -7,7 +7,7 @@ import type { Administration, AdministrationDependencies } from "./admin/mod.ts"
 
 /** The lazily loaded `admin/` module. */
 export interface AdminModule {
-  readonly Administration: new (parts: AdministrationDependencies) => Administration;
+  readonly Administration: new (deps: AdministrationDependencies) => Administration;
 }
 
 /** The maximum number of commands in flight. */
@@ -17,7 +17,7 @@ export class AdminEndpoint {
   readonly #bus: MessageBus;
   readonly #clusterId: string;
   readonly #load: () => Awaitable<AdminModule>;
-  readonly #parts: AdministrationDependencies;
+  readonly #deps: AdministrationDependencies;
   #administration: Promise<Administration> | undefined;
   #inFlight = 0;
   #subscription: BusSubscription | undefined;
@@ -26,12 +26,12 @@ export class AdminEndpoint {
     bus: MessageBus,
     clusterId: string,
     load: () => Awaitable<AdminModule>,
-    parts: AdministrationDependencies,
+    deps: AdministrationDependencies,
   ) {
     this.#bus = bus;
     this.#clusterId = clusterId;
     this.#load = load;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   open(): void {
@@ -66,12 +66,12 @@ export class AdminEndpoint {
       return await (this.#administration ??= this.#make());
     } catch (error) {
       this.#administration = undefined;
-      this.#parts.log.error(`Admin commands are unavailable; restart the server: ${error}`);
+      this.#deps.log.error(`Admin commands are unavailable; restart the server: ${error}`);
     }
   }
 
   async #make(): Promise<Administration> {
     const { Administration } = await this.#load();
-    return new Administration(this.#parts);
+    return new Administration(this.#deps);
   }
 }

@@ -67,11 +67,11 @@ export interface Assembled {
   readonly troubles: HealthMonitor;
 }
 
-export function assemble(parts: ServerDependencies, core: Core): Assembled {
-  const { store, clock, log, settings, partitions } = parts;
+export function assemble(deps: ServerDependencies, core: Core): Assembled {
+  const { store, clock, log, settings, partitions } = deps;
   const refusals = new LimitedLog(log, clock, "refused requests");
   // Only the admin endpoint gets the bus itself: every other part acts for users.
-  const bus = new UserBus(parts.bus, { refusals });
+  const bus = new UserBus(deps.bus, { refusals });
   const { clustered } = settings;
   const { machine, recorder, journal, timers, info, nuid } = core;
   const earlyRequests = partitions === undefined ? undefined : new EarlyRequests(clock);
@@ -105,13 +105,13 @@ export function assemble(parts: ServerDependencies, core: Core): Assembled {
     publisher,
     deliverer,
   };
-  const administration = parts.administration &&
-    new AdminEndpoint(parts.bus, settings.clusterId, parts.administration, commands);
+  const administration = deps.administration &&
+    new AdminEndpoint(deps.bus, settings.clusterId, deps.administration, commands);
   const { limits } = settings;
   const clusterLimits = clustered ? new ClusterLimits({ machine, journal, log, configured: limits }) : undefined;
-  const jetstream = parts.jetstream?.({
+  const jetstream = deps.jetstream?.({
     ...common,
-    bus: new UserBus(parts.bus, { refusals, isJetStreamClient: true }),
+    bus: new UserBus(deps.bus, { refusals, isJetStreamClient: true }),
     publisher,
     deliverer,
     timers,
@@ -135,15 +135,15 @@ export function assemble(parts: ServerDependencies, core: Core): Assembled {
   const performing = { publisher, store, deliverer, deadLetters, sessions, acknowledge, jetstream };
   outbound.connect(new EffectPerformer({ ...common, ...performing }));
   const { belongTo, damages } = core;
-  const places = () => placesOf(parts.disk, journal);
+  const places = () => placesOf(deps.disk, journal);
   const { nodeId } = journal;
   const troubles = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
   });
-  const replicaParts = { machine, recorder, reader, outbound, clock, belongTo, recent, damages, limits, arrivals };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, recent, damages, limits, arrivals };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
-  const replica = new Replica({ ...replicaParts, troubles, listener: leaderRole, published });
+  const replica = new Replica({ ...replicaDeps, troubles, listener: leaderRole, published });
   return { publisher, deliverer, leaderRole, replica, jetstream, buffers, clusterLimits, reader, refusals, troubles };
 }
 

@@ -22,7 +22,7 @@ export interface HealthDependencies {
   readonly recorder: Recorder;
   readonly store: Store;
   readonly refused: RefusedPublishes;
-  readonly deadLetters: { readonly trouble: string };
+  readonly deadLetters: { readonly problem: string };
   readonly clock: Clock;
   /** Empty on a standalone server. */
   readonly nodeId: string;
@@ -43,20 +43,20 @@ interface Missed {
 }
 
 export class HealthMonitor {
-  readonly #parts: HealthDependencies;
+  readonly #deps: HealthDependencies;
   #storeError = "";
   /** Keyed by channel, client, durable and queue name. */
   #missed = new Map<string, Missed>();
 
-  constructor(parts: HealthDependencies) {
-    this.#parts = parts;
+  constructor(deps: HealthDependencies) {
+    this.#deps = deps;
   }
 
   /** Runs the periodic checks. */
   async look(): Promise<void> {
     this.#checkMissed();
     try {
-      await this.#parts.store.reach?.();
+      await this.#deps.store.reach?.();
       this.#storeError = "";
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
@@ -65,18 +65,18 @@ export class HealthMonitor {
   }
 
   get places(): readonly Place[] {
-    return this.#parts.places();
+    return this.#deps.places();
   }
 
   get present(): HealthProblems {
-    const { refused, clock, machine } = this.#parts;
+    const { refused, clock, machine } = this.#deps;
     const found = this.places;
     const full = found.find(({ free }) => free < FULL_BYTES);
     const reason = refused.storeFailure(clock.now()) ?? this.#storeError;
     const cause = reason === "" && full !== undefined ? `no room is left on the disk of ${full.path}` : reason;
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);
-    const { trouble } = this.#parts.deadLetters;
-    const letters = machine.leading && trouble !== "" ? [trouble] : [];
+    const { problem } = this.#deps.deadLetters;
+    const letters = machine.leading && problem !== "" ? [problem] : [];
     const warnings = [...low.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.
@@ -85,13 +85,13 @@ export class HealthMonitor {
   }
 
   #named(text: string): string {
-    const { nodeId } = this.#parts;
+    const { nodeId } = this.#deps;
     return nodeId === "" ? text : `node ${JSON.stringify(nodeId)}: ${text.charAt(0).toLowerCase()}${text.slice(1)}`;
   }
 
   /** Only the leader knows exactly what was delivered. */
   #checkMissed(): void {
-    const { machine, recorder, clock } = this.#parts;
+    const { machine, recorder, clock } = this.#deps;
     const now = clock.now();
     const missed = new Map<string, Missed>();
     for (const channel of machine.leading ? machine.state.channels.values() : []) {
@@ -108,7 +108,7 @@ export class HealthMonitor {
   }
 
   #missedText(): string[] {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_WARNING_DURATION);
     if (first === undefined) return [];
     const { channel, missed } = first.backlog;

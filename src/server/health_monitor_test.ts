@@ -18,7 +18,7 @@ Deno.test("messages that were removed before delivery to a durable are reported 
   const { machine } = driver;
   const recorder = { channels: new Map([["foo", { messages: driver.channels.get("foo") }]]) };
   const parts = { machine, recorder, store: {}, refused: new RefusedPublishes(), clock, nodeId: "", places: () => [] };
-  const deadLetters = { trouble: "" };
+  const deadLetters = { problem: "" };
   const watch = new HealthMonitor({ ...parts, deadLetters } as unknown as HealthDependencies);
   await watch.look();
   assert.deepEqual(watch.present, { failure: "", warnings: [] });

@@ -39,13 +39,13 @@ export interface LeaderRoleDependencies {
 }
 
 export class LeaderRole implements ReplicaListener {
-  readonly #parts: LeaderRoleDependencies;
+  readonly #deps: LeaderRoleDependencies;
   /** The publishes whose acks an earlier leader may not have sent. */
   #unsure: PackedMessages[] = [];
 
-  constructor(parts: LeaderRoleDependencies) {
-    this.#parts = parts;
-    const { journal, buffers } = parts;
+  constructor(deps: LeaderRoleDependencies) {
+    this.#deps = deps;
+    const { journal, buffers } = deps;
     if (buffers !== undefined && isClusterJournal(journal)) journal.observe(buffers.observer);
   }
 
@@ -55,22 +55,22 @@ export class LeaderRole implements ReplicaListener {
   }
 
   restored(): void {
-    this.#parts.publisher.clientsChanged();
-    this.#parts.buffers?.replaced();
-    this.#parts.jetstream?.restored();
+    this.#deps.publisher.clientsChanged();
+    this.#deps.buffers?.replaced();
+    this.#deps.jetstream?.restored();
   }
 
   async lead(ahead: readonly string[], unfinished: boolean): Promise<void> {
-    const { machine, journal, outbound, clock, log, router, expiry, publisher, buffers, clustered } = this.#parts;
+    const { machine, journal, outbound, clock, log, router, expiry, publisher, buffers, clustered } = this.#deps;
     if (clustered) log.notice("server became leader, performing leader promotion actions");
     publisher.clientsChanged();
     outbound.activate();
     const { leaderEpoch } = outbound;
     const isOver = () => outbound.leaderEpoch !== leaderEpoch;
-    this.#parts.clusterLimits?.propose();
-    if (ahead.length > 0) await repropose(ahead, this.#parts, isOver);
+    this.#deps.clusterLimits?.propose();
+    if (ahead.length > 0) await repropose(ahead, this.#deps, isOver);
     if (isOver()) return;
-    const times = pendingTimes(machine.state, this.#parts.recorder.channels, clock.wall());
+    const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock.wall());
     const timeOf = isLater(times) ? await times : times;
     if (isOver()) return;
     journal.restate(machine.statement());
@@ -78,9 +78,9 @@ export class LeaderRole implements ReplicaListener {
     outbound.perform(machine.takeEffects());
     // NATS receives the ack subscriptions before any delivery, so clients need not wait for its confirmation.
     const answered = buffers?.lead(unfinished);
-    this.#parts.administration?.open();
-    this.#parts.jetstream?.lead();
-    await router.open(this.#parts.info(), this.#publishPatterns()).catch(() =>
+    this.#deps.administration?.open();
+    this.#deps.jetstream?.lead();
+    await router.open(this.#deps.info(), this.#publishPatterns()).catch(() =>
       log.warn("NATS did not confirm the acknowledgement inboxes and request subjects yet: it will when it is back")
     );
     if (isOver()) return router.close();
@@ -93,36 +93,36 @@ export class LeaderRole implements ReplicaListener {
   }
 
   follow(): void {
-    const { machine, outbound, log, router, expiry, clustered } = this.#parts;
+    const { machine, outbound, log, router, expiry, clustered } = this.#deps;
     const wasLeading = machine.leading;
     if (wasLeading && clustered) log.notice("server lost leadership, performing leader stepdown actions");
     router.close();
-    this.#parts.administration?.close();
-    this.#parts.jetstream?.follow();
-    this.#parts.buffers?.follow();
+    this.#deps.administration?.close();
+    this.#deps.jetstream?.follow();
+    this.#deps.buffers?.follow();
     expiry.stop();
     this.#unsure = [];
     outbound.deactivate();
-    this.#parts.deliverer.forget();
+    this.#deps.deliverer.forget();
     machine.follow();
     machine.takeEffects();
     if (wasLeading && clustered) log.notice("finished leader stepdown actions");
   }
 
   attend(attentive: boolean): void {
-    this.#parts.buffers?.attend(attentive);
+    this.#deps.buffers?.attend(attentive);
   }
 
-  spare(spared: boolean): void {
-    this.#parts.buffers?.spare(spared);
-    this.#parts.jetstream?.spare(spared);
+  spare(skipsPublishes: boolean): void {
+    this.#deps.buffers?.spare(skipsPublishes);
+    this.#deps.jetstream?.spare(skipsPublishes);
   }
 
   /**
    * Returns the channels to subscribe to while leading, or `undefined` if the fail-over buffers are always subscribed.
    */
   #publishPatterns(): readonly string[] | undefined {
-    if (this.#parts.buffers !== undefined) return undefined;
-    return this.#parts.partitions?.channels ?? [">"];
+    if (this.#deps.buffers !== undefined) return undefined;
+    return this.#deps.partitions?.channels ?? [">"];
   }
 }

@@ -47,7 +47,7 @@ export class StreamingServer {
   readonly publisher: Publisher;
   readonly deliverer: Deliverer;
   readonly reader: MessageReader;
-  readonly #parts: ServerDependencies;
+  readonly #deps: ServerDependencies;
   readonly #timers: Timers;
   readonly #housekeeping: Timers;
   readonly #leaderRole: LeaderRole;
@@ -64,26 +64,26 @@ export class StreamingServer {
   /**
    * Recovers the store and assembles a server, which {@link start} then runs. Rejects with StartFailed or StoreFailed.
    */
-  static async open(parts: ServerDependencies, serverId: string, startTime: Nanos): Promise<StreamingServer> {
-    const nuid = new Nuid(parts.random);
-    parts.log.notice("Recovering the state...");
-    const { recovered: found, info } = await readStore(parts.store, parts.settings, parts.log);
-    const account = await parts.claimStore?.(found) ?? info.account ?? "";
+  static async open(deps: ServerDependencies, serverId: string, startTime: Nanos): Promise<StreamingServer> {
+    const nuid = new Nuid(deps.random);
+    deps.log.notice("Recovering the state...");
+    const { recovered: found, info } = await readStore(deps.store, deps.settings, deps.log);
+    const account = await deps.claimStore?.(found) ?? info.account ?? "";
     const recovered = found && await finishCopies(found);
-    const journal = await parts.journal(recovered, nuid);
+    const journal = await deps.journal(recovered, nuid);
     // A cluster's node keeps its id while it runs standalone, because it may rejoin.
     const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
-    const mode = parts.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
+    const mode = deps.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
     const complete = { ...info, nodeId, mode, account };
     const before = recovered?.info;
     if (before?.nodeId !== nodeId || before.subClose === "" || before.mode !== mode) {
-      await parts.store.init(complete);
-    } else if ((before.account ?? "") !== account) await recordAccount(parts, complete);
-    return new StreamingServer(parts, { serverId, startTime, nuid, info: complete, journal, recovered });
+      await deps.store.init(complete);
+    } else if ((before.account ?? "") !== account) await recordAccount(deps, complete);
+    return new StreamingServer(deps, { serverId, startTime, nuid, info: complete, journal, recovered });
   }
 
   private constructor(
-    parts: ServerDependencies,
+    deps: ServerDependencies,
     found: {
       serverId: string;
       startTime: Nanos;
@@ -93,9 +93,9 @@ export class StreamingServer {
       recovered: RecoveredState | undefined;
     },
   ) {
-    const { store, bus, clock, log, settings } = parts;
+    const { store, bus, clock, log, settings } = deps;
     const { journal } = found;
-    this.#parts = parts;
+    this.#deps = deps;
     this.serverId = found.serverId;
     this.startTime = found.startTime;
     this.#info = found.info;
@@ -103,7 +103,7 @@ export class StreamingServer {
     this.#timers = new Timers(clock);
     this.#housekeeping = new Timers(clock);
     const warn = (text: string) => log.warn(text);
-    this.recorder = new Recorder(store, () => this.#flushSubscriptionsLater(), parts.fence, warn);
+    this.recorder = new Recorder(store, () => this.#flushSubscriptionsLater(), deps.fence, warn);
     const { clustered } = settings;
     const machineSettings = {
       ...settings,
@@ -115,7 +115,7 @@ export class StreamingServer {
     const { machine, recorder } = this;
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
-    const assembled = assemble(parts, {
+    const assembled = assemble(deps, {
       machine,
       recorder,
       journal,
@@ -145,8 +145,8 @@ export class StreamingServer {
     this.#maintainLater();
     this.#checkHealth();
     this.#buffers?.listen(this.#info);
-    if (this.#parts.settings.clustered) this.#jetstream?.listen();
-    const { clustered } = this.#parts.settings;
+    if (this.#deps.settings.clustered) this.#jetstream?.listen();
+    const { clustered } = this.#deps.settings;
     if (!clustered && this.#info.nodeId !== "" && this.#info.mode !== "apart") {
       beforeFirstPublish(this.journal, () => this.#note({ mode: "apart" }));
     }
@@ -162,12 +162,12 @@ export class StreamingServer {
 
   /** Records that the store has passed to another account while this server runs. */
   async setAccount(account: string): Promise<void> {
-    if (this.#info.account !== account) await recordAccount(this.#parts, this.#info = { ...this.#info, account });
+    if (this.#info.account !== account) await recordAccount(this.#deps, this.#info = { ...this.#info, account });
   }
 
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */
   metaStepDown(clusterName: string, request: string): string | undefined {
-    return metaStepDown({ journal: this.journal, clock: this.#parts.clock, clusterName }, request);
+    return metaStepDown({ journal: this.journal, clock: this.#deps.clock, clusterName }, request);
   }
 
   /** The leader, as far as this server knows; `unknown` if it cannot reach the others. */
@@ -224,7 +224,7 @@ export class StreamingServer {
     this.#housekeeping.clear();
     this.#refusals.close();
     this.reader.close();
-    await this.#parts.store.close();
+    await this.#deps.store.close();
   }
 
   /** Records the cluster's identity in the store too, because the Raft log may get lost. */
@@ -234,7 +234,7 @@ export class StreamingServer {
 
   #note(changes: Partial<ServerInfo>): Awaitable<void> {
     this.#info = { ...this.#info, ...changes };
-    return this.#parts.store.init(this.#info);
+    return this.#deps.store.init(this.#info);
   }
 
   /** Processes this turn's input: publishes first, so that deliveries see them. */
@@ -244,7 +244,7 @@ export class StreamingServer {
   }
 
   #flushSubscriptionsLater(): void {
-    const { clock, log } = this.#parts;
+    const { clock, log } = this.#deps;
     this.#housekeeping.set("store/subscriptions", clock.now() + SUBSCRIPTIONS_FLUSH_DELAY, async () => {
       try {
         await this.recorder.flushSubscriptions();
@@ -255,14 +255,14 @@ export class StreamingServer {
   }
 
   #checkHealth(): void {
-    this.#housekeeping.set("troubles", this.#parts.clock.now() + HEALTH_INTERVAL, async () => {
+    this.#housekeeping.set("troubles", this.#deps.clock.now() + HEALTH_INTERVAL, async () => {
       await this.#troubles.look();
       if (this.#stopped === undefined) this.#checkHealth();
     });
   }
 
   #maintainLater(): void {
-    const { clock, store } = this.#parts;
+    const { clock, store } = this.#deps;
     this.#housekeeping.set("store/maintain", clock.now() + MAINTENANCE_INTERVAL, async () => {
       try {
         await store.maintain(clock.now());
@@ -274,7 +274,7 @@ export class StreamingServer {
         this.#jetstream?.maintain();
         this.#clusterLimits?.compare();
       } catch (error) {
-        this.#parts.onFatal(error instanceof Error ? error.message : String(error));
+        this.#deps.onFatal(error instanceof Error ? error.message : String(error));
       }
       if (this.#stopped === undefined) this.#maintainLater();
     });

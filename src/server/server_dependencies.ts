@@ -37,7 +37,7 @@ export interface ServerDependencies {
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   /** Creates the JetStream service; absent if JetStream is disabled. */
   readonly jetstream?:
-    | ((parts: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)
+    | ((deps: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)
     | undefined;
   /**
    * Called once the store is read, before anything is served. Returns the NATS account that owns the data from now on, or

@@ -6,7 +6,14 @@
  * - No subscription made through it receives admin or Raft messages.
  */
 import type { LimitedLog } from "../ports/limited_log.ts";
-import type { Answer, BusSubscription, Handler, MessageBus, SubjectBytes, WayToNats } from "../ports/message_bus.ts";
+import type {
+  BusReply,
+  BusSubscription,
+  Handler,
+  MessageBus,
+  NatsEndpoint,
+  SubjectBytes,
+} from "../ports/message_bus.ts";
 import {
   isFlowControl,
   isJetStreamCommand,
@@ -78,7 +85,7 @@ export class UserBus implements MessageBus {
     return this.#inner.url;
   }
 
-  get way(): WayToNats | undefined {
+  get way(): NatsEndpoint | undefined {
     return this.#inner.way;
   }
 
@@ -97,7 +104,7 @@ export class UserBus implements MessageBus {
     return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publishRequest(subject, reply, payload);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
       return Promise.resolve({ kind: "no responders" });
     }

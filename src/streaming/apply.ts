@@ -15,7 +15,7 @@ import {
   setStream,
 } from "./streams/mod.ts";
 import { type Context, correctTime } from "./core/mod.ts";
-import { connect, disconnect, settleOriginal, subscribe, unsubscribe } from "./stan/mod.ts";
+import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
 import { deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 
 /** Never throws. An operation that cannot be applied returns a refusal, the same on every node. */
@@ -24,7 +24,7 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "publish": {
       const outcome = publish(context, operation, now);
       if (operation.original === undefined || isRefusal(outcome)) return outcome;
-      settleOriginal(context, operation.original);
+      acknowledgeOriginal(context, operation.original);
       const from = context.state.channels.get(operation.original.channel);
       if (from?.stream !== undefined) afterStreamChange(context, from, "expire");
       return outcome;

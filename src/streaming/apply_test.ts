@@ -88,7 +88,7 @@ function randomOperation(random: SeededRandom, machine: Machine): Operation {
         channel,
         incarnation,
         removed: [last, last + 2],
-        spared: [last - 1, last].map((n) => Math.max(0, n)),
+        exhausted: [last - 1, last].map((n) => Math.max(0, n)),
       };
     case 7:
       return { kind: "delete channel", channel, incarnation, last: random.pick([last, 0, 0, 0]) };

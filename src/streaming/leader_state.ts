@@ -13,9 +13,9 @@ import {
   isCounted,
   isExhausted,
   keepDelivered,
-  noteRedeliveries,
   pendingInOrder,
   type QueueGroup,
+  recordRedeliveries,
   repeatsOf,
   repeatsOfPending,
   repeatWait,
@@ -274,7 +274,7 @@ function learnRepeated(subscription: Subscription, fact: DeliveryFact): void {
   const isAll = group === undefined || fact.subscriptionId === group.consumer?.sub.id;
   if (fact.complete !== undefined && isAll) repeats.clear();
   for (let i = 0; i < redeliveries.length; i += 2) {
-    noteRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
+    recordRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
   }
   // In a group it may just have gone to another member: there the count itself says when it ends.
   if (group === undefined || group.members.length < 2) {

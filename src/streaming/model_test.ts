@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import assert from "node:assert/strict";
-import { MachineDriver, type Wish } from "../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../tests/support/machine_driver.ts";
 import { checkConditions, checkNextAttempts } from "../../tests/support/condition_check.ts";
 import { type Expectation, Ledger, startAfter } from "../../tests/support/machine_ledger.ts";
 import { rounds } from "../../tests/support/series.ts";
@@ -99,7 +99,11 @@ class Simulation {
   }
 
   /** A group or durable that is known already keeps its expectation; others get one from their start. */
-  subscribe(options: Required<Pick<Wish, "client" | "group" | "durable" | "position" | "sequence">> & Wish): void {
+  subscribe(
+    options:
+      & Required<Pick<SubscribeOptions, "client" | "group" | "durable" | "position" | "sequence">>
+      & SubscribeOptions,
+  ): void {
     const { driver } = this;
     const stored = driver.channels.get("foo")!;
     const name = this.nameOf(options);
@@ -127,13 +131,13 @@ class Simulation {
     this.settle();
   }
 
-  nameOf({ client, group, durable }: Wish): string {
+  nameOf({ client, group, durable }: SubscribeOptions): string {
     if (group !== "") return durable === "" ? group! : `${durable}:${group}`;
     return durable === "" ? "plain" : `${client}-${durable}`;
   }
 
   /** Returns the expectation of the group or durable that these options join or resume. */
-  #known(options: Wish): Expectation | undefined {
+  #known(options: SubscribeOptions): Expectation | undefined {
     const channel = this.driver.channel();
     const name = this.nameOf(options);
     const existing = options.group !== ""

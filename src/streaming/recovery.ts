@@ -18,9 +18,9 @@ import {
   emptyState,
   isCounted,
   LegacyRemovals,
-  noteRedeliveries,
   readCheckpoints,
   recordOf,
+  recordRedeliveries,
   redeliveriesKey,
   type State,
   type Stream,
@@ -123,7 +123,7 @@ function recoverRedeliveries(channel: Channel, notes: ReadonlyMap<string, string
     if (!isCounted(subscription)) continue;
     for (const sequence of subscription.pending.keys()) {
       const count = Number(notes.get(redeliveriesKey(subscription, sequence)) ?? 0);
-      if (count > 0) noteRedeliveries(subscription, sequence, count);
+      if (count > 0) recordRedeliveries(subscription, sequence, count);
     }
   }
 }

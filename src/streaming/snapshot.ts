@@ -37,10 +37,10 @@ import {
   type Consumer,
   durableKey,
   emptyState,
-  noteRedeliveries,
   pendingInOrder,
   type QueueGroup,
   recordOf,
+  recordRedeliveries,
   repeatsOfPending,
   type State,
   type Subscription,
@@ -384,7 +384,7 @@ function restoreChannel(state: State, from: ChannelSnapshot): void {
     for (const sequence of record.reassigned) subscription.pending.set(sequence, REASSIGNED);
     const { redeliveries } = record;
     for (let i = 0; i < redeliveries.length; i += 2) {
-      noteRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
+      recordRedeliveries(subscription, redeliveries[i]!, redeliveries[i + 1]!);
     }
     attachRestored(state, channel, subscription);
   }

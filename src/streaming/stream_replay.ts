@@ -17,7 +17,7 @@ import { resumeConsumers } from "./consumers/mod.ts";
 import {
   type Arrival,
   limit,
-  noteOrigins,
+  recordOrigins,
   resume,
   retainArrival,
   streamNote,
@@ -130,7 +130,7 @@ export class Replay {
     index.isComplete = true;
     stream.recorded = undefined;
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.
-    noteOrigins(context, channel, stream.origins.keys());
+    recordOrigins(context, channel, stream.origins.keys());
     if (this.#mustRestate) this.#restate();
     else checkpoint(context, channel);
     upgradeStream(context, channel);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { authority, certificatePath, serverIdentity } from "../../tests/support/certificates.ts";
-import { PATIENCE } from "../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
 import { machineAuthorities } from "./authorities.ts";
 import { systemNetwork } from "./network.ts";
 
@@ -11,10 +11,10 @@ Deno.test("a server with a certificate of an authority that the machine trusts i
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   try {
     assert.equal(machineAuthorities(), authority);
-    const dialed = network.dial(listener.address, { timeout: PATIENCE });
+    const dialed = network.dial(listener.address, { timeout: TEST_TIMEOUT });
     const [server, client] = await Promise.all([
-      listener.accept().then((one) => network.secureServer(one!, { ...serverIdentity, timeout: PATIENCE })),
-      dialed.then((one) => network.secureClient(one, { serverName: "localhost", timeout: PATIENCE })),
+      listener.accept().then((one) => network.secureServer(one!, { ...serverIdentity, timeout: TEST_TIMEOUT })),
+      dialed.then((one) => network.secureClient(one, { serverName: "localhost", timeout: TEST_TIMEOUT })),
     ]);
     assert.ok(client.tls !== undefined);
     await client.close();

@@ -10,7 +10,7 @@ export interface BcryptRequest {
   readonly hash: string;
 }
 
-export interface BcryptAnswer {
+export interface BcryptResult {
   readonly id: number;
   readonly same: boolean;
 }

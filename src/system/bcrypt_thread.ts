@@ -1,6 +1,6 @@
 /** Bcrypt on a worker thread. One comparison takes 100 ms or more, and must not delay messages. */
 import type { PasswordHasher } from "../ports/password_hasher.ts";
-import type { BcryptAnswer, BcryptRequest } from "./bcrypt.ts";
+import type { BcryptRequest, BcryptResult } from "./bcrypt.ts";
 
 interface Waiting {
   readonly question: BcryptRequest;
@@ -44,7 +44,7 @@ class BcryptThread implements PasswordHasher {
   #start(): Worker {
     if (this.#worker !== undefined) return this.#worker;
     const worker = new Worker(new URL("./bcrypt_worker.ts", import.meta.url), { type: "module", name: "bcrypt" });
-    worker.onmessage = (event: MessageEvent<BcryptAnswer>) => {
+    worker.onmessage = (event: MessageEvent<BcryptResult>) => {
       this.#waiting.get(event.data.id)?.resolve(event.data.same);
       this.#waiting.delete(event.data.id);
     };

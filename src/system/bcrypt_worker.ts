@@ -1,9 +1,9 @@
 /** The worker of `bcrypt_thread.ts`, which handles one request at a time. */
-import { type BcryptAnswer, type BcryptRequest, sameAsHash } from "./bcrypt.ts";
+import { type BcryptRequest, type BcryptResult, sameAsHash } from "./bcrypt.ts";
 
 const scope = globalThis as unknown as {
   onmessage: (event: MessageEvent<BcryptRequest>) => void;
-  postMessage(answer: BcryptAnswer): void;
+  postMessage(answer: BcryptResult): void;
 };
 
 scope.onmessage = (event) => {

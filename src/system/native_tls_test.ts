@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PATIENCE } from "../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
 import { authority, clientIdentity, serverIdentity, strangerIdentity } from "../../tests/support/certificates.ts";
 import type { Connection } from "../ports/network.ts";
 import { systemNetwork } from "./network.ts";
@@ -12,7 +12,7 @@ async function pair(run: (server: Connection, client: Connection) => Promise<voi
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [server, client] = await Promise.all([
     listener.accept(),
-    network.dial(listener.address, { timeout: PATIENCE }),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   try {
     await run(server!, client);
@@ -29,8 +29,8 @@ Deno.test(
   () =>
     pair(async (plainServer, plainClient) => {
       const [server, client] = await Promise.all([
-        network.secureServer(plainServer, { ...serverIdentity, timeout: PATIENCE }),
-        secureNatively(plainClient, { authorities: authority, serverName: "localhost", timeout: PATIENCE }),
+        network.secureServer(plainServer, { ...serverIdentity, timeout: TEST_TIMEOUT }),
+        secureNatively(plainClient, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
       ]);
       await client.write(new TextEncoder().encode("hello"));
       const into = new Uint8Array(5);
@@ -46,8 +46,10 @@ Deno.test(
   { ignore: !isCurrentRuntime },
   () =>
     pair(async (plainServer, plainClient) => {
-      const server = network.secureServer(plainServer, { ...serverIdentity, timeout: PATIENCE }).catch(() => undefined);
-      await assert.rejects(secureNatively(plainClient, { serverName: "localhost", timeout: PATIENCE }), {
+      const server = network.secureServer(plainServer, { ...serverIdentity, timeout: TEST_TIMEOUT }).catch(() =>
+        undefined
+      );
+      await assert.rejects(secureNatively(plainClient, { serverName: "localhost", timeout: TEST_TIMEOUT }), {
         name: "NetworkFailed",
       });
       (await server)?.close();
@@ -56,8 +58,10 @@ Deno.test(
 
 Deno.test("secureNatively() names the remedy for a certificate that is its own authority", () =>
   pair(async (plainServer, plainClient) => {
-    const server = network.secureServer(plainServer, { ...strangerIdentity, timeout: PATIENCE }).catch(() => undefined);
-    const options = { authorities: strangerIdentity.certificate, serverName: "localhost", timeout: PATIENCE };
+    const server = network.secureServer(plainServer, { ...strangerIdentity, timeout: TEST_TIMEOUT }).catch(() =>
+      undefined
+    );
+    const options = { authorities: strangerIdentity.certificate, serverName: "localhost", timeout: TEST_TIMEOUT };
     const message = /own authority \(CA:TRUE\) needs Deno 2\.9/;
     await assert.rejects(secureNatively(plainClient, options), { code: "ENOTSUP", message });
     (await server)?.close();

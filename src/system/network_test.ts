@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PATIENCE } from "../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
 import type { Connection, Listener } from "../ports/network.ts";
 import { machineAddresses, systemNetwork } from "./network.ts";
 
@@ -9,7 +9,7 @@ async function pair(): Promise<{ server: Connection; client: Connection; listene
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [server, client] = await Promise.all([
     listener.accept(),
-    network.dial(listener.address, { timeout: PATIENCE }),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   return { server: server!, client, listener };
 }
@@ -72,7 +72,7 @@ Deno.test("listen() on a port in use is EADDRINUSE", async () => {
 Deno.test("dial() to a closed port is ECONNREFUSED", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   listener.close();
-  await assert.rejects(network.dial(listener.address, { timeout: PATIENCE }), {
+  await assert.rejects(network.dial(listener.address, { timeout: TEST_TIMEOUT }), {
     name: "NetworkFailed",
     code: "ECONNREFUSED",
   });
@@ -81,7 +81,7 @@ Deno.test("dial() to a closed port is ECONNREFUSED", async () => {
 Deno.test("dial() finds a server by name", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const address = { host: "localhost", port: listener.address.port };
-  const [server, client] = await Promise.all([listener.accept(), network.dial(address, { timeout: PATIENCE })]);
+  const [server, client] = await Promise.all([listener.accept(), network.dial(address, { timeout: TEST_TIMEOUT })]);
   server!.close();
   client.close();
   listener.close();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PATIENCE } from "../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
 import tls from "node:tls";
 import { authority, serverIdentity } from "../../tests/support/certificates.ts";
 import type { Connection } from "../ports/network.ts";
@@ -17,11 +17,11 @@ async function secured(
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [accepted, plain] = await Promise.all([
     listener.accept(),
-    network.dial(listener.address, { timeout: PATIENCE }),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   const [server, client] = await Promise.all([
-    network.secureServer(accepted!, { ...serverIdentity, timeout: PATIENCE }),
-    secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: PATIENCE }),
+    network.secureServer(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
+    secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
   ]);
   try {
     await run({ server, client, plain });
@@ -88,7 +88,7 @@ Deno.test("spliced TLS: version and suite are those that the client sees", { ign
       maxVersion: version,
     });
     const ready = new Promise<void>((resolve, reject) => client.once("secureConnect", resolve).once("error", reject));
-    const server = await network.secureServer((await listener.accept())!, { ...serverIdentity, timeout: PATIENCE });
+    const server = await network.secureServer((await listener.accept())!, { ...serverIdentity, timeout: TEST_TIMEOUT });
     await ready;
     const { standardName } = client.getCipher() as { standardName: string };
     assert.deepEqual({ ...server.tls }, { version, cipher: standardName });
@@ -129,7 +129,7 @@ Deno.test("a certificate that cannot be used fails the handshake", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [server, client] = await Promise.all([
     listener.accept(),
-    network.dial(listener.address, { timeout: PATIENCE }),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   await assert.rejects(network.secureServer(server!, { certificate: "no", key: "no" }), { name: "NetworkFailed" });
   assert.equal(await client.read(new Uint8Array(1)).catch(() => 0), 0);
@@ -141,14 +141,14 @@ Deno.test("if loopback is blocked, node:tls is used instead", { ignore: !isCurre
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [accepted, plain] = await Promise.all([
     listener.accept(),
-    network.dial(listener.address, { timeout: PATIENCE }),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   const { connect } = Deno;
   Deno.connect = (): Promise<never> => Promise.reject(new Deno.errors.ConnectionRefused());
   try {
     const [server, client] = await Promise.all([
-      network.secureServer(accepted!, { ...serverIdentity, timeout: PATIENCE }),
-      secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: PATIENCE }),
+      network.secureServer(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
+      secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
     ]);
     await client.write(new Uint8Array(3));
     assert.equal(await server.read(new Uint8Array(10)), 3);

@@ -3,7 +3,7 @@ import { eventually } from "../../tests/support/deadline.ts";
 import type { LogSink } from "./log.ts";
 import { StallTolerantSink } from "./stall_tolerant_sink.ts";
 
-class World {
+class Fixture {
   hangs = false;
   tries = 0;
   readonly said: string[] = [];
@@ -32,46 +32,46 @@ class World {
 }
 
 Deno.test("lines are queued in order while the disk stalls, and only the first one probes it", async () => {
-  const world = new World();
-  world.say("1");
-  world.hangs = true;
-  world.say("2", "3", "4");
-  assert.deepEqual([world.said, world.tries], [["1"], 2]);
-  world.hangs = false;
-  world.say("5");
-  await world.until(5);
-  world.say("6");
-  assert.deepEqual(world.said, ["1", "2", "3", "4", "5", "6"]);
+  const fixture = new Fixture();
+  fixture.say("1");
+  fixture.hangs = true;
+  fixture.say("2", "3", "4");
+  assert.deepEqual([fixture.said, fixture.tries], [["1"], 2]);
+  fixture.hangs = false;
+  fixture.say("5");
+  await fixture.until(5);
+  fixture.say("6");
+  assert.deepEqual(fixture.said, ["1", "2", "3", "4", "5", "6"]);
 });
 
 Deno.test("a file that was moved during a stall is reopened afterwards", async () => {
-  const world = new World();
-  world.hangs = true;
-  world.say("1");
-  assert.equal(world.sink.reopen(), true);
-  assert.deepEqual(world.said, []);
-  world.hangs = false;
-  await world.until(2);
-  assert.deepEqual(world.said, ["(a new file)", "1"]);
+  const fixture = new Fixture();
+  fixture.hangs = true;
+  fixture.say("1");
+  assert.equal(fixture.sink.reopen(), true);
+  assert.deepEqual(fixture.said, []);
+  fixture.hangs = false;
+  await fixture.until(2);
+  assert.deepEqual(fixture.said, ["(a new file)", "1"]);
 });
 
 Deno.test("lines beyond the queue's limit are dropped, and the log reports it", async () => {
-  const world = new World();
-  world.hangs = true;
-  for (let i = 0; i < 10_007; i++) world.say("x");
-  world.hangs = false;
-  await world.until(10_001);
-  assert.equal(world.said.at(-1), "7 lines are missing here: the disk did not answer");
+  const fixture = new Fixture();
+  fixture.hangs = true;
+  for (let i = 0; i < 10_007; i++) fixture.say("x");
+  fixture.hangs = false;
+  await fixture.until(10_001);
+  assert.equal(fixture.said.at(-1), "7 lines are missing here: the disk did not answer");
 });
 
 Deno.test("close() writes the queued lines, or gives up if the disk still stalls", () => {
-  const world = new World();
-  world.hangs = true;
-  world.say("1");
-  world.hangs = false;
-  void world.sink.close();
-  assert.deepEqual(world.said, ["1", "(closed)"]);
-  const other = new World();
+  const fixture = new Fixture();
+  fixture.hangs = true;
+  fixture.say("1");
+  fixture.hangs = false;
+  void fixture.sink.close();
+  assert.deepEqual(fixture.said, ["1", "(closed)"]);
+  const other = new Fixture();
   other.hangs = true;
   other.say("1");
   void other.sink.close();

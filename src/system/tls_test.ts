@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PATIENCE } from "../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../tests/support/deadline.ts";
 import {
   authority,
   clientIdentity,
@@ -35,14 +35,14 @@ async function handshake(
   const serverSide = async () => {
     const plain = (await listener.accept())!;
     await plain.write(new TextEncoder().encode("INFO {}\r\n"));
-    return await network.secureServer(plain, { timeout: PATIENCE, ...t.server });
+    return await network.secureServer(plain, { timeout: TEST_TIMEOUT, ...t.server });
   };
   const clientSide = async () => {
-    const plain = await network.dial(listener.address, { timeout: PATIENCE, upgradable: true });
+    const plain = await network.dial(listener.address, { timeout: TEST_TIMEOUT, upgradable: true });
     const line = new Uint8Array(9);
     for (let at = 0; at < line.length;) at += await plain.read(line.subarray(at));
     assert.equal(new TextDecoder().decode(line), "INFO {}\r\n");
-    return await network.secureClient(plain, { timeout: PATIENCE, ...t.client });
+    return await network.secureClient(plain, { timeout: TEST_TIMEOUT, ...t.client });
   };
   const [server, client] = await Promise.all([serverSide().catch(asError), clientSide().catch(asError)]);
   try {
@@ -224,7 +224,7 @@ for (const kind of kinds) {
     const listener = await network.listen({ host: "127.0.0.1", port: 0, ...kind });
     const [server, client] = await Promise.all([
       listener.accept(),
-      network.dial(listener.address, { timeout: PATIENCE }),
+      network.dial(listener.address, { timeout: TEST_TIMEOUT }),
     ]);
     return { listener, server: server!, client };
   };

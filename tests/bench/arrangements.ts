@@ -24,25 +24,25 @@ export const NATS_LOG = "nats.log";
 
 /** Starts the servers and waits until they are ready. `args` are passed to each. */
 export async function arrange(
-  world: Scenario,
+  fixture: Scenario,
   arrangement: Arrangement,
   args: readonly string[],
   launch: LaunchOptions,
 ): Promise<Arranged> {
   if (arrangement === "alone") {
-    const { server, url } = await world.server([...UNLIMITED, ...args], launch);
+    const { server, url } = await fixture.server([...UNLIMITED, ...args], launch);
     return { url, pids: [server.pid] };
   }
-  if (arrangement === "hosts") return await startHosts(world, args, launch);
-  const nats = await startNats(world, launch);
+  if (arrangement === "hosts") return await startHosts(fixture, args, launch);
+  const nats = await startNats(fixture, launch);
   const common = ["-a", "127.0.0.1", "-nats_server", nats.url, ...UNLIMITED, ...args];
   if (arrangement === "beside") {
-    const server = world.launch(common, launch);
+    const server = fixture.launch(common, launch);
     await logged([server], "Streaming Server is ready");
     return { url: nats.url, pids: [nats.pid, server.pid] };
   }
   const nodes = NODES.map((id) =>
-    world.launch([
+    fixture.launch([
       ...["-clustered", "-cluster_node_id", id, "-cluster_peers", NODES.filter((other) => other !== id).join()],
       ...["-store", "file", "-dir", `store-${id}`, "-cluster_log_path", `log-${id}`, ...common],
     ], launch)
@@ -52,24 +52,24 @@ export async function arrange(
 }
 
 /** All candidates use nats-server if it is installed. Otherwise each uses its own embedded server. */
-async function startNats(world: Scenario, launch: LaunchOptions): Promise<{ url: string; pid: number }> {
+async function startNats(fixture: Scenario, launch: LaunchOptions): Promise<{ url: string; pid: number }> {
   if (natsServerPath === undefined) {
-    const { server, url } = await world.server(["-cid", "carrier"], launch);
+    const { server, url } = await fixture.server(["-cid", "carrier"], launch);
     return { url, pid: server.pid };
   }
-  const { port, pid, stop } = await startNatsServer({ config: `log_file: "${world.folder}/${NATS_LOG}"` });
-  world.finally(() => stop());
+  const { port, pid, stop } = await startNatsServer({ config: `log_file: "${fixture.folder}/${NATS_LOG}"` });
+  fixture.finally(() => stop());
   return { url: `nats://127.0.0.1:${port}`, pid };
 }
 
-async function startHosts(world: Scenario, args: readonly string[], launch: LaunchOptions): Promise<Arranged> {
+async function startHosts(fixture: Scenario, args: readonly string[], launch: LaunchOptions): Promise<Arranged> {
   const ports = freePorts(2 * NODES.length);
   const routes = ports.slice(NODES.length);
   const nodes = NODES.map((id, i) => {
     const others = (of: readonly (string | number)[]) => of.filter((_, other) => other !== i);
     const urls = others(routes).map((port) => `"nats://127.0.0.1:${port}"`);
     Deno.writeTextFileSync(
-      `${world.folder}/${id}.conf`,
+      `${fixture.folder}/${id}.conf`,
       `listen: "127.0.0.1:${ports[i]}"
 cluster { listen: "127.0.0.1:${routes[i]}", routes: [${urls.join(", ")}] }
 streaming {
@@ -78,7 +78,7 @@ streaming {
 }
 `,
     );
-    return world.launch(["-c", `${id}.conf`, ...args], launch);
+    return fixture.launch(["-c", `${id}.conf`, ...args], launch);
   });
   await logged(nodes, "finished leader promotion actions");
   return { url: `nats://127.0.0.1:${ports[0]}`, pids: nodes.map(({ pid }) => pid) };

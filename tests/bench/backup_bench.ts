@@ -20,16 +20,16 @@ const SIZE = "256";
 const CHANNEL = "busy";
 const WINDOWS = (Deno.args[3] ?? "16384,1").split(",");
 
-const world = new Scenario();
+const fixture = new Scenario();
 try {
   const limits = ["-mm", String(2 * messages), "-mb", "0"];
   const monitorPort = freePort();
   const start = async () => {
     if (nodes === 1) {
-      const { url } = await world.server(["-store", "file", "-dir", "source", "-m", `${monitorPort}`, ...limits]);
+      const { url } = await fixture.server(["-store", "file", "-dir", "source", "-m", `${monitorPort}`, ...limits]);
       return { url, monitor: `http://127.0.0.1:${monitorPort}` };
     }
-    const cluster = await Cluster.ofThree(world, "embedded", {}, ...limits);
+    const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...limits);
     return { url: cluster.url, monitor: (await cluster.leader()).monitorUrl };
   };
   const { url, monitor } = await start();
@@ -38,7 +38,7 @@ try {
   await compareContents(url);
   for (const window of WINDOWS) await compareRates(url, monitor, window);
 } finally {
-  await world.end(false);
+  await fixture.end(false);
 }
 Deno.exit(0);
 
@@ -48,7 +48,7 @@ function command(...args: string[]): { readonly process: Deno.ChildProcess; read
   const begun = performance.now();
   const process = new Deno.Command(program!, {
     args: [...first, ...args],
-    cwd: world.folder,
+    cwd: fixture.folder,
     stdout: "null",
     stderr: "null",
   }).spawn();
@@ -125,7 +125,7 @@ async function compareContents(url: string): Promise<void> {
   const copying = command("backup", "original", "-nats_server", url);
   const publishing = client(url, "pub", String(messages / 10), SIZE, "100");
   const [copied] = await Promise.all([copying.done, publishing.seconds]);
-  const target = await world.server(["-store", "file", "-dir", "target", "-mm", "0", "-mb", "0"]);
+  const target = await fixture.server(["-store", "file", "-dir", "target", "-mm", "0", "-mb", "0"]);
   const restored = await command("restore", "original", "-nats_server", target.url).done;
   await command("backup", "again", "--fast", "-nats_server", target.url).done;
   const [original, again] = [contentOf("original"), contentOf("again")];
@@ -137,7 +137,7 @@ async function compareContents(url: string): Promise<void> {
 
 /** Hashes all messages in order, with their sequences and times. */
 function contentOf(name: string): { readonly messages: number; readonly bytes: number; readonly checksum: number } {
-  using file = Deno.openSync(`${world.folder}/${name}`);
+  using file = Deno.openSync(`${fixture.folder}/${name}`);
   let checksum = 0;
   let bytes = 0;
   let messages = 0;

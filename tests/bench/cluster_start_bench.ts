@@ -49,18 +49,18 @@ function cpu(node: ClusterNode): number {
   }
 }
 
-async function measured(name: string, run: (world: Scenario) => Promise<void>): Promise<void> {
+async function measured(name: string, run: (fixture: Scenario) => Promise<void>): Promise<void> {
   console.log(`\n${name}`);
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    await run(world);
+    await run(fixture);
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 
-async function coldStart(world: Scenario): Promise<void> {
-  const cluster = await Cluster.over(world, carrier);
+async function coldStart(fixture: Scenario): Promise<void> {
+  const cluster = await Cluster.over(fixture, carrier);
   const begun = performance.now();
   const nodes = ["a", "b", "c"].map((id) => {
     const peers = ["a", "b", "c"].filter((other) => other !== id).join(",");
@@ -77,10 +77,10 @@ async function coldStart(world: Scenario): Promise<void> {
   for (const { node, events } of nodes) for (const line of events) console.log(`    ${node.id} ${line}`);
 }
 
-async function fourthNode(world: Scenario, how: "log" | "snapshot"): Promise<void> {
+async function fourthNode(fixture: Scenario, how: "log" | "snapshot"): Promise<void> {
   const more = how === "log" ? [] : ["-cluster_trailing_logs", "100"];
-  const cluster = await Cluster.ofThree(world, carrier, {}, ...more);
-  const client = await world.client(cluster.url, "publisher", { ackTimeout: 60_000 });
+  const cluster = await Cluster.ofThree(fixture, carrier, {}, ...more);
+  const client = await fixture.client(cluster.url, "publisher", { ackTimeout: 60_000 });
   const text = "x".repeat(SIZE);
   const many = how === "log" ? MESSAGES : MESSAGES - 14_000;
   for (let sent = 0; sent < many; sent += 2000) {
@@ -90,7 +90,7 @@ async function fourthNode(world: Scenario, how: "log" | "snapshot"): Promise<voi
     // Snapshots are triggered by the number of entries, so these messages are sent with little batching.
     for (let sent = many; sent < MESSAGES; sent++) await client.publish("foo", text);
     await eventually(
-      async () => Deno.readDirSync(`${world.folder}/log-a/test-cluster/snapshots`).some(() => true) || undefined,
+      async () => Deno.readDirSync(`${fixture.folder}/log-a/test-cluster/snapshots`).some(() => true) || undefined,
       "a snapshot",
     );
   }
@@ -124,8 +124,8 @@ if (import.meta.main) {
       await measured(`cold start of three nodes, run ${run} (${carrier} NATS server)`, coldStart);
     }
   }
-  if ("log".includes(part)) await measured("a fourth node, by the log", (world) => fourthNode(world, "log"));
+  if ("log".includes(part)) await measured("a fourth node, by the log", (fixture) => fourthNode(fixture, "log"));
   if ("snapshot".includes(part)) {
-    await measured("a fourth node, by a snapshot", (world) => fourthNode(world, "snapshot"));
+    await measured("a fourth node, by a snapshot", (fixture) => fourthNode(fixture, "snapshot"));
   }
 }

@@ -14,9 +14,9 @@ const CONNECTIONS = 10;
 const CHANNELS = 10;
 
 async function measure({ command }: Candidate): Promise<number> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    const cluster = await Cluster.ofThree(world, carrier, { command });
+    const cluster = await Cluster.ofThree(fixture, carrier, { command });
     const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => RawStan.open(cluster.url)));
     const begun = performance.now();
     await Promise.all(Array.from({ length: clients }, async (_, i) => {
@@ -29,7 +29,7 @@ async function measure({ command }: Candidate): Promise<number> {
     for (const connection of connections) await connection.end();
     return took;
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 

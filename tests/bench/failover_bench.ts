@@ -15,11 +15,11 @@ const PUBLISHERS = 4;
 const RATE = 10;
 const ACK_TIMEOUT = 4_000;
 
-async function measure(world: Scenario, { name, command }: Candidate): Promise<string> {
-  const cluster = await Cluster.ofThree(world, carrier, { command });
+async function measure(fixture: Scenario, { name, command }: Candidate): Promise<string> {
+  const cluster = await Cluster.ofThree(fixture, carrier, { command });
   // Leaders die so often here that several of a client's pings in a row can be lost.
   const options = { ackTimeout: ACK_TIMEOUT, stanMaxPingOut: 60 };
-  const connect = (id: string) => world.client(cluster.url, id, options);
+  const connect = (id: string) => fixture.client(cluster.url, id, options);
   const publishers = await Promise.all(Array.from({ length: PUBLISHERS }, (_, i) => connect(`publisher-${i}`)));
   const load = new PublishingLoad(publishers, await connect("steady"), { rate: RATE });
   const gaps: number[] = [];
@@ -48,11 +48,11 @@ async function catchUp(cluster: Cluster): Promise<void> {
 
 console.log(`The leader of three nodes is killed, ${rounds} rounds: median, least and most`);
 for (const candidate of candidates()) {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    console.log(await measure(world, candidate));
+    console.log(await measure(fixture, candidate));
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 Deno.exit(0);

@@ -23,22 +23,22 @@ interface Figures {
 }
 
 async function measure(): Promise<Figures> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    const { url } = await arrange(world, "cluster", [], { command: serverCommand() });
+    const { url } = await arrange(fixture, "cluster", [], { command: serverCommand() });
     const first = await client(url, "pub", String(FIRST), "256", WINDOW).seconds;
     const subscriber = client(url, "sub", String(SECOND));
     await subscriber.ready;
     const publisher = client(url, "pub", String(SECOND), "256", WINDOW);
     const second = Math.max(...await Promise.all([publisher.seconds, subscriber.seconds]));
-    const log = Deno.readTextFileSync(`${world.folder}/${NATS_LOG}`);
+    const log = Deno.readTextFileSync(`${fixture.folder}/${NATS_LOG}`);
     return {
       alone: FIRST / first,
       subscribed: SECOND / second,
       stalls: log.match(/Readloop processing time.*/g) ?? [],
     };
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 

@@ -31,12 +31,12 @@ function pause(seconds: number): Promise<void> {
 }
 
 async function measure(arrangement: Arrangement, limit: number): Promise<string> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   let pids: readonly number[] = [];
   try {
     const args = arrangement === "alone" ? ["-store", "file", "-dir", "data"] : [];
     const command = limited(serverCommand(), limit * 2 ** 20);
-    const arranged = await arrange(world, arrangement, args, { command, env: { DENO_USE_CGROUPS: "1" } });
+    const arranged = await arrange(fixture, arrangement, args, { command, env: { DENO_USE_CGROUPS: "1" } });
     pids = arranged.pids;
     const all = () => pids.map(keptBy);
     await pause(30);
@@ -57,7 +57,7 @@ async function measure(arrangement: Arrangement, limit: number): Promise<string>
     const times = `idle ${idle.join(", ")} MB, after ${seconds.toFixed(0)} s of load ${busy.join(", ")} MB`;
     return `lives: ${times}, a minute later ${all().join(", ")} MB`;
   } finally {
-    await world.end(false);
+    await fixture.end(false);
     pids.forEach(removeGroupOf);
   }
 }

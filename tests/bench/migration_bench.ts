@@ -33,16 +33,16 @@ async function publishUntil(over: Promise<unknown>, publisher: StanClient): Prom
 }
 
 for (const [name, path] of Object.entries(jetStreamServers)) {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    const { server, url } = await world.server(["-store", "file", "-dir", "data", "-mm", "0", "-mb", "0"]);
-    const target = await JetStreamServer.start(world, path);
+    const { server, url } = await fixture.server(["-store", "file", "-dir", "data", "-mm", "0", "-mb", "0"]);
+    const target = await JetStreamServer.start(fixture, path);
     await client(url, "pub", String(messages), "256", "16384").seconds;
     const others = { "streaming server": server.pid, "nats-server": target.pid };
     const before = Object.values(others).map(cpuTime);
     const own = cpuTime(Deno.pid);
     const begun = performance.now();
-    const copying = world.launch(["jetstream", "copy", "--once", "-nats_server", url, "--to", target.url]);
+    const copying = fixture.launch(["jetstream", "copy", "--once", "-nats_server", url, "--to", target.url]);
     if (await copying.exit() !== 0) throw new Error(copying.tail());
     const seconds = (performance.now() - begun) / 1_000;
     const costs = Object.entries({ command: cpuTime(Deno.pid) - own }).concat(
@@ -50,14 +50,14 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     );
     const micros = costs.map(([who, cost]) => `${who} ${(cost * 1e6 / messages).toFixed(1)} µs`).join(", ");
     console.log(`${name} nats-server: ${Math.round(messages / seconds)} messages a second; a message costs ${micros}`);
-    const publisher = await world.client(url, "publisher");
+    const publisher = await fixture.client(url, "publisher");
     const alone = await publishUntil(new Promise((done) => setTimeout(done, 10_000)), publisher);
-    const second = await JetStreamServer.start(world, path);
-    const again = world.launch(["jetstream", "copy", "--once", "-nats_server", url, "--to", second.url]);
+    const second = await JetStreamServer.start(fixture, path);
+    const again = fixture.launch(["jetstream", "copy", "--once", "-nats_server", url, "--to", second.url]);
     const meanwhile = await publishUntil(again.exit(), publisher);
     console.log(`${name} nats-server: a publish takes ${meanwhile}; without a copy ${alone}`);
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 Deno.exit(0);

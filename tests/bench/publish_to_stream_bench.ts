@@ -19,7 +19,7 @@ const [only = "", rounds = "3", inFlight = "500"] = Deno.args;
 interface Row {
   readonly name: string;
   readonly messages: number;
-  start(world: Scenario): Promise<Arranged>;
+  start(fixture: Scenario): Promise<Arranged>;
 }
 
 interface Figures {
@@ -33,30 +33,30 @@ function rowsOf(servers: "alone" | "hosts", title: string, messages: number): Ro
   const ours = {
     name: `${title}: this server`,
     messages,
-    start: (world: Scenario) => arrange(world, servers, args, {}),
+    start: (fixture: Scenario) => arrange(fixture, servers, args, {}),
   };
   return [
     ours,
     ...Object.entries(jetStreamServers).map(([name, path]): Row => (
-      { name: `${title}: nats-server, ${name}`, messages, start: (world) => startReal(world, servers, path, false) }
+      { name: `${title}: nats-server, ${name}`, messages, start: (fixture) => startReal(fixture, servers, path, false) }
     )),
     ...Object.entries(newerNatsServers).map(([name, path]): Row => ({
       name: `${title}: nats-server, ${name}, synced`,
       messages: messages / 20,
-      start: (world) => startReal(world, servers, path, true),
+      start: (fixture) => startReal(fixture, servers, path, true),
     })),
   ];
 }
 
 async function startReal(
-  world: Scenario,
+  fixture: Scenario,
   servers: "alone" | "hosts",
   path: string,
   synced: boolean,
 ): Promise<Arranged> {
   const started = servers === "alone"
-    ? [await JetStreamServer.start(world, path, "", { synced })]
-    : [...(await JetStreamServer.startThree(world, path, synced)).values()];
+    ? [await JetStreamServer.start(fixture, path, "", { synced })]
+    : [...(await JetStreamServer.startThree(fixture, path, synced)).values()];
   return { url: started[0]!.url, pids: started.map(({ pid }) => pid) };
 }
 
@@ -77,16 +77,16 @@ async function createStream(url: string, replicas: number): Promise<void> {
 }
 
 async function measure({ messages, start }: Row): Promise<Figures> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
-    const { url, pids } = await start(world);
+    const { url, pids } = await start(fixture);
     await createStream(url, pids.length);
     await publish(url, messages / 2);
     const before = cpuOf(pids);
     const seconds = await publish(url, messages);
     return { perSecond: messages / seconds, cpu: (cpuOf(pids) - before) * 1e6 / messages };
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 

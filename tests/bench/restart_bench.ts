@@ -14,16 +14,16 @@ const load = decodeURIComponent(new URL("streaming_load.ts", import.meta.url).pa
 const flags = ["-store", "file", "-dir", "data", "-mm", "0", "-mb", "0"];
 
 /** Returns the milliseconds until the server is ready, and stops it. */
-async function start(world: Scenario, launch: LaunchOptions): Promise<number> {
+async function start(fixture: Scenario, launch: LaunchOptions): Promise<number> {
   const begun = performance.now();
-  const { server } = await world.server(flags, launch);
+  const { server } = await fixture.server(flags, launch);
   const took = performance.now() - begun;
   await server.terminate("SIGINT");
   return took;
 }
 
-async function fill(world: Scenario): Promise<void> {
-  const { server, url } = await world.server(flags);
+async function fill(fixture: Scenario): Promise<void> {
+  const { server, url } = await fixture.server(flags);
   const args = ["run", "--quiet", "-A", "--no-check", load, url, "test-cluster", "pub", String(messages), String(SIZE)];
   const window = "16384";
   const { success } = await new Deno.Command(Deno.execPath(), { args: [...args, window], stdout: "null" }).output();
@@ -31,16 +31,16 @@ async function fill(world: Scenario): Promise<void> {
   await server.terminate("SIGINT");
 }
 
-const world = new Scenario();
+const fixture = new Scenario();
 try {
-  await fill(world);
+  await fill(fixture);
   console.log(`Start on ${messages.toLocaleString("en")} messages, ${rounds} rounds: median, least and most`);
   await inTurns(rounds, async ({ command }) => {
     // The first start after the other server may have extra work to do.
-    await start(world, { command });
-    return await start(world, { command });
+    await start(fixture, { command });
+    return await start(fixture, { command });
   });
 } finally {
-  await world.end(false);
+  await fixture.end(false);
 }
 Deno.exit(0);

@@ -43,20 +43,20 @@ async function measure({ command, args }: Candidate, at: DatabaseServer): Promis
   const source = await createDatabase(at, name);
   await makeTables(at.kind, source);
   const options = ["-store", "sql", "-sql_driver", at.kind, "-sql_source", source, ...args];
-  const world = new Scenario();
+  const fixture = new Scenario();
   let failed = true;
   try {
-    const first = await world.server(options, { command });
+    const first = await fixture.server(options, { command });
     const published = await client(first.url, "pub", String(messages), "256", "16384").seconds;
     const stored = Number(await at.run(name, "select count(*) from Messages;"));
     if (stored !== messages) throw new Error(`${stored} of ${messages} messages are in the database`);
     await first.server.terminate("SIGINT");
-    const second = await world.server(options, { command });
+    const second = await fixture.server(options, { command });
     const read = await client(second.url, "sub", String(messages), "first").seconds;
     failed = false;
     return [messages / published, messages / read];
   } finally {
-    await world.end(failed);
+    await fixture.end(failed);
     await at.run(at.kind === "postgres" ? "postgres" : "mysql", `drop database ${name};`).catch(() => {});
   }
 }

@@ -18,7 +18,7 @@ const SIZE = 128;
 const BATCH = 1_000;
 const INTERVAL = 5;
 /** A request that arrives while a server recovers its streams may get no reply. */
-const ANSWER_TIMEOUT = 250;
+const REPLY_TIMEOUT = 250;
 const SUBJECT = "bench.subject.*";
 
 interface Running {
@@ -31,18 +31,18 @@ interface Candidate {
   start(port: number): Promise<Running>;
 }
 
-function candidatesIn(world: Scenario): Candidate[] {
+function candidatesIn(fixture: Scenario): Candidate[] {
   const ours = {
     name: "this server",
     start: (port: number) => {
-      const server = world.launch(["-a", "127.0.0.1", "-p", String(port), "-js", "-sd", "store"]);
+      const server = fixture.launch(["-a", "127.0.0.1", "-p", String(port), "-js", "-sd", "store"]);
       return Promise.resolve({ pid: server.pid, end: (signal: Deno.Signal) => server.terminate(signal) });
     },
   };
   const others = Object.entries(jetStreamServers).map(([name, path]) => ({
     name: `nats-server, ${name}`,
     start: async (port: number) => {
-      const config = `jetstream { store_dir: "${world.folder}/${name}" }`;
+      const config = `jetstream { store_dir: "${fixture.folder}/${name}" }`;
       const server = await startNatsServer({ path, port, config });
       return { pid: server.pid, end: (signal: Deno.Signal) => server.stop(signal) };
     },
@@ -60,7 +60,7 @@ async function ask(port: number, what: string, request = ""): Promise<string | u
     giveUp = setTimeout(() => {
       isOver = true;
       opened.close();
-    }, ANSWER_TIMEOUT);
+    }, REPLY_TIMEOUT);
     const lines = `CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB answer 1\r\n`;
     await connection.write(
       new TextEncoder().encode(`${lines}PUB $JS.API.${what} answer ${request.length}\r\n${request}\r\n`),
@@ -117,10 +117,10 @@ function memoryOf(pid: number): number {
   return Number(/VmRSS:\s+(\d+)/.exec(Deno.readTextFileSync(`/proc/${pid}/status`))![1]) / 1_024;
 }
 
-const world = new Scenario();
+const fixture = new Scenario();
 try {
   console.log(`${messages} messages on ${subjects} subjects, ${rounds} rounds: median, least and most`);
-  for (const candidate of candidatesIn(world)) {
+  for (const candidate of candidatesIn(fixture)) {
     const port = freePort();
     await fill(candidate, port);
     const after: Record<string, number[]> = { stopped: [], killed: [] };
@@ -141,6 +141,6 @@ try {
     console.log(`${candidate.name}: ${times}; ${Math.round(Math.max(...memory))} MB`);
   }
 } finally {
-  await world.end(false);
+  await fixture.end(false);
 }
 Deno.exit(0);

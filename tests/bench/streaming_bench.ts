@@ -62,14 +62,14 @@ const rows: readonly Row[] = [
 ];
 
 async function measure(candidate: Candidate, row: Row): Promise<Figures> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   try {
     const args = [...row.args ?? [], ...candidate.isOwn ? row.own ?? [] : []];
-    const { url, pids } = await arrange(world, row.arrangement, args, { command: candidate.command });
+    const { url, pids } = await arrange(fixture, row.arrangement, args, { command: candidate.command });
     if (before !== "0") await publish({ ...row, messages: Number(before), single: false }, url, pids);
     return await publish(row, url, pids);
   } finally {
-    await world.end(false);
+    await fixture.end(false);
   }
 }
 

@@ -7,7 +7,7 @@ import { Interest } from "../../src/nats/embedded/subjects/interest.ts";
 import { SubjectCache } from "../../src/nats/embedded/subjects/subject_cache.ts";
 import { SubjectTree } from "../../src/nats/embedded/subjects/subject_tree.ts";
 
-class Wish extends Interest {
+class Options extends Interest {
   constructor(subject: string) {
     super(subject, undefined, false);
   }
@@ -29,19 +29,19 @@ function cost(operation: (i: number) => void): string {
 console.log("subscriptions   cached     walk  add+remove   heap per subscription");
 for (const unrelated of [10, 10_000, 1_000_000]) {
   const heap = Deno.memoryUsage().heapUsed;
-  const tree = new SubjectTree<Wish, never>();
+  const tree = new SubjectTree<Options, never>();
   const cache = new SubjectCache(tree);
-  tree.insert(new Wish("_STAN.pub.cluster.>"));
-  for (let i = 0; i < unrelated; i++) tree.insert(new Wish(`_INBOX.${i}.${i % 7}`));
+  tree.insert(new Options("_STAN.pub.cluster.>"));
+  for (let i = 0; i < unrelated; i++) tree.insert(new Options(`_INBOX.${i}.${i % 7}`));
   const each = (Deno.memoryUsage().heapUsed - heap) / unrelated;
   const bytes = new TextEncoder().encode("_STAN.pub.cluster.foo");
   const subjects = Array.from({ length: 1_000 }, (_, i) => `_STAN.pub.cluster.foo${i}`);
   const cached = cost(() => cache.find(bytes, 0, bytes.length));
   const walk = cost((i) => tree.match(subjects[i % 1_000]!));
   const churn = cost((i) => {
-    const wish = new Wish(`_INBOX.new.${i}`);
-    tree.insert(wish);
-    tree.remove(wish);
+    const options = new Options(`_INBOX.new.${i}`);
+    tree.insert(options);
+    tree.remove(options);
   });
   console.log(
     `${String(unrelated).padStart(13)}${cached}${walk}  ${churn}   ${

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Inbound, MessageBus } from "../../src/ports/message_bus.ts";
 
 /** One NATS server that any number of buses connect to. */
-export interface BusWorld {
+export interface BusFixture {
   open(): Promise<MessageBus>;
   /** Closes everything that is still open, including the buses. */
   close(): Promise<void>;
@@ -22,7 +22,7 @@ interface Pair {
   /** Two buses on the same server. */
   a: MessageBus;
   b: MessageBus;
-  world: BusWorld;
+  fixture: BusFixture;
 }
 
 const encoder = new TextEncoder();
@@ -267,13 +267,13 @@ const requests: Record<string, Case> = {
     await a.flush();
     assert.deepEqual(got.seen, [{ subject: "my.inbox", reply: "", payload: "", noResponders: true }]);
   },
-  async "answers `timeout` when somebody listens and says nothing"({ a, b, world }) {
+  async "answers `timeout` when somebody listens and says nothing"({ a, b, fixture }) {
     let asked = 0;
     b.subscribe("silent", () => asked++);
     await b.flush();
     const answer = a.request("silent", bytes("x"), 40);
     await settle(a, b);
-    await world.pass?.(41);
+    await fixture.pass?.(41);
     assert.deepEqual(await answer, { kind: "timeout" });
     assert.equal(asked, 1);
   },
@@ -302,7 +302,7 @@ const state: Record<string, Case> = {
 /** Registers the suite for the buses of one kind. `skip` gives the reason for each case that does not apply. */
 export function messageBusConformance(
   name: string,
-  makeWorld: () => Promise<BusWorld>,
+  makeFixture: () => Promise<BusFixture>,
   options: { skip?: Record<string, string>; ignore?: boolean } = {},
 ): void {
   const cases = { ...delivery, ...refusals, ...subscriptions, ...requests, ...state };
@@ -315,13 +315,13 @@ export function messageBusConformance(
       name: `${name} bus ${title}`,
       ignore,
       fn: async () => {
-        const world = await makeWorld();
+        const fixture = await makeFixture();
         try {
-          const [a, b] = [await world.open(), await world.open()];
-          await run({ a, b, world });
+          const [a, b] = [await fixture.open(), await fixture.open()];
+          await run({ a, b, fixture });
           await Promise.all([a.close(), b.close()]);
         } finally {
-          await world.close();
+          await fixture.close();
         }
       },
     });

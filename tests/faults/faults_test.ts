@@ -14,7 +14,7 @@ import { canHangDisks } from "./host_disk.ts";
 import { Publisher } from "./publisher.ts";
 import { pause, Site } from "./site.ts";
 
-function faultScenario(name: string, run: (world: Scenario) => Promise<void>, isPossible = true): void {
+function faultScenario(name: string, run: (fixture: Scenario) => Promise<void>, isPossible = true): void {
   networkScenario(import.meta.url, name, run, { ignore: !isPossible });
 }
 
@@ -25,9 +25,9 @@ async function mustBeStoredOnce(site: Site, publishers: readonly Publisher[]): P
   assert.equal(await site.messagesOf(CHANNEL), stored.length);
 }
 
-faultScenario("messages stay for their age while one clock after another is ten minutes ahead", async (world) => {
+faultScenario("messages stay for their age while one clock after another is ten minutes ahead", async (fixture) => {
   const settings = 'store_limits { channels { aged { max_age: "4m" } } }';
-  const site = await Site.make(world, { settings, clocks: true });
+  const site = await Site.make(fixture, { settings, clocks: true });
   const { leader, others: [follower, healthy] } = await site.leader();
   const client = await site.client("aged", healthy);
   await Promise.all(Array.from({ length: 500 }, (_, i) => client.publish("aged", `${i}`)));
@@ -58,8 +58,8 @@ async function warningsOf(
   return [cluster!.alarms, Number(count), status!.health.text];
 }
 
-faultScenario("every host tells of a clock that is ten minutes ahead, as long as it is", async (world) => {
-  const site = await Site.make(world, { clocks: true });
+faultScenario("every host tells of a clock that is ten minutes ahead, as long as it is", async (fixture) => {
+  const site = await Site.make(fixture, { clocks: true });
   const { leader, others: [follower] } = await site.leader();
   const [a, b] = [leader, follower].sort();
   for (const whose of [follower, leader]) {
@@ -85,8 +85,8 @@ faultScenario("every host tells of a clock that is ten minutes ahead, as long as
   }
 }, canSetClocks);
 
-faultScenario("no message is stored twice when the leader's disk hangs for long", async (world) => {
-  const site = await Site.make(world);
+faultScenario("no message is stored twice when the leader's disk hangs for long", async (fixture) => {
+  const site = await Site.make(fixture);
   const { leader, others: [healthy] } = await site.leader();
   const publishers = [await Publisher.start(site, leader), await Publisher.start(site, healthy)];
   await site.disks.get(leader)!.hang();
@@ -100,8 +100,8 @@ faultScenario("no message is stored twice when the leader's disk hangs for long"
 
 faultScenario(
   "a durable gets all in order whose host hears the leader no more, before that is cut off",
-  async (world) => {
-    const site = await Site.make(world);
+  async (fixture) => {
+    const site = await Site.make(fixture);
     const { leader, others: [deaf, healthy] } = await site.leader();
     const publisher = await Publisher.start(site, healthy);
     const client = await site.client("sub", deaf);
@@ -134,19 +134,19 @@ faultScenario(
   },
 );
 
-faultScenario("all but the one are served while two followers are cut off in turn", async (world) => {
-  const site = await Site.make(world);
+faultScenario("all but the one are served while two followers are cut off in turn", async (fixture) => {
+  const site = await Site.make(fixture);
   const { leader, others } = await site.leader();
   const publishers = await Promise.all([leader, ...others].map((host) => Publisher.start(site, host)));
   for (const follower of [...others, ...others]) {
     const cutOff = publishers.find(({ host }) => host === follower)!;
-    cutOff.inTrouble = true;
+    cutOff.isFaulty = true;
     await site.hosts.plug(follower, false);
     await pause(7_000);
     await site.hosts.plug(follower, true);
     // Wait until the host is a follower again.
     await pause(1_000);
-    cutOff.inTrouble = false;
+    cutOff.isFaulty = false;
   }
   for (const publisher of publishers) await publisher.stop();
   assert.equal((await site.leader()).leader, leader);
@@ -180,8 +180,8 @@ async function longestAnswer(site: Site, host: string, end: Promise<unknown>): P
 }
 
 for (const whose of ["follower", "leader"] as const) {
-  faultScenario(`NATS, the pages and the cluster go on while the disk of a ${whose} hangs`, async (world) => {
-    const site = await Site.make(world);
+  faultScenario(`NATS, the pages and the cluster go on while the disk of a ${whose} hangs`, async (fixture) => {
+    const site = await Site.make(fixture);
     const { leader, others: [follower, healthy] } = await site.leader();
     const troubled = whose === "leader" ? leader : follower;
     const hosts = [troubled, healthy];

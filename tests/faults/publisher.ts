@@ -41,11 +41,11 @@ export class Publisher {
   }
 
   /** Marks the start or the end of a fault on its host. */
-  set inTrouble(value: boolean) {
-    if (this.#inTrouble !== value) this.#troubles++;
+  set isFaulty(value: boolean) {
+    if (this.#isFaulty !== value) this.#troubles++;
   }
 
-  get #inTrouble(): boolean {
+  get #isFaulty(): boolean {
     return this.#troubles % 2 === 1;
   }
 
@@ -83,7 +83,7 @@ export class Publisher {
     } catch (error) {
       this.#failed.push(`${text}: ${(error as Error).message}`);
     }
-    if (this.#inTrouble || troubles !== this.#troubles) return;
+    if (this.#isFaulty || troubles !== this.#troubles) return;
     this.#longest = Math.max(this.#longest, Math.round(performance.now() - began));
   }
 }

@@ -21,21 +21,21 @@ export class Site {
   readonly disks = new Map<string, HostDisk>();
   readonly clocks = new Map<string, HostClock>();
   readonly #nodes = new Map<string, ClusterNode>();
-  readonly #world: Scenario;
+  readonly #fixture: Scenario;
   readonly hosts: Hosts;
 
-  private constructor(world: Scenario, hosts: Hosts) {
-    this.#world = world;
+  private constructor(fixture: Scenario, hosts: Hosts) {
+    this.#fixture = fixture;
     this.hosts = hosts;
   }
 
-  static async make(world: Scenario, options: SiteOptions = {}): Promise<Site> {
-    const site = new Site(world, await Hosts.make(NAMES));
+  static async make(fixture: Scenario, options: SiteOptions = {}): Promise<Site> {
+    const site = new Site(fixture, await Hosts.make(NAMES));
     for (const name of NAMES) {
-      const disk = await HostDisk.make(`${world.folder}/${name}`);
+      const disk = await HostDisk.make(`${fixture.folder}/${name}`);
       site.disks.set(name, disk);
       const { process } = site.#start(name, options);
-      world.finally(async () => {
+      fixture.finally(async () => {
         await disk.answer();
         // A failing test prints these lines.
         process.lines.push(...Deno.readTextFileSync(`${disk.folder}/server.log`).trimEnd().split("\n"));
@@ -48,7 +48,7 @@ export class Site {
 
   /** All of a server's files, including its log, are on its disk. */
   #start(name: string, { settings = "", clocks = false }: SiteOptions): ClusterNode {
-    const { folder } = this.#world;
+    const { folder } = this.#fixture;
     const others = NAMES.filter((other) => other !== name);
     const routes = others.map((other) => `"nats://${this.hosts.address(other)}:6222"`);
     const file = `${folder}/${name}.conf`;
@@ -73,7 +73,7 @@ streaming {
       this.clocks.set(name, clock);
       command = [...clock.command, ...command];
     }
-    const process = this.#world.launch(["-c", file], { command: this.hosts.command(name, command) });
+    const process = this.#fixture.launch(["-c", file], { command: this.hosts.command(name, command) });
     const node = new ClusterNode(name, process, `http://${this.hosts.address(name)}:8222`, []);
     this.#nodes.set(name, node);
     return node;
@@ -92,7 +92,7 @@ streaming {
   /** Connects a client to this host only. */
   client(id: string, host: string): Promise<StanClient> {
     const url = `nats://${this.hosts.address(host)}:4222`;
-    return this.#world.client(url, id, { maxReconnectAttempts: -1, reconnectTimeWait: 100 });
+    return this.#fixture.client(url, id, { maxReconnectAttempts: -1, reconnectTimeWait: 100 });
   }
 
   page<T>(host: string, path: string): Promise<T | undefined> {

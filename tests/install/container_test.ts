@@ -10,9 +10,9 @@ import { scenario } from "../support/scenario.ts";
 
 const official = decodeURIComponent(new URL("../golden/store_tiny", import.meta.url).pathname);
 
-scenario("containers take over the store of the official image, and stop on request", async (world) => {
-  const image = await Image.build(`${world.folder}/image`);
-  const volume = `${world.folder}/volume`;
+scenario("containers take over the store of the official image, and stop on request", async (fixture) => {
+  const image = await Image.build(`${fixture.folder}/image`);
+  const volume = `${fixture.folder}/volume`;
   Deno.mkdirSync(volume);
   await run("cp", "-r", official, `${volume}/store`);
   await run("chmod", "-R", "go=", volume);
@@ -25,14 +25,14 @@ scenario("containers take over the store of the official image, and stop on requ
     }
     const port = freePort();
     const flags = ["-a", "127.0.0.1", "-p", "-1", "-m", String(port), "-cid", "tiny"];
-    using container = image.start(world, starter, volume, [...flags, "-store", "file", "-dir", "/data/store"]);
+    using container = image.start(fixture, starter, volume, [...flags, "-store", "file", "-dir", "/data/store"]);
     await container.server.ready();
     assert.equal(container.user, 10_001);
     assert.ok(await container.isHealthy());
     // Written for the official image's shell.
     const probe = `state=$(wget -qO- 127.0.0.1:${port}/streaming/serverz) && [[ $state == *STANDALONE* ]]`;
     assert.ok(await container.succeeds("/bin/sh", "-c", `${probe} && nc -z 127.0.0.1 ${port}`));
-    const client = await world.client(await container.server.natsUrl(), starter, { clusterId: "tiny" });
+    const client = await fixture.client(await container.server.natsUrl(), starter, { clusterId: "tiny" });
     await client.publish("foo", starter);
     published.push(starter);
     const messages = await (await client.subscribe("foo", { start: "first" })).take(published.length);

@@ -14,15 +14,15 @@ const isRepository = await Deno.stat(`${root}.git`).then(() => true, () => false
 
 /** A user who has only npm and Deno. */
 class Newcomer {
-  readonly #world: Scenario;
+  readonly #fixture: Scenario;
   readonly home: string;
   readonly folder: string;
   readonly #env: Readonly<Record<string, string>>;
 
-  constructor(world: Scenario) {
-    this.#world = world;
-    this.home = `${world.folder}/home`;
-    this.folder = `${world.folder}/empty`;
+  constructor(fixture: Scenario) {
+    this.#fixture = fixture;
+    this.home = `${fixture.folder}/home`;
+    this.folder = `${fixture.folder}/empty`;
     for (const folder of [this.home, this.folder]) Deno.mkdirSync(folder);
     const programs = Deno.execPath().replace(/\/[^/]+$/, "");
     this.#env = {
@@ -56,13 +56,16 @@ class Newcomer {
   async serves(...command: string[]): Promise<void> {
     Deno.writeTextFileSync(`${this.folder}/server.conf`, configuration);
     const options = { command, cwd: this.folder, env: this.#env };
-    const { server, url } = await this.#world.server(["-c", "server.conf", "-store", "file", "-dir", "data"], options);
+    const { server, url } = await this.#fixture.server(
+      ["-c", "server.conf", "-store", "file", "-dir", "data"],
+      options,
+    );
     // The command may have started the server as a child process, which would outlive it.
     const pid = Number(/^\[(\d+)\]/.exec(server.lines.find((line) => line.endsWith("is ready"))!)![1]);
-    this.#world.finally(() => endIfThere(pid));
+    this.#fixture.finally(() => endIfThere(pid));
     // Any signal that ends the command must also end the server.
     if (command[0] !== "nats-streaming-server" || await this.#canNodeBecomeOthers()) assert.equal(pid, server.pid);
-    const client = await this.#world.client(url, "me", { user: "shop", pass: "secret" });
+    const client = await this.#fixture.client(url, "me", { user: "shop", pass: "secret" });
     await client.publish("foo", "Hello");
     const [message] = await (await client.subscribe("foo", { start: "first" })).take(1);
     assert.equal(message!.text, "Hello");
@@ -88,17 +91,17 @@ function endIfThere(pid: number): void {
 }
 
 /** Serves the repository over HTTP. */
-function published(world: Scenario): string {
+function published(fixture: Scenario): string {
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async ({ url }) => {
     const file = await Deno.readFile(root + new URL(url).pathname.slice(1)).catch(() => undefined);
     return file === undefined ? new Response("", { status: 404 }) : new Response(file);
   });
-  world.finally(() => server.shutdown());
+  fixture.finally(() => server.shutdown());
   return `http://127.0.0.1:${server.addr.port}`;
 }
 
-scenario("npm install -g of a package made here", async (world) => {
-  const user = new Newcomer(world);
+scenario("npm install -g of a package made here", async (fixture) => {
+  const user = new Newcomer(fixture);
   await user.type("git", "-C", root, "archive", "--prefix=package/", "-o", `${user.folder}/server.tgz`, "HEAD");
   await user.type("npm", "install", "-g", "./server.tgz");
   const commit = await user.type("git", "-C", root, "rev-parse", "HEAD");
@@ -107,15 +110,15 @@ scenario("npm install -g of a package made here", async (world) => {
   await user.serves("nats-streaming-server");
 }, { ignore: !isRepository });
 
-scenario("npm install -g of the git repository", async (world) => {
-  const user = new Newcomer(world);
+scenario("npm install -g of the git repository", async (fixture) => {
+  const user = new Newcomer(fixture);
   await user.type("npm", "install", "-g", `git+file://${root}`);
   await user.serves("nats-streaming-server");
 }, { ignore: !isRepository });
 
-scenario("deno install and deno run of a web address", async (world) => {
-  const user = new Newcomer(world);
-  const address = `${published(world)}/cli.ts`;
+scenario("deno install and deno run of a web address", async (fixture) => {
+  const user = new Newcomer(fixture);
+  const address = `${published(fixture)}/cli.ts`;
   await user.type("deno", "install", "-g", "-A", "-n", "nats-streaming-server", address);
   await user.serves("nats-streaming-server");
   Deno.removeSync(`${user.folder}/data`, { recursive: true });

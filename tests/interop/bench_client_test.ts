@@ -13,10 +13,10 @@ const MESSAGES = 30_000;
 for (const subscribers of [0, 2]) {
   scenario(
     `the bench client with 4 publishers and ${subscribers} subscribers notices nothing when the leader is killed`,
-    async (world) => {
-      const cluster = await Cluster.ofThree(world, carriers[carriers.length - 1]!);
+    async (fixture) => {
+      const cluster = await Cluster.ofThree(fixture, carriers[carriers.length - 1]!);
       const args = ["-s", cluster.url, "-c", "test-cluster", "-np", "4", "-ns", `${subscribers}`, "-mpa", "250"];
-      const client = world.launch([...args, "-n", `${MESSAGES}`, "-ms", "128", "foo"], { command: [bench!] });
+      const client = fixture.launch([...args, "-n", `${MESSAGES}`, "-ms", "128", "foo"], { command: [bench!] });
       const leader = await cluster.leader();
       await eventually(
         async () => (await leader.page())!.total_msgs > MESSAGES / 20 || undefined,

@@ -23,8 +23,8 @@ async function cutOff({ hosts }: Site, name: string, isCut: boolean): Promise<vo
 
 const pause = (duration: number) => new Promise((resolve) => setTimeout(resolve, duration));
 
-networkScenario(import.meta.url, "a follower that was cut off for seconds follows again at once", async (world) => {
-  const site = await Site.make(world, false);
+networkScenario(import.meta.url, "a follower that was cut off for seconds follows again at once", async (fixture) => {
+  const site = await Site.make(fixture, false);
   const leader = await site.leader();
   for (const follower of NAMES.filter((name) => name !== leader)) {
     await cutOff(site, follower, true);
@@ -43,8 +43,8 @@ networkScenario(import.meta.url, "a follower that was cut off for seconds follow
   assert.equal(await site.leader(), leader);
 });
 
-networkScenario(import.meta.url, "two followers that are cut off in turn leave a leader", async (world) => {
-  const site = await Site.make(world, false);
+networkScenario(import.meta.url, "two followers that are cut off in turn leave a leader", async (fixture) => {
+  const site = await Site.make(fixture, false);
   const leader = await site.leader();
   const followers = NAMES.filter((name) => name !== leader);
   const begun = Date.now();

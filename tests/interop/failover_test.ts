@@ -143,20 +143,20 @@ function table(rows: readonly Row[]): string {
   ).join("\n");
 }
 
-scenario("leaders are killed, asked to end and paused, and all nodes killed, under load", async (world) => {
-  const cluster = await Cluster.ofThree(world, carriers[carriers.length - 1]!);
+scenario("leaders are killed, asked to end and paused, and all nodes killed, under load", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, carriers[carriers.length - 1]!);
   // Leaders die more often here than clients ping, so several pings in a row can be lost.
   const options = { ackTimeout: ACK_TIMEOUT, stanMaxPingOut: 60 };
   const clients = await Promise.all(
-    Array.from({ length: SYNCHRONOUS }, (_, i) => world.client(cluster.url, `sync${i}`, options)),
+    Array.from({ length: SYNCHRONOUS }, (_, i) => fixture.client(cluster.url, `sync${i}`, options)),
   );
-  const load = new PublishingLoad(clients, await world.client(cluster.url, "steady", options));
+  const load = new PublishingLoad(clients, await fixture.client(cluster.url, "steady", options));
   await load.goesOn();
   const rows: Row[] = [];
   const chosen = kinds.filter(({ what }) => what.includes(only));
   for (const kind of chosen) rows.push(await endure(cluster, load, kind));
   await load.stop();
-  const stored = checkAll(await readAll(await world.client(cluster.url, "reader")), load.acked);
+  const stored = checkAll(await readAll(await fixture.client(cluster.url, "reader")), load.acked);
   console.log(table(rows));
   console.log(`${stored.length} messages are stored, every acknowledged one of them once and no sequence missing`);
   if (load.failed.length > 0) {
@@ -179,14 +179,14 @@ const HOST_RATE = 50;
 
 scenario(
   "each of three hosts with a NATS server inside is killed in turn, and its clients go to the others",
-  async (world) => {
-    const hosts = await startHosts(world);
+  async (fixture) => {
+    const hosts = await startHosts(fixture);
     const acked = new Set<string>();
     const outcomes = new Map<string, { gaps: number[]; loads: PublishingLoad[] }>();
     for (let kill = 0; kill < HOST_ROUNDS * hosts.length; kill++) {
       const dead = kill % hosts.length;
       const led = await roleOf(hosts[dead]!) === "Leader" ? "the leader's host" : "a follower's host";
-      const { loads, gaps } = await killUnderLoad(world, hosts, dead, `kill ${kill}`);
+      const { loads, gaps } = await killUnderLoad(fixture, hosts, dead, `kill ${kill}`);
       for (const [i, load] of loads.entries()) {
         const group = `${led}: ${i === dead ? "its clients" : "clients of others"}`;
         const outcome = outcomes.get(group) ?? { gaps: [], loads: [] };
@@ -196,7 +196,7 @@ scenario(
         for (const text of load.acked) acked.add(text);
       }
     }
-    checkAll(await readAll(await clientOf(world, hosts, 0, "reader")), acked);
+    checkAll(await readAll(await clientOf(fixture, hosts, 0, "reader")), acked);
     const rows = [...outcomes].map(([kind, { gaps, loads }]) => ({
       kind,
       rounds: loads.length,
@@ -211,19 +211,19 @@ scenario(
 
 /** Kills a host and starts it again while each host has a publisher. Returns what each publisher saw. */
 async function killUnderLoad(
-  world: Scenario,
+  fixture: Scenario,
   hosts: readonly Host[],
   dead: number,
   name: string,
 ): Promise<{ loads: PublishingLoad[]; gaps: number[] }> {
-  const clients = await Promise.all(hosts.map((_, i) => clientOf(world, hosts, i, `${name.replace(" ", "-")}-${i}`)));
+  const clients = await Promise.all(hosts.map((_, i) => clientOf(fixture, hosts, i, `${name.replace(" ", "-")}-${i}`)));
   const loads = clients.map((client, i) => new PublishingLoad([], client, { name: `${name} ${i}`, rate: HOST_RATE }));
   await Promise.all(loads.map((load) => load.goesOn()));
   const start = performance.now();
   const host = hosts[dead]!;
   await host.process.kill();
   await Promise.all(loads.map((load) => load.goesOn()));
-  host.process = world.launch(["-c", host.file]);
+  host.process = fixture.launch(["-c", host.file]);
   await eventually(async () => await roleOf(host) === "Follower" || undefined, "the host to be back");
   await Promise.all(loads.map((load) => load.goesOn()));
   const gaps = loads.map((load) => load.gapSince(start));
@@ -232,13 +232,13 @@ async function killUnderLoad(
   return { loads, gaps };
 }
 
-async function startHosts(world: Scenario): Promise<Host[]> {
+async function startHosts(fixture: Scenario): Promise<Host[]> {
   const free = freePorts(9);
   const ports = [0, 1, 2].map((i) => ({ client: free[i]!, monitor: free[3 + i]!, route: free[6 + i]! }));
   const hosts = ports.map(({ client, monitor }, i) => {
-    const file = `${world.folder}/${i}.conf`;
-    Deno.writeTextFileSync(file, configuration(i, ports, world.folder));
-    const process = world.launch(["-c", file]);
+    const file = `${fixture.folder}/${i}.conf`;
+    Deno.writeTextFileSync(file, configuration(i, ports, fixture.folder));
+    const process = fixture.launch(["-c", file]);
     return { url: `nats://127.0.0.1:${client}`, monitor: `http://127.0.0.1:${monitor}`, file, process };
   });
   await eventually(async () => {
@@ -253,7 +253,7 @@ async function startHosts(world: Scenario): Promise<Host[]> {
  * a leader and its subscriptions have propagated, so it is retried.
  */
 function clientOf(
-  world: Scenario,
+  fixture: Scenario,
   hosts: readonly { url: string }[],
   preferred: number,
   id: string,
@@ -263,7 +263,7 @@ function clientOf(
   const options = { servers, connectTimeout: 1_000, ackTimeout: ACK_TIMEOUT, ...reconnecting };
   let tries = 0;
   return eventually(
-    () => world.client(servers[0]!, `${id}-${++tries}`, options).catch(() => undefined),
+    () => fixture.client(servers[0]!, `${id}-${++tries}`, options).catch(() => undefined),
     `a client of ${servers[0]}`,
   );
 }

@@ -9,14 +9,14 @@ import type { ServerProcess } from "../support/server_process.ts";
 const reference = findGoStreamingServer();
 const ignore = reference === undefined;
 
-function member(world: Scenario, url: string, command?: string[]): ServerProcess {
+function member(fixture: Scenario, url: string, command?: string[]): ServerProcess {
   const args = ["-store", "file", "-dir", "store", "-ft_group", "ft", "-nats_server", url];
-  return world.launch(args, command === undefined ? {} : { command });
+  return fixture.launch(args, command === undefined ? {} : { command });
 }
 
 /** Publishes some messages, kills the active server, and reads everything from its successor. */
-async function takeOver(world: Scenario, url: string, active: ServerProcess, standby: ServerProcess): Promise<void> {
-  const client = await world.client(url, "me");
+async function takeOver(fixture: Scenario, url: string, active: ServerProcess, standby: ServerProcess): Promise<void> {
+  const client = await fixture.client(url, "me");
   await client.publishMany("foo", 20);
   // Longer than a standby's heartbeat timeout, so the standby must have received heartbeats.
   await new Promise((resolve) => setTimeout(resolve, 4_000));
@@ -29,18 +29,18 @@ async function takeOver(world: Scenario, url: string, active: ServerProcess, sta
   assert.deepEqual(sequences, Array.from({ length: 25 }, (_, i) => i + 1));
 }
 
-scenario("this server as a standby receives the Go server's heartbeats and takes over from it", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const active = await member(world, url, [reference!]).ready();
-  const standby = member(world, url);
+scenario("this server as a standby receives the Go server's heartbeats and takes over from it", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const active = await member(fixture, url, [reference!]).ready();
+  const standby = member(fixture, url);
   await standby.line(/Starting in standby mode$/);
-  await takeOver(world, url, active, standby);
+  await takeOver(fixture, url, active, standby);
 }, { ignore });
 
-scenario("the Go server as a standby hears this server's heartbeats and takes over from it", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const active = await member(world, url).ready();
-  const standby = member(world, url, [reference!]);
+scenario("the Go server as a standby hears this server's heartbeats and takes over from it", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const active = await member(fixture, url).ready();
+  const standby = member(fixture, url, [reference!]);
   await standby.line(/Starting in standby mode$/);
-  await takeOver(world, url, active, standby);
+  await takeOver(fixture, url, active, standby);
 }, { ignore });

@@ -29,18 +29,18 @@ interface Page {
 
 for (const name of ["default-paths", "single", "churn", "expired", "joined", "limits", "old-0.16.2", "snapshots"]) {
   const isThere = reference !== undefined && goClusterNames().includes(name);
-  scenario(`${name}: the Go server continues from the converted directories`, async (world) => {
-    copyGoClusterTo(name, world.folder);
+  scenario(`${name}: the Go server continues from the converted directories`, async (harness) => {
+    copyGoClusterTo(name, harness.folder);
     const fixture = readGoCluster(name);
     const nats = await startNatsServer();
-    world.finally(() => nats.stop());
+    harness.finally(() => nats.stop());
     const url = `nats://127.0.0.1:${nats.port}`;
     const nodes = Object.entries(fixture.server_flags).map(([id, flags]) => {
-      const cwd = name === "default-paths" ? world.folder : `${world.folder}/${id}`;
+      const cwd = name === "default-paths" ? harness.folder : `${harness.folder}/${id}`;
       return { args: [...flags.split(" "), "-nats_server", url], cwd, port: freePort() };
     });
     const start = async (command: readonly string[]) => {
-      const started = nodes.map(({ args, cwd, port }) => world.launch([...args, "-m", `${port}`], { command, cwd }));
+      const started = nodes.map(({ args, cwd, port }) => harness.launch([...args, "-m", `${port}`], { command, cwd }));
       return { started, leader: await Promise.any(started.map((node, i) => node.leads().then(() => nodes[i]!.port))) };
     };
 
@@ -73,9 +73,9 @@ for (const name of ["default-paths", "single", "churn", "expired", "joined", "li
   }, { ignore: !isThere });
 }
 
-scenario("a cluster created by this server is converted for the Go server", async (world) => {
+scenario("a cluster created by this server is converted for the Go server", async (harness) => {
   const nats = await startNatsServer();
-  world.finally(() => nats.stop());
+  harness.finally(() => nats.stop());
   const url = `nats://127.0.0.1:${nats.port}`;
   const names = ["a", "b", "c"];
   const optionsOf = (name: string) => {
@@ -84,12 +84,12 @@ scenario("a cluster created by this server is converted for the Go server", asyn
       .split(" ");
   };
   const start = async (command: readonly string[]) => {
-    const started = names.map((name) => world.launch(optionsOf(name), { command }));
+    const started = names.map((name) => harness.launch(optionsOf(name), { command }));
     await Promise.any(started.map((node) => node.leads()));
     return started;
   };
   const nodes = await start(serverCommand());
-  const client = await world.client(url, "writer");
+  const client = await harness.client(url, "writer");
   await client.publishMany("foo", 20);
   const durable = await client.subscribe("foo", { durable: "mine", start: "first", manualAcks: true });
   for (const message of await durable.take(20)) if (message.sequence <= 15) message.ack();
@@ -99,37 +99,37 @@ scenario("a cluster created by this server is converted for the Go server", asyn
   for (const name of names) {
     const [program, ...first] = serverCommand();
     const args = [...first, "export-go", ...optionsOf(name)];
-    const { code, stdout, stderr } = await new Deno.Command(program!, { args, cwd: world.folder }).output();
+    const { code, stdout, stderr } = await new Deno.Command(program!, { args, cwd: harness.folder }).output();
     const text = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
     assert.deepEqual([code, text.includes(`test-cluster/${name}/test-cluster is a Go server's now`)], [0, true], text);
-    const folders = [...Deno.readDirSync(`${world.folder}/store-${name}`)].filter((entry) => entry.isDirectory);
+    const folders = [...Deno.readDirSync(`${harness.folder}/store-${name}`)].filter((entry) => entry.isDirectory);
     assert.deepEqual(folders.map((entry) => entry.name), ["foo"]);
   }
   await start([reference!]);
-  const again = await world.client(url, "writer");
+  const again = await harness.client(url, "writer");
   await again.publish("foo", "21");
   const resumed = await again.subscribe("foo", { durable: "mine", start: "first", manualAcks: true });
   assert.deepEqual((await resumed.take(6)).map(({ sequence }) => sequence), [16, 17, 18, 19, 20, 21]);
 }, { ignore: reference === undefined });
 
-scenario("an aborted takeover leaves the Go server's data intact", async (world) => {
-  copyGoClusterTo("default-paths", world.folder);
+scenario("an aborted takeover leaves the Go server's data intact", async (harness) => {
+  copyGoClusterTo("default-paths", harness.folder);
   const fixture = readGoCluster("default-paths");
   const nats = await startNatsServer();
-  world.finally(() => nats.stop());
+  harness.finally(() => nats.stop());
   const optionsOf = (
     id: string,
   ) => [...fixture.server_flags[id]!.split(" "), "-nats_server", `nats://127.0.0.1:${nats.port}`];
   // One at a time, so that there is never a quorum.
   for (const id of ["a", "b", "c"]) {
-    const node = world.launch(optionsOf(id));
+    const node = harness.launch(optionsOf(id));
     await node.line(/taken over once a majority of these nodes is there: waiting for/);
     await node.terminate();
   }
   const port = freePort();
   const nodes = ["a", "b", "c"].map((id) => {
     const monitoring = id === "a" ? ["-m", `${port}`] : [];
-    return world.launch([...optionsOf(id), ...monitoring], { command: [reference!] });
+    return harness.launch([...optionsOf(id), ...monitoring], { command: [reference!] });
   });
   await Promise.any(nodes.map((node) => node.leads()));
   const ask = async () => {

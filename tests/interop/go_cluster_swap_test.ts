@@ -12,15 +12,15 @@ const names = ["a", "b", "c"];
 const LAZY = 1500;
 
 for (const how of ["SIGTERM", "SIGKILL"] as const) {
-  scenario(`a Go cluster is ended by ${how} under load, swapped, and given back`, async (world) => {
+  scenario(`a Go cluster is ended by ${how} under load, swapped, and given back`, async (fixture) => {
     const nats = await startNatsServer();
-    world.finally(() => nats.stop());
+    fixture.finally(() => nats.stop());
     const url = `nats://127.0.0.1:${nats.port}`;
-    for (const name of names) Deno.mkdirSync(`${world.folder}/${name}`);
+    for (const name of names) Deno.mkdirSync(`${fixture.folder}/${name}`);
     const go = [reference!];
 
-    let nodes = await start(world, url, go);
-    const client = await world.client(url, "worker", { ackTimeout: 1000 });
+    let nodes = await start(fixture, url, go);
+    const client = await fixture.client(url, "worker", { ackTimeout: 1000 });
     const orders = await client.subscribe("orders", {
       durable: "all",
       start: "first",
@@ -31,7 +31,7 @@ for (const how of ["SIGTERM", "SIGKILL"] as const) {
     const publisher = new Publisher(client, "orders");
     await publisher.acknowledges(300);
 
-    nodes = await swap(world, url, nodes, how, publisher, reader);
+    nodes = await swap(fixture, url, nodes, how, publisher, reader);
     await publisher.acknowledges(300);
 
     publisher.pause();
@@ -42,13 +42,13 @@ for (const how of ["SIGTERM", "SIGKILL"] as const) {
       const command = [...serverCommand(), "export-go", ...optionsOf(name, url)];
       const { code, stdout, stderr } = await new Deno.Command(command[0]!, {
         args: command.slice(1),
-        cwd: `${world.folder}/${name}`,
+        cwd: `${fixture.folder}/${name}`,
       }).output();
       const text = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
       assert.equal(code, 0, text);
       assert.match(text, /log\/test-cluster is a Go server's now: node [abc] of a, b, c, 1 channels, 1 clients/);
     }
-    await start(world, url, go);
+    await start(fixture, url, go);
     publisher.resume();
     await publisher.acknowledges(300);
     await publisher.stop();
@@ -56,13 +56,13 @@ for (const how of ["SIGTERM", "SIGKILL"] as const) {
   }, { ignore: reference === undefined });
 }
 
-scenario("the nodes of a Go cluster are replaced one after the other under load", async (world) => {
+scenario("the nodes of a Go cluster are replaced one after the other under load", async (fixture) => {
   const nats = await startNatsServer();
-  world.finally(() => nats.stop());
+  fixture.finally(() => nats.stop());
   const url = `nats://127.0.0.1:${nats.port}`;
-  for (const name of names) Deno.mkdirSync(`${world.folder}/${name}`);
-  const old = await start(world, url, [reference!]);
-  const client = await world.client(url, "worker", { ackTimeout: 1000 });
+  for (const name of names) Deno.mkdirSync(`${fixture.folder}/${name}`);
+  const old = await start(fixture, url, [reference!]);
+  const client = await fixture.client(url, "worker", { ackTimeout: 1000 });
   const orders = await client.subscribe("orders", { durable: "all", start: "first", manualAcks: true });
   const reader = new Reader(orders);
   const publisher = new Publisher(client, "orders");
@@ -71,7 +71,7 @@ scenario("the nodes of a Go cluster are replaced one after the other under load"
   for (const name of names) {
     await old.get(name)!.terminate();
     reader.stopped(performance.now());
-    const node = world.launch(optionsOf(name, url), { command: serverCommand(), cwd: `${world.folder}/${name}` });
+    const node = fixture.launch(optionsOf(name, url), { command: serverCommand(), cwd: `${fixture.folder}/${name}` });
     fresh.push(node);
     // The first new node waits for a quorum, while the Go server still runs on the others.
     if (fresh.length === 1) await node.line(/taken over once a majority of these nodes is there: waiting for/);
@@ -83,27 +83,27 @@ scenario("the nodes of a Go cluster are replaced one after the other under load"
 }, { ignore: reference === undefined });
 
 for (const id of ['"stan-1"', "a/b", "*"]) {
-  scenario(`the Go node ${id} is replaced with the same command line`, async (world) => {
+  scenario(`the Go node ${id} is replaced with the same command line`, async (fixture) => {
     const nats = await startNatsServer();
-    world.finally(() => nats.stop());
+    fixture.finally(() => nats.stop());
     const url = `nats://127.0.0.1:${nats.port}`;
     const options = ["-store", "file", "-dir", "store", "-nats_server", url, "-clustered", "-cluster_node_id", id];
-    const old = world.launch([...options, "-cluster_bootstrap"], { command: [reference!] });
+    const old = fixture.launch([...options, "-cluster_bootstrap"], { command: [reference!] });
     await old.leads();
-    const client = await world.client(url, "worker");
+    const client = await fixture.client(url, "worker");
     await client.publish("orders", "one");
     await client.close();
     await old.terminate();
-    const fresh = world.launch([...options, "-cluster_bootstrap"], { command: serverCommand() });
+    const fresh = fixture.launch([...options, "-cluster_bootstrap"], { command: serverCommand() });
     await fresh.leads();
-    const reader = new Reader(await (await world.client(url, "worker")).subscribe("orders", { start: "first" }));
+    const reader = new Reader(await (await fixture.client(url, "worker")).subscribe("orders", { start: "first" }));
     await reader.holds(["one"]);
   }, { ignore: reference === undefined });
 }
 
 /** Stops all nodes, starts the other server with the same command lines, and reports the downtime. */
 async function swap(
-  world: Scenario,
+  fixture: Scenario,
   url: string,
   nodes: ReadonlyMap<string, ServerProcess>,
   how: "SIGTERM" | "SIGKILL",
@@ -113,7 +113,7 @@ async function swap(
   await Promise.all([...nodes.values()].map((node) => node.terminate(how)));
   const last = publisher.lastAt;
   reader.stopped(last);
-  const started = await start(world, url, serverCommand());
+  const started = await start(fixture, url, serverCommand());
   await publisher.acknowledges(1);
   console.log(`from the last acknowledgement to the next: ${Math.round(publisher.firstAfter(last) - last)} ms`);
   return started;
@@ -127,9 +127,9 @@ function optionsOf(name: string, url: string): string[] {
   ];
 }
 
-async function start(world: Scenario, url: string, command: readonly string[]): Promise<Map<string, ServerProcess>> {
+async function start(fixture: Scenario, url: string, command: readonly string[]): Promise<Map<string, ServerProcess>> {
   const nodes = new Map(names.map((name) => {
-    return [name, world.launch(optionsOf(name, url), { command, cwd: `${world.folder}/${name}` })] as const;
+    return [name, fixture.launch(optionsOf(name, url), { command, cwd: `${fixture.folder}/${name}` })] as const;
   }));
   await Promise.any([...nodes.values()].map((node) => node.leads()));
   return nodes;

@@ -18,18 +18,18 @@ class Peer {
   connection!: NatsConnection;
 
   /** Without a `path` it is this server. */
-  constructor(readonly world: Scenario, readonly name: string, readonly leaves: string, readonly path?: string) {
-    world.finally(() => this.kill());
+  constructor(readonly fixture: Scenario, readonly name: string, readonly leaves: string, readonly path?: string) {
+    fixture.finally(() => this.kill());
   }
 
   async start(): Promise<this> {
-    const { world, name, leaves, path } = this;
-    const config = `server_name: ${name}\njetstream { store_dir: "${world.folder}/${name}", domain: ${name} }\n` +
+    const { fixture, name, leaves, path } = this;
+    const config = `server_name: ${name}\njetstream { store_dir: "${fixture.folder}/${name}", domain: ${name} }\n` +
       `leafnodes { ${leaves} }\n`;
     const port = freePort();
     if (path === undefined) {
-      await Deno.writeTextFile(`${world.folder}/${name}.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
-      const server = await world.launch(["-c", `${name}.conf`]).ready();
+      await Deno.writeTextFile(`${fixture.folder}/${name}.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
+      const server = await fixture.launch(["-c", `${name}.conf`]).ready();
       this.#stop = () => server.kill();
     } else {
       const server = await startNatsServer({ path, config, port });
@@ -73,12 +73,12 @@ class Peer {
 for (const [version, path] of Object.entries(versions)) {
   for (const hubIsOurs of [true, false]) {
     const who = hubIsOurs ? `nats-server (${version}) to this server` : `this server to nats-server (${version})`;
-    scenario(`streams are copied from ${who}, across restarts of both`, async (world) => {
+    scenario(`streams are copied from ${who}, across restarts of both`, async (fixture) => {
       const leafPort = freePort();
       const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}" }]`;
-      const hub = await new Peer(world, "hub", `host: 127.0.0.1, port: ${leafPort}`, hubIsOurs ? undefined : path)
+      const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`, hubIsOurs ? undefined : path)
         .start();
-      const site = await new Peer(world, "site", remotes, hubIsOurs ? path : undefined).start();
+      const site = await new Peer(fixture, "site", remotes, hubIsOurs ? path : undefined).start();
       const { 0: major, 1: minor } = (hubIsOurs ? site : hub).connection.info!.version.split(".").map(Number);
       // Durable sourcing came with nats-server 2.14.
       const retaining = major! > 2 || minor! >= 14 ? ["interest", "workqueue"] as const : [];

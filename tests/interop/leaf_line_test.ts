@@ -14,11 +14,11 @@ const MESSAGE = "x".repeat(1_000);
 networkScenario(
   import.meta.url,
   "a shop works on while its line to the office loses packets, or is cut",
-  async (world) => {
+  async (fixture) => {
     const hosts = await Hosts.make(["office", "shop"]);
     const start = async (name: string, config: string) => {
-      Deno.writeTextFileSync(`${world.folder}/${name}.conf`, config);
-      await world.launch(["-c", `${name}.conf`], { command: hosts.command(name, serverCommand()) }).ready();
+      Deno.writeTextFileSync(`${fixture.folder}/${name}.conf`, config);
+      await fixture.launch(["-c", `${name}.conf`], { command: hosts.command(name, serverCommand()) }).ready();
     };
     await start("office", "leafnodes { port: 7422 }\nstreaming { id: office }");
     const url = `nats-leaf://${hosts.address("office")}:7422`;
@@ -28,11 +28,11 @@ networkScenario(
 
     const script = new URL("../support/lone_publisher.ts", import.meta.url).pathname;
     const seller = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", "seller", "orders"];
-    const { lines } = world.launch([], { command: hosts.command("shop", seller) });
+    const { lines } = fixture.launch([], { command: hosts.command("shop", seller) });
     const acked = () => lines.filter((line) => line.startsWith("acked ")).map((line) => Number(line.split(" ")[1]));
 
     const office = `nats://${hosts.address("office")}:4222`;
-    const connected = () => world.client(office, "buyer", { clusterId: "test-cluster" }).catch(() => undefined);
+    const connected = () => fixture.client(office, "buyer", { clusterId: "test-cluster" }).catch(() => undefined);
     const buyer = await eventually(connected, "the shop");
     const begun = performance.now();
     const filled = await buyer.subscribe("stock");

@@ -111,10 +111,10 @@ for (const [version, path] of Object.entries(versions)) {
 
   scenario(
     `a server logs in to nats-server (${version}) by credentials, by a key and by a user of an account`,
-    async (world) => {
+    async (fixture) => {
       const { seed, publicKey } = makeUserKey();
       const { config: operator, credentials } = makeCredentials();
-      Deno.writeTextFileSync(`${world.folder}/user.creds`, credentials);
+      Deno.writeTextFileSync(`${fixture.folder}/user.creds`, credentials);
       const cases: readonly (readonly [config: string, url: string, remote: string])[] = [
         [operator, "", "creds: user.creds"],
         [`accounts { A { users: [{ nkey: ${publicKey} }] } }`, "", `seed: ${seed}`],
@@ -126,12 +126,15 @@ for (const [version, path] of Object.entries(versions)) {
           path,
           config: `${config}\nleafnodes { host: 127.0.0.1, port: ${port} }\nhttp: 127.0.0.1:-1`,
         });
-        world.finally(() => hub.stop());
+        fixture.finally(() => hub.stop());
         const url = `nats-leaf://${login}127.0.0.1:${port}`;
         const own =
           `accounts { B { users: [{ user: b, password: b }] } }\nleafnodes { remotes: [{ url: "${url}", ${remote} }] }`;
-        Deno.writeTextFileSync(`${world.folder}/leaf.conf`, `${own}\nstreaming { id: shop, username: b, password: b }`);
-        const { server } = await world.server(["-c", "leaf.conf"]);
+        Deno.writeTextFileSync(
+          `${fixture.folder}/leaf.conf`,
+          `${own}\nstreaming { id: shop, username: b, password: b }`,
+        );
+        const { server } = await fixture.server(["-c", "leaf.conf"]);
         const page = async () =>
           (await (await fetch(`http://127.0.0.1:${hub.monitorPort}/leafz`)).json()).leafs?.[0]?.account as
             | string

@@ -11,15 +11,15 @@ import { startShopCluster } from "../support/shop_cluster.ts";
 for (const [version, path] of Object.entries(jetStreamServers)) {
   scenario(
     `old and new clients of a nats-server (${version}) use a shop's channels, and its own streams`,
-    async (world) => {
+    async (fixture) => {
       const leafPort = freePort();
-      const hub = await JetStreamServer.start(world, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
+      const hub = await JetStreamServer.start(fixture, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
       const config = `leafnodes { remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }] }
       jetstream { domain: shop }\nstreaming { id: shop }`;
-      Deno.writeTextFileSync(`${world.folder}/shop.conf`, config);
-      await world.server(["-c", "shop.conf"]);
+      Deno.writeTextFileSync(`${fixture.folder}/shop.conf`, config);
+      await fixture.server(["-c", "shop.conf"]);
       const connection = await connect({ servers: hub.url });
-      world.finally(() => connection.close());
+      fixture.finally(() => connection.close());
       const domain = { domain: "shop" };
       const manager = await eventually(() => jetstreamManager(connection, domain).catch(() => undefined), "the shop");
       await manager.streams.add({ name: "orders" });
@@ -31,7 +31,7 @@ for (const [version, path] of Object.entries(jetStreamServers)) {
       const message = await (await jetstream(connection, domain).consumers.get("orders", "bills")).next();
       assert.equal(message!.string(), "one book");
       assert.ok(await message!.ackAck());
-      const buyer = await world.client(hub.url, "buyer", { clusterId: "shop" });
+      const buyer = await fixture.client(hub.url, "buyer", { clusterId: "shop" });
       assert.deepEqual((await (await buyer.subscribe("orders", { start: "first" })).take(1)).map(({ text }) => text), [
         "one book",
       ]);
@@ -40,11 +40,11 @@ for (const [version, path] of Object.entries(jetStreamServers)) {
 
   scenario(
     `a client of a nats-server (${version}) uses the channels of three nodes, one of which is killed`,
-    async (world) => {
+    async (fixture) => {
       const leafPort = freePort();
-      const hub = await JetStreamServer.start(world, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
-      const nodes = await startShopCluster(world, [`nats-leaf://127.0.0.1:${leafPort}`]);
-      const connected = () => world.client(hub.url, "buyer", { clusterId: "shop" }).catch(() => undefined);
+      const hub = await JetStreamServer.start(fixture, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
+      const nodes = await startShopCluster(fixture, [`nats-leaf://127.0.0.1:${leafPort}`]);
+      const connected = () => fixture.client(hub.url, "buyer", { clusterId: "shop" }).catch(() => undefined);
       const buyer = await eventually(connected, "the shop");
       await buyer.publishMany("orders", 10);
       await nodes[0]!.kill();
@@ -55,9 +55,9 @@ for (const [version, path] of Object.entries(jetStreamServers)) {
 
   scenario(
     `three nodes that are leaf nodes of a nats-server (${version}), and of no cluster, find each other there`,
-    async (world) => {
+    async (fixture) => {
       const leafPort = freePort();
-      const hub = await JetStreamServer.start(world, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
+      const hub = await JetStreamServer.start(fixture, path, `leafnodes { listen: "127.0.0.1:${leafPort}" }`);
       const names = ["a", "b", "c"];
       for (const name of names) {
         const peers = names.filter((other) => other !== name).join();
@@ -73,9 +73,9 @@ for (const [version, path] of Object.entries(jetStreamServers)) {
           name,
         ];
         const own = ["-a", "127.0.0.1", "-p", "-1", "-cid", "shop"];
-        world.launch([...own, "-nats_server", `nats-leaf://127.0.0.1:${leafPort}`, ...cluster]);
+        fixture.launch([...own, "-nats_server", `nats-leaf://127.0.0.1:${leafPort}`, ...cluster]);
       }
-      const connected = () => world.client(hub.url, "buyer", { clusterId: "shop" }).catch(() => undefined);
+      const connected = () => fixture.client(hub.url, "buyer", { clusterId: "shop" }).catch(() => undefined);
       const buyer = await eventually(connected, "the shop");
       await buyer.publishMany("orders", 10);
       assert.equal((await (await buyer.subscribe("orders", { start: "first" })).takeDistinct(10)).length, 10);

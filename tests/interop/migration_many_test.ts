@@ -57,13 +57,13 @@ async function fill(client: StanClient): Promise<void> {
 for (const [name, path] of Object.entries(jetStreamServers)) {
   scenario(
     `${name}: ${MESSAGES} messages and ${DURABLES.length} durables leave while everybody goes on`,
-    async (world) => {
-      const { url } = await world.server(["-store", "file", "-dir", "data", "-max_msgs", "0", "-max_bytes", "0"]);
-      const target = await JetStreamServer.start(world, path);
+    async (fixture) => {
+      const { url } = await fixture.server(["-store", "file", "-dir", "data", "-max_msgs", "0", "-max_bytes", "0"]);
+      const target = await JetStreamServer.start(fixture, path);
       const places = ["-nats_server", url, "--to", target.url];
-      const client = await world.client(url, "publisher");
+      const client = await fixture.client(url, "publisher");
       await fill(client);
-      const worker = await world.client(url, "worker");
+      const worker = await fixture.client(url, "worker");
       const isLeft = (sequence: number) => sequence % LEFT_EVERY === 0;
       for (const { name, channel } of DURABLES) {
         const start = { sequence: EACH - READ + 1 };
@@ -73,10 +73,10 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       }
       await worker.close();
 
-      const stayed = await (await world.client(url, "stays")).subscribe(CHANNELS[0]!);
-      const publisher = new SteadyPublisher(await world.client(url, "steady"));
+      const stayed = await (await fixture.client(url, "stays")).subscribe(CHANNELS[0]!);
+      const publisher = new SteadyPublisher(await fixture.client(url, "steady"));
       const begun = performance.now();
-      const copying = world.launch(["jetstream", "copy", ...places]);
+      const copying = fixture.launch(["jetstream", "copy", ...places]);
       await copying.line(/follows, until this command is ended/);
       console.log(`copied: ${copying.lines.filter((line) => line.startsWith("copied")).join("; ")}`);
       console.log(

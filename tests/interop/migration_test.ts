@@ -26,22 +26,22 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
 }
 
 for (const [name, path] of Object.entries(jetStreamServers)) {
-  const begin = async (world: Scenario, args: readonly string[] = []) => {
-    const { url } = await world.server(args);
-    const target = await JetStreamServer.start(world, path);
+  const begin = async (fixture: Scenario, args: readonly string[] = []) => {
+    const { url } = await fixture.server(args);
+    const target = await JetStreamServer.start(fixture, path);
     const places = ["-nats_server", url, "--to", target.url];
     const run = (...words: string[]) => order(["jetstream", ...words, ...places]);
-    return { url, target, places, run, client: await world.client(url, "publisher") };
+    return { url, target, places, run, client: await fixture.client(url, "publisher") };
   };
 
   for (const storage of ["file", "memory"]) {
-    scenario(`${name}: messages keep their sequences, and gaps stay gaps; in ${storage}`, async (world) => {
-      const { url, target, run, client } = await begin(world);
+    scenario(`${name}: messages keep their sequences, and gaps stay gaps; in ${storage}`, async (fixture) => {
+      const { url, target, run, client } = await begin(fixture);
       await publish(client, "orders.new", 1, 300);
       await publish(client, "orders_new", 1, 3);
       await order(["channel", "purge", "orders.new", "--up-to", "100", "--yes", "-nats_server", url]);
       const plan = (await order(["jetstream", "plan", "-nats_server", url])).output;
-      const file = `${world.folder}/plan.conf`;
+      const file = `${fixture.folder}/plan.conf`;
       Deno.writeTextFileSync(file, plan.replaceAll("storage: file", `storage: ${storage}`));
 
       const first = await run("copy", "--once", "--plan", file);
@@ -70,15 +70,15 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     });
   }
 
-  scenario(`${name}: a corrupt message is missing from the stream, and no other is`, async (world) => {
+  scenario(`${name}: a corrupt message is missing from the stream, and no other is`, async (fixture) => {
     const args = ["-store", "file", "-dir", "data"];
-    const first = await world.server(args);
-    const writer = await world.client(first.url, "publisher");
+    const first = await fixture.server(args);
+    const writer = await fixture.client(first.url, "publisher");
     await publish(writer, "orders", 1, 20);
     await writer.close();
     await first.server.terminate("SIGTERM");
-    spoil(`${world.folder}/data/orders/msgs.1.dat`, "message 7");
-    const { target, run } = await begin(world, args);
+    spoil(`${fixture.folder}/data/orders/msgs.1.dat`, "message 7");
+    const { target, run } = await begin(fixture, args);
     const copied = await run("copy", "--once");
     assert.equal(copied.code, 0, copied.errors);
     const messages = await target.messages("orders");
@@ -88,14 +88,14 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal(verified.code, 0, verified.errors);
   });
 
-  scenario(`${name}: a copy resumes whichever process is killed`, async (world) => {
+  scenario(`${name}: a copy resumes whichever process is killed`, async (fixture) => {
     const port = freePort();
     const args = ["-a", "127.0.0.1", "-p", String(port), "-store", "file", "-dir", "data"];
-    let server = await world.launch(args).ready();
+    let server = await fixture.launch(args).ready();
     const url = `nats://127.0.0.1:${port}`;
-    const target = await JetStreamServer.start(world, path);
-    const copy = () => world.launch(["jetstream", "copy", "-nats_server", url, "--to", target.url]);
-    let client = await world.client(url, "publisher");
+    const target = await JetStreamServer.start(fixture, path);
+    const copy = () => fixture.launch(["jetstream", "copy", "-nats_server", url, "--to", target.url]);
+    let client = await fixture.client(url, "publisher");
     await publish(client, "orders", 1, 5_000);
 
     const hasCopied = (count: number) =>
@@ -116,8 +116,8 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     await publishing;
     await hasCopied(11_000);
     await server.kill();
-    server = await world.launch(args).ready();
-    client = await world.client(url, "another");
+    server = await fixture.launch(args).ready();
+    client = await fixture.client(url, "another");
     await publish(client, "orders", 11_001, 12_000);
     await hasCopied(12_000);
 
@@ -126,12 +126,12 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.ok(copying.running);
   });
 
-  scenario(`${name}: current and earlier publishes by others to the stream are detected`, async (world) => {
-    const { url, target, run, client } = await begin(world);
+  scenario(`${name}: current and earlier publishes by others to the stream are detected`, async (fixture) => {
+    const { url, target, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 10);
     await run("copy", "--once");
     const stranger = await connect({ servers: target.url });
-    world.finally(() => stranger.close());
+    fixture.finally(() => stranger.close());
     const { subjects } =
       (await stranger.request("$JS.API.STREAM.INFO.orders")).json<{ config: { subjects: string[] } }>()
         .config;
@@ -154,17 +154,17 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal(mistyped.code, 2);
   });
 
-  scenario(`${name}: a durable and a durable group move to JetStream and back`, async (world) => {
-    const { url, target, run, client } = await begin(world);
+  scenario(`${name}: a durable and a durable group move to JetStream and back`, async (fixture) => {
+    const { url, target, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 100);
     const kinds = [
-      { wish: { durable: "bills" }, named: "bills", consumer: "worker_bills" },
-      { wish: { durable: "bills", queue: "team" }, named: "bills:team", consumer: "bills_team" },
+      { options: { durable: "bills" }, named: "bills", consumer: "worker_bills" },
+      { options: { durable: "bills", queue: "team" }, named: "bills:team", consumer: "bills_team" },
     ];
-    for (const { wish, named, consumer } of kinds) {
-      const worker = await world.client(url, "worker");
+    for (const { options, named, consumer } of kinds) {
+      const worker = await fixture.client(url, "worker");
       const subscription = await worker.subscribe("orders", {
-        ...wish,
+        ...options,
         start: "first",
         manualAcks: true,
         maxInFlight: 60,
@@ -180,8 +180,8 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       assert.deepEqual([moved.errors, moved.code], ["", 0]);
       assert.equal((await run("move", "orders", named)).code, 0);
 
-      const again = await world.client(url, "worker");
-      const refusal = await again.subscribe("orders", wish).then(
+      const again = await fixture.client(url, "worker");
+      const refusal = await again.subscribe("orders", options).then(
         () => "none",
         (error: Error) => error.message,
       );
@@ -199,7 +199,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
 
       const back = await run("move", "orders", named, "--back");
       assert.deepEqual([back.errors, back.code], ["", 0]);
-      const resumed = await again.subscribe("orders", wish);
+      const resumed = await again.subscribe("orders", options);
       await publish(client, "orders", 102, 102);
       assert.deepEqual((await resumed.take(3)).map(({ sequence }) => sequence), [17, 99, 102]);
       assert.match((await run("move", "orders", named, "--back")).errors, /has not moved/);
@@ -210,12 +210,12 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     }
   });
 
-  scenario(`${name}: a move that is killed midway is completed by the next one`, async (world) => {
-    const { url, target, places, run, client } = await begin(world);
+  scenario(`${name}: a move that is killed midway is completed by the next one`, async (fixture) => {
+    const { url, target, places, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 5_000);
-    const worker = await world.client(url, "worker");
-    const wish = { durable: "bills", start: "first", manualAcks: true, maxInFlight: 4_000 } as const;
-    const subscription = await worker.subscribe("orders", wish);
+    const worker = await fixture.client(url, "worker");
+    const options = { durable: "bills", start: "first", manualAcks: true, maxInFlight: 4_000 } as const;
+    const subscription = await worker.subscribe("orders", options);
     const isLeft = (sequence: number) => sequence % 1_000 === 7;
     for (const message of await subscription.take(4_000)) if (!isLeft(message.sequence)) message.ack();
     await subscription.take(1_000);
@@ -228,7 +228,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     };
     const hasConsumer = async () => (await target.consumer("orders", "worker_bills")) !== undefined || undefined;
     for (const moment of [hasMoved, hasConsumer, hasConsumer]) {
-      const moving = world.launch(["jetstream", "move", "orders", "bills", ...places]);
+      const moving = fixture.launch(["jetstream", "move", "orders", "bills", ...places]);
       await eventually(moment, "the middle of a move");
       await moving.kill();
     }
@@ -244,8 +244,8 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     await application.close();
   });
 
-  scenario(`${name}: publishers migrate last`, async (world) => {
-    const { target, run, client } = await begin(world);
+  scenario(`${name}: publishers migrate last`, async (fixture) => {
+    const { target, run, client } = await begin(fixture);
     await publish(client, "orders.new", 1, 10);
     const late = await client.subscribe("orders.new", { start: "first" });
     const refused = await run("open", "orders.new", "--yes");
@@ -256,7 +256,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal((await run("open", "orders.new", "--yes")).code, 0);
 
     const publisher = await connect({ servers: target.url });
-    world.finally(() => publisher.close());
+    fixture.finally(() => publisher.close());
     const ack = (await publisher.request("orders.new", "message 11")).json<{ stream: string; seq: number }>();
     assert.deepEqual([ack.stream, ack.seq], ["orders_new", 11]);
     const copied = await target.messages("orders_new");
@@ -268,12 +268,12 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.deepEqual([copy.code, /is open to publishers: nothing is copied/.test(copy.errors)], [1, true]);
   });
 
-  scenario(`${name}: publishers can migrate first, through a bridge`, async (world) => {
-    const { target, places, run, client } = await begin(world);
+  scenario(`${name}: publishers can migrate first, through a bridge`, async (fixture) => {
+    const { target, places, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 10);
-    const copying = world.launch(["jetstream", "copy", ...places]);
+    const copying = fixture.launch(["jetstream", "copy", ...places]);
     await copying.line(/follows, until this command is ended/);
-    const bridge = () => world.launch(["jetstream", "bridge", "orders", ...places]);
+    const bridge = () => fixture.launch(["jetstream", "bridge", "orders", ...places]);
     let bridging = bridge();
     if (await bridging.line(/goes to the channel, until|have no bridge/).then(([text]) => text === "have no bridge")) {
       return assert.equal(await bridging.exit(), 1);
@@ -281,7 +281,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const old = await client.subscribe("orders", { start: "first" });
     await old.take(10);
     const publisher = await connect({ servers: target.url });
-    world.finally(() => publisher.close());
+    fixture.finally(() => publisher.close());
     let next = 11;
     /** Retries until the publish is confirmed, as applications do. */
     const publishEarly = async () => {
@@ -313,13 +313,13 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.equal(await bridging.exit(), 0);
   });
 
-  scenario(`${name}: missing permissions are reported`, async (world) => {
-    const { url } = await world.server();
-    const client = await world.client(url, "publisher");
+  scenario(`${name}: missing permissions are reported`, async (fixture) => {
+    const { url } = await fixture.server();
+    const client = await fixture.client(url, "publisher");
     await publish(client, "orders", 1, 10);
     const users = Object.entries({ a: "$JS.API.STREAM.RESTORE.>", b: '_STAN.copy.>", "orders', c: "$JS.API.>" })
       .map(([user, denied]) => `{ user: ${user}, password: p, permissions: { publish: { deny: ["${denied}"] } } }`);
-    const target = await JetStreamServer.start(world, path, `authorization { users: [${users.join("\n")}] }`);
+    const target = await JetStreamServer.start(fixture, path, `authorization { users: [${users.join("\n")}] }`);
     const copyAs = (user: string) => {
       const to = target.url.replace("//", `//${user}:p@`);
       return order(["jetstream", "copy", "--once", "-nats_server", url, "--to", to]);
@@ -337,16 +337,16 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.deepEqual([withoutTimes.code, refused.code], [0, 1]);
   });
 
-  scenario(`${name}: a cluster's channels go on being copied when its leader is killed`, async (world) => {
-    const cluster = await Cluster.ofThree(world, "embedded");
-    const target = await JetStreamServer.start(world, path);
+  scenario(`${name}: a cluster's channels go on being copied when its leader is killed`, async (fixture) => {
+    const cluster = await Cluster.ofThree(fixture, "embedded");
+    const target = await JetStreamServer.start(fixture, path);
     const places = ["-nats_server", cluster.url, "--to", target.url];
-    const client = await world.client(cluster.url, "publisher");
+    const client = await fixture.client(cluster.url, "publisher");
     await publish(client, "orders", 1, 2_000);
-    const away = await world.client(cluster.url, "worker");
+    const away = await fixture.client(cluster.url, "worker");
     await (await away.subscribe("orders", { durable: "bills", start: "first" })).take(2_000);
     await away.close();
-    const copying = world.launch(["jetstream", "copy", ...places]);
+    const copying = fixture.launch(["jetstream", "copy", ...places]);
     await copying.line(/follows, until this command is ended/);
     const moved = await order(["jetstream", "move", "orders", "bills", ...places]);
     assert.deepEqual([moved.errors, moved.code], ["", 0]);
@@ -362,7 +362,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     const copied = (await target.messages("orders")).map(({ sequence, text }) => [sequence, text]);
     assert.deepEqual(copied, await channelOf(client, "orders", last));
 
-    const again = await world.client(cluster.url, "worker");
+    const again = await fixture.client(cluster.url, "worker");
     const refusal = await again.subscribe("orders", { durable: "bills" }).then(
       () => "none",
       (error: Error) => error.message,
@@ -370,13 +370,13 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.match(refusal, /has moved to JetStream: consumer worker_bills of stream orders/);
   });
 
-  scenario(`${name}: a stream on three servers loses its leader while it is copied to`, async (world) => {
-    const { url } = await world.server();
-    const servers = await JetStreamServer.startThree(world, path);
+  scenario(`${name}: a stream on three servers loses its leader while it is copied to`, async (fixture) => {
+    const { url } = await fixture.server();
+    const servers = await JetStreamServer.startThree(fixture, path);
     const urls = [...servers.values()].map((server) => server.url).join(",");
-    const client = await world.client(url, "publisher");
+    const client = await fixture.client(url, "publisher");
     await publish(client, "orders", 1, 2_000);
-    const copying = world.launch(["jetstream", "copy", "--replicas", "3", "-nats_server", url, "--to", urls]);
+    const copying = fixture.launch(["jetstream", "copy", "--replicas", "3", "-nats_server", url, "--to", urls]);
     await copying.line(/follows, until this command is ended/);
     const publishing = publish(client, "orders", 2_001, 12_000);
     const [asked] = servers.values();

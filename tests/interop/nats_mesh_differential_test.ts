@@ -74,7 +74,7 @@ function sorted(text: string): string {
 
 for (const [version, path] of Object.entries(versions)) {
   Deno.test(
-    { name: `two clients across a route hear the same, whoever serves them (${version})`, ignore },
+    { name: `two clients across a route receive the same from either server (${version})`, ignore },
     async () => {
       const [go1Port, go2Port] = [freePort(), freePort()];
       const go1 = await goServer(path, "go1", { port: go1Port, block: "name: reference" });

@@ -19,8 +19,8 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
 }
 
 /** A monitored server, and traffic on it until the scenario ends. */
-async function busyServer(world: Scenario): Promise<{ monitorPort: string; name: string }> {
-  const { server, url } = await world.server(["-m", "-1", "-store", "MEMORY"]);
+async function busyServer(fixture: Scenario): Promise<{ monitorPort: string; name: string }> {
+  const { server, url } = await fixture.server(["-m", "-1", "-store", "MEMORY"]);
   const monitorPort = new URL(await server.monitorUrl()).port;
   const client = await RawNatsClient.connect(Number(new URL(url.replace("nats:", "http:")).port));
   const name = "busy-bee";
@@ -29,15 +29,15 @@ async function busyServer(world: Scenario): Promise<{ monitorPort: string; name:
     client.take();
     void client.send("PUB hum.low 100\r\n" + "z".repeat(100) + "\r\n");
   }, 5);
-  world.finally(async () => {
+  fixture.finally(async () => {
     clearInterval(timer);
     await client.close();
   });
   return { monitorPort, name };
 }
 
-scenario("nats-top reads our pages: a table, and values for programs that grow", async (world) => {
-  const { monitorPort, name } = await busyServer(world);
+scenario("nats-top reads our pages: a table, and values for programs that grow", async (fixture) => {
+  const { monitorPort, name } = await busyServer(fixture);
   const args = ["-s", "127.0.0.1", "-m", monitorPort];
   const table = await outputOf(top!, [...args, "-u", "-o", "-"]);
   assert.match(table, /NATS server version 2\.9\.\d+ \(uptime: .+\)/);
@@ -57,8 +57,8 @@ scenario("nats-top reads our pages: a table, and values for programs that grow",
   }, "more messages");
 }, { ignore: top === undefined });
 
-scenario("nats-top on a terminal for ten seconds: values move", async (world) => {
-  const { monitorPort, name } = await busyServer(world);
+scenario("nats-top on a terminal for ten seconds: values move", async (fixture) => {
+  const { monitorPort, name } = await busyServer(fixture);
   const command = `stty rows 40 cols 200; TERM=xterm ${top} -s 127.0.0.1 -m ${monitorPort} -d 1 -r 10`;
   const screen = await outputOf("script", ["-qec", command, "/dev/null"]);
   assert.ok(screen.includes(name));
@@ -100,10 +100,10 @@ async function flagsFor(pages: readonly string[]): Promise<string[]> {
 
 const pages = ["varz", "connz", "subz", "routez", "healthz", "accstatz", "accountz", "leafz", "gatewayz"];
 
-scenario("the Prometheus exporter derives the same metrics from our pages as from the Go server's", async (world) => {
-  const { monitorPort } = await busyServer(world);
+scenario("the Prometheus exporter derives the same metrics from our pages as from the Go server's", async (fixture) => {
+  const { monitorPort } = await busyServer(fixture);
   const flags = await flagsFor([...pages, "channelz", "serverz"]);
-  const reference = world.launch(["-a", "127.0.0.1", "-p", "-1", "-m", "-1"], { command: [streaming!] });
+  const reference = fixture.launch(["-a", "127.0.0.1", "-p", "-1", "-m", "-1"], { command: [streaming!] });
   await reference.ready();
   const expected = await metricsOf(new URL(await reference.monitorUrl()).port, flags);
   assert.ok(expected.length > 60, expected.join());
@@ -112,13 +112,13 @@ scenario("the Prometheus exporter derives the same metrics from our pages as fro
 
 scenario(
   "the Prometheus exporter makes the metrics of our NATS pages that it makes of nats-server's",
-  async (world) => {
-    const { monitorPort } = await busyServer(world);
+  async (fixture) => {
+    const { monitorPort } = await busyServer(fixture);
     const flags = await flagsFor(pages);
     const real = await startNatsServer({ config: "http: 127.0.0.1:-1" });
-    world.finally(() => real.stop());
+    fixture.finally(() => real.stop());
     const client = await RawNatsClient.connect(real.port);
-    world.finally(() => client.close());
+    fixture.finally(() => client.close());
     const expected = await metricsOf(String(real.monitorPort), flags);
     const actual = await metricsOf(monitorPort, flags);
     assert.deepEqual(expected.filter((name) => !actual.includes(name)), []);

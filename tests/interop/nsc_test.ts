@@ -60,49 +60,49 @@ class Shop {
   }
 
   /** Starts our server with a file that the tool has made. */
-  async serve(world: Scenario, included: string): Promise<void> {
+  async serve(fixture: Scenario, included: string): Promise<void> {
     const config = `include "${included}"\nstreaming { credentials: "${this.credentials("SHOP", "stan")}" }\n`;
-    await Deno.writeTextFile(`${world.folder}/server.conf`, config);
-    await world.launch(["-a", "127.0.0.1", "-p", String(this.port), "-c", "server.conf"]).ready();
+    await Deno.writeTextFile(`${fixture.folder}/server.conf`, config);
+    await fixture.launch(["-a", "127.0.0.1", "-p", String(this.port), "-c", "server.conf"]).ready();
   }
 }
 
 scenario(
   "a server runs with the configuration that nsc generates, and serves the users that nsc creates",
-  async (world) => {
-    const shop = new Shop(world);
+  async (fixture) => {
+    const shop = new Shop(fixture);
     shop.run("add user -a OFFICE clerk --allow-pub orders.> --allow-sub _INBOX.>");
     shop.run("generate config --mem-resolver --config-file mem.conf");
-    await shop.serve(world, "mem.conf");
+    await shop.serve(fixture, "mem.conf");
     assert.equal(await shop.knock("OFFICE", "olga"), "olga");
     assert.match(await shop.knock("OFFICE", "clerk"), /Permissions Violation/i);
     const url = `nats://127.0.0.1:${shop.port}`;
-    const client = await world.client(url, "me", { userCreds: shop.credentials("SHOP", "stan") });
+    const client = await fixture.client(url, "me", { userCreds: shop.credentials("SHOP", "stan") });
     const subscription = await client.subscribe("orders");
     await client.publishMany("orders", 3);
     assert.equal((await subscription.take(3)).length, 3);
     await client.close();
     if (nats === undefined) return;
     const asSystem = ["-s", url, "--creds", shop.credentials("SYS", "sys"), "server", "list", "--json"];
-    const { stdout } = await new Deno.Command(nats, { args: asSystem, env: { HOME: world.folder } }).output();
+    const { stdout } = await new Deno.Command(nats, { args: asSystem, env: { HOME: fixture.folder } }).output();
     assert.match(new TextDecoder().decode(stdout), /"connections": ?\d+/);
   },
   { ignore: nsc === undefined },
 );
 
-scenario("nsc pushes accounts to a running server, revokes users there, and removes accounts", async (world) => {
-  const shop = new Shop(world);
+scenario("nsc pushes accounts to a running server, revokes users there, and removes accounts", async (fixture) => {
+  const shop = new Shop(fixture);
   shop.run("generate config --nats-resolver --config-file full.conf");
-  const full = `${world.folder}/full.conf`;
+  const full = `${fixture.folder}/full.conf`;
   const text = (await Deno.readTextFile(full)).replace("allow_delete: false", "allow_delete: true");
   // Streaming starts with the server, so its account must be preloaded.
   const own = /(A[A-Z2-7]{55}: \S+)/.exec(
     (shop.run("generate config --mem-resolver --config-file mem.conf"),
-      await Deno.readTextFile(`${world.folder}/mem.conf`))
+      await Deno.readTextFile(`${fixture.folder}/mem.conf`))
       .split('Account "SHOP"')[1]!,
   )![1]!;
   await Deno.writeTextFile(full, text.replace("resolver_preload: {", `resolver_preload: {\n${own}`));
-  await shop.serve(world, "full.conf");
+  await shop.serve(fixture, "full.conf");
   assert.match(await shop.knock("OFFICE", "olga"), /Authorization Violation/i);
   shop.run("push --all");
   assert.equal(await shop.knock("OFFICE", "olga"), "olga");

@@ -124,8 +124,8 @@ async function round(site: Site, fault: Fault, name: string): Promise<Publishing
   return load;
 }
 
-async function breakTheNetwork(world: Scenario, external: boolean): Promise<void> {
-  const site = await Site.make(world, external);
+async function breakTheNetwork(fixture: Scenario, external: boolean): Promise<void> {
+  const site = await Site.make(fixture, external);
   const acked = new Set<string>();
   for (let i = 0; i < ROUNDS; i++) {
     for (const [j, fault] of faults.entries()) {
@@ -154,7 +154,7 @@ async function allAgree(site: Site, stored: readonly string[]): Promise<void> {
   for (const { process } of site.nodes.values()) await process.terminate();
   const ports = { files: systemFiles(), clock: systemClock(), random: systemRandom(), log: silentLog };
   for (const name of NAMES) {
-    const store = openFileStore({ limits: limitsWith({}), directory: `${site.world.folder}/store-${name}` }, ports);
+    const store = openFileStore({ limits: limitsWith({}), directory: `${site.fixture.folder}/store-${name}` }, ports);
     const { messages } = (await start(store)).channels.get(CHANNEL)!.store;
     assert.deepEqual((await messagesOf(messages)).map(textOf), stored, `the messages of ${name}`);
     await store.close();
@@ -164,12 +164,12 @@ async function allAgree(site: Site, stored: readonly string[]): Promise<void> {
 networkScenario(
   import.meta.url,
   "three hosts with a configuration file each go through every fault of their network",
-  (world) => breakTheNetwork(world, false),
+  (fixture) => breakTheNetwork(fixture, false),
 );
 
 networkScenario(
   import.meta.url,
   "three hosts with a NATS server of another maker each go through every fault of their network",
-  (world) => breakTheNetwork(world, true),
+  (fixture) => breakTheNetwork(fixture, true),
   { ignore: natsServerPath === undefined },
 );

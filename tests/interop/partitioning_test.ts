@@ -12,12 +12,12 @@ const ignore = reference === undefined;
 
 let files = 0;
 
-function partition(world: Scenario, url: string, channels: string[], command?: string[]): ServerProcess {
+function partition(fixture: Scenario, url: string, channels: string[], command?: string[]): ServerProcess {
   const file = `partition-${files++}.conf`;
   const list = channels.map((name) => `"${name}": {}`).join("\n");
   const config = `streaming {\n partitioning: true\n store_limits { channels {\n${list}\n} }\n}\n`;
-  Deno.writeTextFileSync(`${world.folder}/${file}`, config);
-  return world.launch(["-c", file, "-nats_server", url], command === undefined ? {} : { command });
+  Deno.writeTextFileSync(`${fixture.folder}/${file}`, config);
+  return fixture.launch(["-c", file, "-nats_server", url], command === undefined ? {} : { command });
 }
 
 for (
@@ -27,14 +27,14 @@ for (
 ) {
   scenario(
     `a partition beside one of ${name}: a conflict is refused, disjoint sets serve one client`,
-    async (world) => {
-      const { url } = await world.server(["-cid", "carrier"]);
-      await partition(world, url, ["foo.*", "bar"], theirs?.slice()).ready();
-      const refused = partition(world, url, ["baz", "foo.bar"], ours?.slice());
+    async (fixture) => {
+      const { url } = await fixture.server(["-cid", "carrier"]);
+      await partition(fixture, url, ["foo.*", "bar"], theirs?.slice()).ready();
+      const refused = partition(fixture, url, ["baz", "foo.bar"], ours?.slice());
       assert.equal(await refused.exit(), 1);
       assert.match(refused.tail(), /channel "foo\.bar" causes conflict with channels on server "\w{22}"/);
-      await partition(world, url, ["baz", "foo"], ours?.slice()).ready();
-      const client = await world.client(url, "me");
+      await partition(fixture, url, ["baz", "foo"], ours?.slice()).ready();
+      const client = await fixture.client(url, "me");
       for (const channel of ["foo.x", "bar", "baz", "foo"]) {
         await client.publish(channel, channel);
         const subscription = await client.subscribe(channel, { start: "first" });
@@ -47,19 +47,19 @@ for (
 
 scenario(
   "next to the Go server, which has no admin commands, a backup reports that and a listing continues",
-  async (world) => {
-    const { url } = await world.server(["-cid", "carrier"]);
-    const start = (channel: string, command?: string[]) => partition(world, url, [channel], command).ready();
+  async (fixture) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
+    const start = (channel: string, command?: string[]) => partition(fixture, url, [channel], command).ready();
     const older = await start("foo", [reference!]);
     const ours = await start("bar");
     const newer = await start("baz", [reference!]);
-    const client = await world.client(url, "me");
+    const client = await fixture.client(url, "me");
     for (const channel of ["foo", "bar", "baz"]) await client.publish(channel, channel);
     const listed = await order(["channel", "ls", "--json", "-nats_server", url]);
     assert.deepEqual(listed.json.map(({ name }: { name: string }) => name), ["bar"]);
     assert.match(listed.errors, /with unknown channels does not accept admin commands: it is a Go server/);
     assert.match(listed.errors, /with the channels baz does not accept admin commands: it is a Go server/);
-    const file = `${world.folder}/backup`;
+    const file = `${fixture.folder}/backup`;
     const refused = await order(["backup", file, "-nats_server", url]);
     const [, ids] = /--without ([\w,]+)\n$/.exec(refused.errors)!;
     assert.equal(refused.code, 2);

@@ -28,18 +28,18 @@ interface Worker {
 class Team {
   readonly done: Work[] = [];
   readonly texts = new Set<string>();
-  readonly #world: Scenario;
+  readonly #fixture: Scenario;
   readonly #hosts: JetStreamHosts;
   #hired = 0;
 
-  constructor(world: Scenario, hosts: JetStreamHosts) {
-    this.#world = world;
+  constructor(fixture: Scenario, hosts: JetStreamHosts) {
+    this.#fixture = fixture;
     this.#hosts = hosts;
   }
 
   /** Returns a worker that is connected to a running host. */
   async stan(): Promise<Worker> {
-    const client = await this.#world.client(this.#running().url, `worker-${++this.#hired}`, this.#reconnecting());
+    const client = await this.#fixture.client(this.#running().url, `worker-${++this.#hired}`, this.#reconnecting());
     const options = { queue: GROUP, durable: GROUP, manualAcks: true, start: "first", maxInFlight: 10 } as const;
     const subscription = await client.subscribe(CHANNEL, options);
     subscription.raw.on("message", () => {
@@ -56,7 +56,7 @@ class Team {
   }
 
   async jetstream(): Promise<Worker> {
-    const { js, nc } = await this.#hosts.connect(this.#world);
+    const { js, nc } = await this.#hosts.connect(this.#fixture);
     const consumer = await js.consumers.get(CHANNEL, GROUP);
     const messages = await consumer.consume({ max_messages: 10, expires: 5_000 });
     const working = (async () => {
@@ -93,10 +93,10 @@ class Team {
   }
 }
 
-scenario("workers of a durable group are replaced one by one, there and back, while a leader dies", async (world) => {
-  const hosts = new JetStreamHosts(world);
-  const { js, manager } = await hosts.connect(world);
-  const team = new Team(world, hosts);
+scenario("workers of a durable group are replaced one by one, there and back, while a leader dies", async (fixture) => {
+  const hosts = new JetStreamHosts(fixture);
+  const { js, manager } = await hosts.connect(fixture);
+  const team = new Team(fixture, hosts);
   const workers = [await team.stan(), await team.stan(), await team.stan()];
   await manager.streams.add({ name: CHANNEL, num_replicas: 3 });
   const published = new Set<string>();

@@ -20,11 +20,11 @@ const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
 for (const kind of kinds) {
   const sql = sqlScenarios(kind);
 
-  sql("what was acknowledged is there after a kill", async (world, args) => {
+  sql("what was acknowledged is there after a kill", async (fixture, args) => {
     const acknowledged = new Set<string>();
     for (let round = 1; round <= 3; round++) {
-      const { server, url } = await world.server(args);
-      const client = await world.client(url, `publisher-${round}`);
+      const { server, url } = await fixture.server(args);
+      const client = await fixture.client(url, `publisher-${round}`);
       const enough = new Promise<void>((resolve) => {
         for (let i = 1; i <= 3000; i++) {
           const text = `${round}.${i}`;
@@ -38,24 +38,24 @@ for (const kind of kinds) {
       await server.kill();
       client.abandon();
     }
-    const { url } = await world.server(args);
-    const all = await readAll(await world.client(url, "reader"), "foo", acknowledged);
+    const { url } = await fixture.server(args);
+    const all = await readAll(await fixture.client(url, "reader"), "foo", acknowledged);
     assert.equal(new Set(all.map(({ sequence }) => sequence)).size, all.length);
   });
 
   sql("kill -9 while dead letters are written neither loses nor doubles one", killWhileBurying);
 
-  sql("streams and consumers are what they were when a server alone was killed", async (world, args) => {
-    await killAndLook(world, ["-js", ...args]);
+  sql("streams and consumers are what they were when a server alone was killed", async (fixture, args) => {
+    await killAndLook(fixture, ["-js", ...args]);
   });
 
-  sql("the Go server goes on with it and the other way round", async (world, args) => {
+  sql("the Go server goes on with it and the other way round", async (fixture, args) => {
     const count = 40;
     let last = 0;
     /** Publishes, and reads on a durable that leaves every fourth message unacknowledged for the next server. */
     const use = async (command?: readonly string[]) => {
-      const { server, url } = await world.server(args, command === undefined ? {} : { command });
-      const client = await world.client(url, "me");
+      const { server, url } = await fixture.server(args, command === undefined ? {} : { command });
+      const client = await fixture.client(url, "me");
       const options = { durable: "dur", start: "first", manualAcks: true, ackWaitMillis: 1000 } as const;
       const subscription = await client.subscribe("foo", options);
       const before = new Set<number>();
@@ -82,16 +82,16 @@ for (const kind of kinds) {
     await use();
     await use([reference!]);
     await use();
-    const { url } = await world.server(args);
-    const texts = (await readAll(await world.client(url, "reader"), "foo", new Set([String(last)]))).map(({ text }) =>
+    const { url } = await fixture.server(args);
+    const texts = (await readAll(await fixture.client(url, "reader"), "foo", new Set([String(last)]))).map(({ text }) =>
       text
     );
     assert.deepEqual(texts, Array.from({ length: last }, (_, i) => String(i + 1)));
   }, reference === undefined);
 
-  sql("a database that goes away and comes back", async (world, args, at) => {
-    const { server, url } = await world.server(args);
-    const client = await world.client(url, "me");
+  sql("a database that goes away and comes back", async (fixture, args, at) => {
+    const { server, url } = await fixture.server(args);
+    const client = await fixture.client(url, "me");
     const acknowledged = new Set<string>();
     let refused = "";
     let next = 1;
@@ -117,9 +117,9 @@ for (const kind of kinds) {
     assert.equal(await server.terminate("SIGINT"), 0);
   });
 
-  sql("a channel that is removed while the database is away is gone when that is back", async (world, args, at) => {
-    const { server, url } = await world.server(args);
-    const client = await world.client(url, "me");
+  sql("a channel that is removed while the database is away is gone when that is back", async (fixture, args, at) => {
+    const { server, url } = await fixture.server(args);
+    const client = await fixture.client(url, "me");
     await client.publishMany("foo", 3);
     await client.publish("bar", "1");
     await at.stop();
@@ -130,18 +130,18 @@ for (const kind of kinds) {
     await at.start();
     await eventually(() => client.publish("foo", "new").then(() => true, () => undefined), "publishing again");
     await server.kill();
-    const again = await world.server(args);
+    const again = await fixture.server(args);
     const channels = (await order(["channel", "ls", "--json", "-nats_server", again.url])).json;
     assert.deepEqual(channels.map(({ name, msgs }: { name: string; msgs: number }) => [name, msgs]), [["foo", 1]]);
   });
 
   sql("a database that is killed while many publish has what was acknowledged, and nothing that was refused", async (
-    world,
+    fixture,
     args,
     at,
   ) => {
-    const { server, url } = await world.server(args);
-    const client = await world.client(url, "me");
+    const { server, url } = await fixture.server(args);
+    const client = await fixture.client(url, "me");
     const acknowledged = new Set<string>();
     let next = 0;
     let isOver = false;
@@ -169,15 +169,15 @@ for (const kind of kinds) {
     assert.ok(server.running);
   });
 
-  sql("a standby takes over from the active server, whoever made either", async (world, args) => {
-    const { url } = await world.server(["-cid", "carrier"]);
+  sql("a standby takes over from the active server, in any mix of implementations", async (fixture, args) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
     const group = [...args, "-ft_group", "ft", "-nats_server", url];
     const commands = reference === undefined ? [undefined, undefined] : [undefined, undefined, [reference], undefined];
     let client: StanClient | undefined;
     let active: ServerProcess | undefined;
     let count = 0;
     for (const command of commands) {
-      const standby = world.launch(group, command === undefined ? {} : { command });
+      const standby = fixture.launch(group, command === undefined ? {} : { command });
       if (active !== undefined) {
         await standby.line(/Starting in standby mode$/);
         await client!.publishMany("foo", 10, count + 1);
@@ -185,20 +185,20 @@ for (const kind of kinds) {
         await active.kill();
       }
       active = await standby.ready();
-      client ??= await world.client(url, "me");
+      client ??= await fixture.client(url, "me");
     }
     await client!.publishMany("foo", 10, count + 1);
     const all = await readAll(client!, "foo", new Set([String(count + 10)]));
     assert.deepEqual(all.map(({ text }) => text), Array.from({ length: count + 10 }, (_, i) => String(i + 1)));
   });
 
-  sql("an active server that was frozen finds the lock taken, and writes nothing more", async (world, args) => {
-    const { url } = await world.server(["-cid", "carrier"]);
+  sql("an active server that was frozen finds the lock taken, and writes nothing more", async (fixture, args) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
     const group = [...args, "-ft_group", "ft", "-nats_server", url];
-    const frozen = await world.launch(group).ready();
-    const client = await world.client(url, "me");
+    const frozen = await fixture.launch(group).ready();
+    const client = await fixture.client(url, "me");
     await client.publishMany("foo", 5);
-    const standby = world.launch(group);
+    const standby = fixture.launch(group);
     await standby.line(/Starting in standby mode$/);
     frozen.signal("SIGSTOP");
     await standby.ready();
@@ -211,11 +211,11 @@ for (const kind of kinds) {
     assert.deepEqual(all.map(({ text }) => text), Array.from({ length: 15 }, (_, i) => String(i + 1)));
   });
 
-  sql("a cluster whose nodes have a database each", async (world, args, at) => {
-    const cluster = await nodesOf(world, args, at, "node");
+  sql("a cluster whose nodes have a database each", async (fixture, args, at) => {
+    const cluster = await nodesOf(fixture, args, at, "node");
     const nodes = await Promise.all(names.map((name) => cluster.start(name)));
     const leader = await Promise.any(nodes.map((node) => node.leads()));
-    const client = await world.client(cluster.url, "me");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 50);
     await leader.kill();
     await client.publishMany("foo", 50, 51);
@@ -226,20 +226,20 @@ for (const kind of kinds) {
   });
 
   sql("a node whose database is new gets what the others have, from the first message that is left", async (
-    world,
+    fixture,
     args,
     at,
   ) => {
-    const cluster = await nodesOf(world, [...args, "-mm", "100"], at, "lost");
+    const cluster = await nodesOf(fixture, [...args, "-mm", "100"], at, "lost");
     const flags = ["-cluster_log_snapshots", "1", "-cluster_trailing_logs", "1"];
     const nodes = await Promise.all(names.map((name) => cluster.start(name, flags)));
     await Promise.any(nodes.map((node) => node.leads()));
-    const client = await world.client(cluster.url, "me");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 120);
     await cluster.haveAll(100);
     await nodes[2]!.kill();
     await at.run(`lost_${names[2]}`, "delete from Messages; delete from Channels; delete from ServerInfo;");
-    Deno.removeSync(`${world.folder}/log-${names[2]}`, { recursive: true });
+    Deno.removeSync(`${fixture.folder}/log-${names[2]}`, { recursive: true });
     await client.publishMany("foo", 60, 121);
     const again = cluster.start(names[2]!, flags);
     await cluster.haveAll(100);
@@ -247,10 +247,10 @@ for (const kind of kinds) {
     assert.ok(again.running);
   });
 
-  sql("a node's database is used without the cluster, with all that its log has", async (world, args) => {
+  sql("a node's database is used without the cluster, with all that its log has", async (fixture, args) => {
     const flags = ["-cluster_log_path", "log"];
-    const node = await world.server([...args, ...flags, "-clustered", "-cluster_node_id", "a", "-cluster_bootstrap"]);
-    const first = await world.client(node.url, "me");
+    const node = await fixture.server([...args, ...flags, "-clustered", "-cluster_node_id", "a", "-cluster_bootstrap"]);
+    const first = await fixture.client(node.url, "me");
     const subscription = await first.subscribe("foo", { durable: "dur", start: "first", manualAcks: true });
     await first.publishMany("foo", 50);
     for (let i = 1; i <= 50; i++) {
@@ -260,8 +260,8 @@ for (const kind of kinds) {
     await first.publish("foo", "51");
     await node.server.kill();
     first.abandon();
-    const alone = await world.server([...args, ...flags]);
-    const client = await world.client(alone.url, "me");
+    const alone = await fixture.server([...args, ...flags]);
+    const client = await fixture.client(alone.url, "me");
     await client.publish("foo", "52");
     const durable = await client.subscribe("foo", { durable: "dur", start: "first" });
     const left = new Set<string>();
@@ -271,7 +271,7 @@ for (const kind of kinds) {
     assert.match(alone.server.tail(), /This store was left by node a of a cluster/);
   });
 
-  sql("a database that is damaged is told when it is to be given to the Go server", async (_world, args, at) => {
+  sql("a database that is damaged is told when it is to be given to the Go server", async (_sim, args, at) => {
     const place = args.indexOf("-sql_source") + 1;
     const source = await createDatabase(at, "damaged");
     await makeTables(kind, source);
@@ -282,13 +282,13 @@ for (const kind of kinds) {
     assert.equal(code, 1);
   });
 
-  sql("a cluster of the Go server is taken over with its databases, and given back", async (world, args, at) => {
-    const cluster = await nodesOf(world, args, at, "go");
+  sql("a cluster of the Go server is taken over with its databases, and given back", async (fixture, args, at) => {
+    const cluster = await nodesOf(fixture, args, at, "go");
     // The Go server does not create tables.
     for (const name of names) await makeTables(kind, at.source(`go_${name}`));
     const former = names.map((name) => cluster.start(name, [], [reference!]));
     await Promise.any(former.map((node) => node.leads()));
-    const before = await world.client(cluster.url, "me");
+    const before = await fixture.client(cluster.url, "me");
     const subscription = await before.subscribe("foo", { durable: "dur", start: "first", manualAcks: true });
     await before.publishMany("foo", 60);
     for (let i = 1; i <= 60; i++) {
@@ -299,7 +299,7 @@ for (const kind of kinds) {
     for (const node of former) await node.terminate("SIGINT");
     const nodes = names.map((name) => cluster.start(name));
     await Promise.any(nodes.map((node) => node.leads()));
-    const client = await world.client(cluster.url, "me");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 40, 61);
     const durable = await client.subscribe("foo", { durable: "dur", start: "first" });
     const left = new Set<number>();
@@ -314,7 +314,7 @@ for (const kind of kinds) {
     }
     const again = names.map((name) => cluster.start(name, [], [reference!]));
     await Promise.any(again.map((node) => node.leads()));
-    const last = await world.client(cluster.url, "last");
+    const last = await fixture.client(cluster.url, "last");
     await last.publish("foo", "101");
     const all = await readAll(last, "foo", new Set(["101"]));
     assert.deepEqual(all.map(({ text }) => text), Array.from({ length: 101 }, (_, i) => String(i + 1)));
@@ -324,8 +324,8 @@ for (const kind of kinds) {
 const names = ["a", "b", "c"];
 
 /** Three nodes on one NATS server, each with a database named after it. */
-async function nodesOf(world: Scenario, args: readonly string[], at: DatabaseServer, prefix: string) {
-  const { url } = await world.server(["-cid", "carrier"]);
+async function nodesOf(fixture: Scenario, args: readonly string[], at: DatabaseServer, prefix: string) {
+  const { url } = await fixture.server(["-cid", "carrier"]);
   const place = args.indexOf("-sql_source") + 1;
   for (const name of names) await createDatabase(at, `${prefix}_${name}`);
   return {
@@ -335,7 +335,7 @@ async function nodesOf(world: Scenario, args: readonly string[], at: DatabaseSer
       const own = ["-clustered", "-cluster_node_id", name, "-cluster_peers", peers, "-cluster_log_path", `log-${name}`];
       const options = args.with(place, at.source(`${prefix}_${name}`));
       const flags = [...options, ...own, ...more, "-nats_server", url];
-      return world.launch(flags, command === undefined ? {} : { command });
+      return fixture.launch(flags, command === undefined ? {} : { command });
     },
     /** Waits until each database has `count` messages. */
     async haveAll(count: number): Promise<void> {

@@ -135,16 +135,16 @@ async function visitContents({ go, text, shows, press, type, check }: Driver): P
   assert.doesNotMatch(await text(), /order 9 /);
 }
 
-scenario("the status page shows 1,000 streams and 100,000 keys on a desktop and on a phone", async (world) => {
+scenario("the status page shows 1,000 streams and 100,000 keys on a desktop and on a phone", async (fixture) => {
   Deno.writeTextFileSync(
-    `${world.folder}/users.conf`,
+    `${fixture.folder}/users.conf`,
     `streaming { page_login: true, username: "server", password: "s" }
     authorization { users: [{ user: server, password: s }, { user: op, password: secret }] }`,
   );
-  const { url, server } = await world.server(["-c", "users.conf", "-js", "-m", "-1"]);
+  const { url, server } = await fixture.server(["-c", "users.conf", "-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const nats = await connect({ servers: url, user: "op", pass: "secret", name: "order-service", timeout: 30_000 });
-  world.finally(() => nats.close());
+  fixture.finally(() => nats.close());
   await populate(nats);
 
   for (const screen of [{ width: 1280, height: 800 }, { width: 360, height: 1100, dark: true }]) {

@@ -37,11 +37,11 @@ Deno.test("accounts share only what they export and import", async () => {
   }
 });
 
-scenario("streaming serves clients of other accounts, as the documentation says", async (world) => {
+scenario("streaming serves clients of other accounts, as the documentation says", async (fixture) => {
   const config = blocksOf("docs/security.md").find(({ section }) => section === "Accounts that share");
-  await Deno.writeTextFile(`${world.folder}/x.conf`, config!.text);
-  const { url } = await world.server(["-c", "x.conf", "-hbi", "100ms", "-hbf", "1"]);
-  const as = (user: string, pass: string) => world.client(url, user, { user, pass });
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, config!.text);
+  const { url } = await fixture.server(["-c", "x.conf", "-hbi", "100ms", "-hbf", "1"]);
+  const as = (user: string, pass: string) => fixture.client(url, user, { user, pass });
   const [office, shop] = [await as("office", "the office's secret"), await as("stan", "the server's secret")];
   const [here, there] = [await office.subscribe("orders"), await shop.subscribe("orders")];
   await office.publishMany("orders", 3);

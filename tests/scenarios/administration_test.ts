@@ -13,11 +13,11 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
 
 scenario(
   "messages and channels are permanently removed from a standalone server while clients keep working",
-  async (world) => {
+  async (fixture) => {
     const args = ["-store", "file", "-dir", "data"];
-    const { server, url } = await world.server(args);
+    const { server, url } = await fixture.server(args);
     const run = adminClientOf(url);
-    const client = await world.client(url, "me");
+    const client = await fixture.client(url, "me");
     await publish(client, "orders", 1, 10);
     await publish(client, "old", 1, 3);
     const subscription = await client.subscribe("orders", { start: "first", durable: "d" });
@@ -38,21 +38,21 @@ scenario(
     assert.deepEqual([inUse.code, /channel "orders" is in use: 1 client is subscribed/.test(inUse.errors)], [1, true]);
 
     await server.kill();
-    const again = await world.server(args);
+    const again = await fixture.server(args);
     const { json } = await adminClientOf(again.url)("channel", "ls", "--json");
     assert.deepEqual([json.length, json[0].name, json[0].first_seq, json[0].last_seq], [1, "orders", 8, 11]);
   },
 );
 
-scenario("admin commands run exactly once when the leader is killed meanwhile", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded");
+scenario("admin commands run exactly once when the leader is killed meanwhile", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded");
   const run = adminClientOf(cluster.url);
-  const client = await world.client(cluster.url, "me");
+  const client = await fixture.client(cluster.url, "me");
   await publish(client, "orders", 1, 20);
   await publish(client, "old", 1, 3);
   const subscription = await client.subscribe("orders", { start: "first" });
   await subscription.take(20);
-  const away = await world.client(cluster.url, "away");
+  const away = await fixture.client(cluster.url, "away");
   await (await away.subscribe("orders", { start: "first", durable: "d" })).take(20);
   await away.close();
 
@@ -76,7 +76,7 @@ scenario("admin commands run exactly once when the leader is killed meanwhile", 
   await publish(client, "orders", 21, 21);
   // Messages whose acks the dead leader had not received are redelivered first.
   while ((await subscription.take(1))[0]!.sequence !== 21);
-  const resumed = await (await world.client(cluster.url, "away")).subscribe("orders", { durable: "d" });
+  const resumed = await (await fixture.client(cluster.url, "away")).subscribe("orders", { durable: "d" });
   assert.equal((await resumed.take(1))[0]!.sequence, 18);
   for (const node of cluster.nodes.values()) {
     const page = async () => {
@@ -94,19 +94,19 @@ scenario("admin commands run exactly once when the leader is killed meanwhile", 
   assert.match(alone.errors, /the cluster has no node x/);
 });
 
-scenario("every admin command gets a reply even if the leader is killed as it is sent", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded");
+scenario("every admin command gets a reply even if the leader is killed as it is sent", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded");
   const run = adminClientOf(cluster.url);
-  const me = await world.client(cluster.url, "me");
-  await world.client(cluster.url, "guest");
+  const me = await fixture.client(cluster.url, "me");
+  await fixture.client(cluster.url, "guest");
   await publish(me, "orders", 1, 10);
   await publish(me, "old", 1, 3);
   for (const durable of ["kept", "gone"]) {
-    const away = await world.client(cluster.url, "away");
+    const away = await fixture.client(cluster.url, "away");
     await (await away.subscribe("orders", { start: "first", durable })).take(10);
     await away.close();
   }
-  const file = `${world.folder}/backup`;
+  const file = `${fixture.folder}/backup`;
   await run("backup", file);
 
   const first = await cluster.leader();
@@ -160,14 +160,14 @@ scenario("every admin command gets a reply even if the leader is killed as it is
   assert.match(nobody.errors, /nobody answers for cluster "test-cluster": it has no leader/);
 });
 
-scenario("subscriptions are repositioned or removed, and clients are closed", async (world) => {
-  const { url } = await world.server();
+scenario("subscriptions are repositioned or removed, and clients are closed", async (fixture) => {
+  const { url } = await fixture.server();
   const run = adminClientOf(url);
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await publish(client, "orders", 1, 10);
   const plain = await client.subscribe("orders", { start: "first" });
   await plain.take(10);
-  const away = await world.client(url, "away");
+  const away = await fixture.client(url, "away");
   await (await away.subscribe("orders", { start: "first", durable: "d" })).take(10);
   await away.close();
 
@@ -181,7 +181,7 @@ scenario("subscriptions are repositioned or removed, and clients are closed", as
   await run("sub", "reset", "orders", String(listed[0].id), "--sequence", "9", "--yes");
   assert.deepEqual((await plain.take(2)).map(({ sequence }) => sequence), [9, 10]);
   await run("sub", "reset", "orders", "d", "--ago", "24h", "--yes");
-  const resumed = await (await world.client(url, "away")).subscribe("orders", { durable: "d" });
+  const resumed = await (await fixture.client(url, "away")).subscribe("orders", { durable: "d" });
   assert.equal((await resumed.take(1))[0]!.sequence, 1);
 
   await run("sub", "rm", "orders", "d", "--yes");
@@ -191,9 +191,9 @@ scenario("subscriptions are repositioned or removed, and clients are closed", as
   assert.deepEqual((await run("client", "ls", "--json")).json.map(({ id }: { id: string }) => id), ["away"]);
 });
 
-scenario("an application's permissions do not allow admin commands; the server's own file does", async (world) => {
+scenario("an application's permissions do not allow admin commands; the server's own file does", async (fixture) => {
   Deno.writeTextFileSync(
-    `${world.folder}/server.conf`,
+    `${fixture.folder}/server.conf`,
     `authorization {
       users: [
         { user: node, password: n }, { user: app, password: a }
@@ -204,9 +204,9 @@ scenario("an application's permissions do not allow admin commands; the server's
     }
     streaming { username: node, password: n }`,
   );
-  const { url } = await world.server(["-c", "server.conf"]);
+  const { url } = await fixture.server(["-c", "server.conf"]);
   for (const login of ["app:a", "shop:s"]) {
-    const client = await world.client(url.replace("//", `//${login}@`), login.replace(":", "-"));
+    const client = await fixture.client(url.replace("//", `//${login}@`), login.replace(":", "-"));
     await client.publish("orders", "1");
     const [user, password] = login.split(":") as [string, string];
     const refused = await order([
@@ -223,7 +223,7 @@ scenario("an application's permissions do not allow admin commands; the server's
     ]);
     assert.match(refused.errors, /needs the permission to publish to _STAN\.admin\.test-cluster\.channel\.info/);
   }
-  const file = ["-c", `${world.folder}/server.conf`, "-nats_server", url];
+  const file = ["-c", `${fixture.folder}/server.conf`, "-nats_server", url];
   assert.match((await order(["channel", "ls", ...file])).output, /\norders +2 /);
   const removed = await order(["channel", "rm", "orders", "--yes", "-nats_server", url, "-user", "boss", "-pass", "b"]);
   assert.equal(removed.output, "channel orders is removed\n");
@@ -231,9 +231,9 @@ scenario("an application's permissions do not allow admin commands; the server's
 
 scenario(
   "commands reach a TLS server through its configuration file, whichever CA signed its certificate",
-  async (world) => {
+  async (fixture) => {
     const tls = (name: string, more = "") => {
-      const file = `${world.folder}/${name}.conf`;
+      const file = `${fixture.folder}/${name}.conf`;
       const [certificate, key] = [certificatePath(`${name}.pem`), certificatePath(`${name}.key`)];
       Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}"${more} }`);
       return file;
@@ -241,31 +241,31 @@ scenario(
     const authority = certificatePath("authority.pem");
     // The first certificate is for another host name. The second configuration requires client certificates.
     for (const file of [tls("host_a"), tls("server", `, verify: true, ca_file: "${authority}"`)]) {
-      const { url } = await world.server(["-c", file]);
+      const { url } = await fixture.server(["-c", file]);
       const port = new URL(url).port;
       assert.equal((await order(["channel", "ls", "-c", file, "-p", port])).output, "there are no channels\n");
       const other = await order(["channel", "ls", "-c", tls("stranger"), "-p", port]);
       assert.match(other.errors, /^channel: x509: .*: give its CA with -tls_client_cacert/);
       assert.equal(other.code, 2);
     }
-    const { url } = await world.server(["-c", tls("server")]);
+    const { url } = await fixture.server(["-c", tls("server")]);
     const byAuthority = ["-secure", "-tls_client_cacert", authority, "-p", new URL(url).port];
     assert.equal((await order(["channel", "ls", ...byAuthority])).output, "there are no channels\n");
   },
 );
 
-scenario("an impossible command is refused with the reason, and changes nothing", async (world) => {
+scenario("an impossible command is refused with the reason, and changes nothing", async (fixture) => {
   Deno.writeTextFileSync(
-    `${world.folder}/server.conf`,
+    `${fixture.folder}/server.conf`,
     `authorization { users: [
       { user: boss, password: b }
       { user: clerk, password: c, permissions: { publish: { deny: "_STAN.admin.*.channel.rm" }, subscribe: ">" } }
     ] }
     streaming { username: boss, password: b }`,
   );
-  const { url } = await world.server(["-c", "server.conf"]);
+  const { url } = await fixture.server(["-c", "server.conf"]);
   const boss = ["-nats_server", url, "-user", "boss", "-pass", "b"];
-  const client = await world.client(url.replace("//", "//boss:b@"), "me");
+  const client = await fixture.client(url.replace("//", "//boss:b@"), "me");
   await client.publish("<b\u001b[31m", "1");
   await client.subscribe("<b\u001b[31m", { queue: "s" });
   const refusals: [string[], RegExp, number][] = [

@@ -11,15 +11,23 @@ async function publish(client: StanClient, channel: string, from: number, to: nu
   for (let i = from; i <= to; i++) await client.publish(channel, `${i}`);
 }
 
-scenario("a restored channel keeps its sequences, timestamps, durables and groups", async (world) => {
-  const { url } = await world.server(["-store", "file", "-dir", "data", "-encrypt", "-encryption_key", "the source's"]);
+scenario("a restored channel keeps its sequences, timestamps, durables and groups", async (fixture) => {
+  const { url } = await fixture.server([
+    "-store",
+    "file",
+    "-dir",
+    "data",
+    "-encrypt",
+    "-encryption_key",
+    "the source's",
+  ]);
   const run = adminClientOf(url);
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await publish(client, "orders", 1, 10);
   await publish(client, "orders.old", 1, 3);
   await run("channel", "purge", "orders", "--up-to", "2", "--yes");
   await run("channel", "purge", "orders.old", "--all", "--yes");
-  const away = await world.client(url, "away");
+  const away = await fixture.client(url, "away");
   const durable = await away.subscribe("orders", { start: "first", durable: "d", manualAcks: true, maxInFlight: 5 });
   const sent = await durable.take(5);
   for (const message of sent) if (message.sequence !== 4) message.ack();
@@ -28,16 +36,16 @@ scenario("a restored channel keeps its sequences, timestamps, durables and group
   await group.take(2);
   await away.close();
 
-  const file = `${world.folder}/backup`;
+  const file = `${fixture.folder}/backup`;
   const made = (await run("backup", file, "--json")).json;
   assert.deepEqual([made.channels, made.messages], [2, 8]);
 
-  const other = await world.server(["-store", "file", "-dir", "other"]);
+  const other = await fixture.server(["-store", "file", "-dir", "other"]);
   const there = adminClientOf(other.url);
   assert.match((await there("restore", file)).output, /^restored: 2 channels, 8 messages, 2 durables\n$/);
   assert.match((await run("restore", file, "--as", "copy.*", "--channels", "orders")).output, /1 channels, 8 messages/);
   await other.server.kill();
-  const again = await world.server(["-store", "file", "-dir", "other"]);
+  const again = await fixture.server(["-store", "file", "-dir", "other"]);
 
   const views = (await adminClientOf(again.url)("channel", "ls", "--json")).json;
   assert.deepEqual(
@@ -45,27 +53,28 @@ scenario("a restored channel keeps its sequences, timestamps, durables and group
     [["orders", 3, 10, 8], ["orders.old", 4, 3, 0]],
   );
   for (const [at, channel] of [[again.url, "orders"], [url, "copy.orders"]] as const) {
-    const reader = await world.client(at, "reader");
+    const reader = await fixture.client(at, "reader");
     const copied = await (await reader.subscribe(channel, { start: "first" })).take(8);
-    const original = await (await (await world.client(url, `to-${at === url}`)).subscribe("orders", { start: "first" }))
-      .take(8);
+    const original =
+      await (await (await fixture.client(url, `to-${at === url}`)).subscribe("orders", { start: "first" }))
+        .take(8);
     const told = (messages: typeof copied) =>
       messages.map(({ sequence, text, timestamp }) => [sequence, text, timestamp]);
     assert.deepEqual(told(copied), told(original));
     assert.ok(copied.every(({ subject }) => subject === channel));
-    const owner = await world.client(at, "away");
+    const owner = await fixture.client(at, "away");
     const resumed = await owner.subscribe(channel, { durable: "d", manualAcks: true });
     assert.deepEqual((await resumed.take(4)).map(({ sequence }) => sequence), [4, 8, 9, 10]);
     const member = await owner.subscribe(channel, { durable: "g", queue: "q" });
-    await (await world.client(at, "writer")).publish(channel, "next");
+    await (await fixture.client(at, "writer")).publish(channel, "next");
     assert.deepEqual((await member.take(1)).map(({ sequence }) => sequence), [11]);
   }
 });
 
-scenario("backup and restore survive the kill of leaders", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded");
+scenario("backup and restore survive the kill of leaders", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded");
   const run = adminClientOf(cluster.url);
-  const client = await world.client(cluster.url, "me");
+  const client = await fixture.client(cluster.url, "me");
   const large = "x".repeat(100_000);
   await Promise.all(Array.from({ length: 60 }, (_, i) => client.publish("orders", `${i + 1} ${large}`)));
   await (await client.subscribe("orders", { start: { sequence: 41 }, durable: "d" })).take(20);
@@ -76,17 +85,17 @@ scenario("backup and restore survive the kill of leaders", async (world) => {
     await eventually(knows, `what was delivered to be known to node ${node.id}`);
   }
   const first = await cluster.leader();
-  const copying = run("backup", `${world.folder}/backup`, "--json");
+  const copying = run("backup", `${fixture.folder}/backup`, "--json");
   await first.process.kill();
   assert.equal((await copying).json.messages, 60);
   cluster.start(first.id);
 
   const second = await cluster.leader();
-  const restoring = run("restore", `${world.folder}/backup`, "--as", "*.copy", "--json");
+  const restoring = run("restore", `${fixture.folder}/backup`, "--as", "*.copy", "--json");
   await second.process.kill();
   assert.deepEqual((await restoring).json, { channels: 1, messages: 60, durables: 1 });
   cluster.start(second.id);
-  const reader = await world.client(cluster.url, "reader");
+  const reader = await fixture.client(cluster.url, "reader");
   const read = async (channel: string) =>
     (await (await reader.subscribe(channel, { start: "first" })).take(60)).map(({ text }) => text);
   assert.deepEqual(await read("orders.copy"), await read("orders"));
@@ -95,16 +104,16 @@ scenario("backup and restore survive the kill of leaders", async (world) => {
   assert.deepEqual([durable.client_id, durable.last_sent, durable.is_offline], ["me", 60, true]);
 });
 
-scenario("backup and restore resume after a standalone server is killed and restarted", async (world) => {
+scenario("backup and restore resume after a standalone server is killed and restarted", async (fixture) => {
   const port = freePort();
   const url = `nats://127.0.0.1:${port}`;
-  const start = () => world.launch(["-a", "127.0.0.1", "-p", `${port}`, "-store", "file", "-dir", "data"]).ready();
+  const start = () => fixture.launch(["-a", "127.0.0.1", "-p", `${port}`, "-store", "file", "-dir", "data"]).ready();
   let server = await start();
   const run = adminClientOf(url);
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   const large = "x".repeat(100_000);
   await Promise.all(Array.from({ length: 60 }, (_, i) => client.publish("orders", `${i + 1} ${large}`)));
-  const file = `${world.folder}/backup`;
+  const file = `${fixture.folder}/backup`;
   for (const command of [["backup", file], ["restore", file, "--as", "*.copy"]]) {
     const running = run(...command, "--json", "--wait", "60s");
     await server.kill();
@@ -115,18 +124,18 @@ scenario("backup and restore resume after a standalone server is killed and rest
   assert.deepEqual(sizes, [60, 60]);
 });
 
-scenario("what cannot be restored is refused with the reason, and changes nothing", async (world) => {
-  const { url } = await world.server(["-max_channels", "3"]);
+scenario("what cannot be restored is refused with the reason, and changes nothing", async (fixture) => {
+  const { url } = await fixture.server(["-max_channels", "3"]);
   const run = adminClientOf(url);
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await publish(client, "a", 1, 5);
   await publish(client, "b", 1, 5);
-  const file = `${world.folder}/backup`;
+  const file = `${fixture.folder}/backup`;
   await run("backup", file);
   const whole = Deno.readFileSync(file);
   const written = (name: string, bytes: Uint8Array) => {
-    Deno.writeFileSync(`${world.folder}/${name}`, bytes);
-    return `${world.folder}/${name}`;
+    Deno.writeFileSync(`${fixture.folder}/${name}`, bytes);
+    return `${fixture.folder}/${name}`;
   };
   const flipped = whole.slice();
   flipped[whole.length - 100]! ^= 1;
@@ -157,14 +166,14 @@ scenario("what cannot be restored is refused with the reason, and changes nothin
   }
   const names = (await run("channel", "ls", "--json")).json.map(({ name }: { name: string }) => name);
   assert.deepEqual(names, ["a", "b"]);
-  const left = [...Deno.readDirSync(world.folder)].map(({ name }) => name).toSorted();
+  const left = [...Deno.readDirSync(fixture.folder)].map(({ name }) => name).toSorted();
   assert.deepEqual(left.filter((name) => /unfinished|backup2/.test(name)), []);
 });
 
-scenario("data that NATS cannot carry is reported, with the remedy", async (world) => {
-  Deno.writeTextFileSync(`${world.folder}/small.conf`, "max_payload: 4096");
-  const { url } = await world.server(["-c", "small.conf"]);
-  const client = await world.client(url, "me");
+scenario("data that NATS cannot carry is reported, with the remedy", async (fixture) => {
+  Deno.writeTextFileSync(`${fixture.folder}/small.conf`, "max_payload: 4096");
+  const { url } = await fixture.server(["-c", "small.conf"]);
+  const client = await fixture.client(url, "me");
   await publish(client, "a", 1, 1_200);
   const subscription = await client.subscribe("a", {
     ...{ start: "first", durable: "d", manualAcks: true, maxInFlight: 1_200 },
@@ -172,7 +181,7 @@ scenario("data that NATS cannot carry is reported, with the remedy", async (worl
   const messages = await subscription.take(1_200);
   for (const message of messages) if (message.sequence % 2 === 0) message.ack();
   const { code, errors } = await eventually(async () => {
-    const done = await order(["backup", `${world.folder}/backup`, "-nats_server", url]);
+    const done = await order(["backup", `${fixture.folder}/backup`, "-nats_server", url]);
     // Acks are in flight until then.
     return done.code === 0 ? undefined : done;
   }, "a durable with many gaps");

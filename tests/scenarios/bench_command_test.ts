@@ -11,8 +11,8 @@ Deno.test("percentiles are by nearest rank", () => {
   assert.deepEqual(percentiles([7]), { p50: 7, p99: 7, p999: 7 });
 });
 
-scenario("bench measures both protocols and leaves nothing behind, also after a failure", async (world) => {
-  const { server: { url } } = await serverInProcess(world, "max_payload: 64KB");
+scenario("bench measures both protocols and leaves nothing behind, also after a failure", async (fixture) => {
+  const { server: { url } } = await serverInProcess(fixture, "max_payload: 64KB");
   for (const [protocol, ...flags] of [["JetStream"], ["STAN", "--stan"]]) {
     const bench = (...more: string[]) => order(["bench", "-ns", url, "--json", "--duration", "1h", ...flags, ...more]);
     const { code, output, errors } = await bench("--messages", "20", "--in-flight", "8");

@@ -22,9 +22,9 @@ async function insist(act: () => Promise<unknown>): Promise<void> {
   while (!await act().then(() => true, () => false));
 }
 
-scenario("a bucket has the same keys and revisions whichever node leads", async (world) => {
-  const hosts = new JetStreamHosts(world);
-  const { js } = await hosts.connect(world);
+scenario("a bucket has the same keys and revisions whichever node leads", async (fixture) => {
+  const hosts = new JetStreamHosts(fixture);
+  const { js } = await hosts.connect(fixture);
   const bucket = await new Kvm(js).create("counts", { history: 3, replicas: 3 });
   let revision = await bucket.put("sum", "0");
   const total = 300;

@@ -17,9 +17,9 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 
 const ARGS = ["-js", "-store", "file", "-dir", "data"];
 
-async function connected(world: Scenario, servers: string): Promise<NatsConnection> {
+async function connected(fixture: Scenario, servers: string): Promise<NatsConnection> {
   const nc = await connect({ servers, maxReconnectAttempts: -1, reconnectTimeWait: 100 });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   return nc;
 }
 
@@ -27,9 +27,9 @@ async function keysOf(bucket: { keys(): Promise<AsyncIterable<string>> }): Promi
   return (await Array.fromAsync(await bucket.keys())).sort();
 }
 
-scenario("keys and objects are the same after a standalone server was killed", async (world) => {
-  const { server, url } = await world.server(ARGS);
-  const nc = await connected(world, url);
+scenario("keys and objects are the same after a standalone server was killed", async (fixture) => {
+  const { server, url } = await fixture.server(ARGS);
+  const nc = await connected(fixture, url);
   const bucket = await new Kvm(nc).create("prices", { history: 2 });
   for (const value of ["1", "2", "3"]) await bucket.put("tea", value);
   await bucket.put("milk", "1");
@@ -51,15 +51,15 @@ scenario("keys and objects are the same after a standalone server was killed", a
   };
   await look();
   await server.kill();
-  await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
+  await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   await eventually(() => bucket.get("tea").catch(() => undefined), "the bucket");
   await look();
   assert.equal(await bucket.update("tea", "4", 3), 8);
 });
 
-scenario("a bucket's watcher gets each change at once", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const bucket = await new Kvm(await connected(world, url)).create("lamps");
+scenario("a bucket's watcher gets each change at once", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const bucket = await new Kvm(await connected(fixture, url)).create("lamps");
   await bucket.put("hall", "on");
   const watch = await bucket.watch();
   const heard: string[] = [];
@@ -76,9 +76,9 @@ scenario("a bucket's watcher gets each change at once", async (world) => {
   assert.deepEqual(heard, ["hall PUT", "hall PUT", "hall DEL"]);
 });
 
-scenario("a stream captures subjects, and its consumers filter them", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const nc = await connected(world, url);
+scenario("a stream captures subjects, and its consumers filter them", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   await manager.streams.add({ name: "orders", subjects: ["orders.*.*"], max_msgs: 5, discard: DiscardPolicy.New });
@@ -105,10 +105,10 @@ scenario("a stream captures subjects, and its consumers filter them", async (wor
   assert.equal((await manager.streams.getMessage("orders", { last_by_subj: "orders.de.*" }))?.seq, 3);
 });
 
-scenario("a channel and an indexed stream do not interfere", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const manager = await jetstreamManager(await connected(world, url));
-  const client = await world.client(url, "old");
+scenario("a channel and an indexed stream do not interfere", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const manager = await jetstreamManager(await connected(fixture, url));
+  const client = await fixture.client(url, "old");
   await client.publishMany("orders.old", 1);
   await assert.rejects(manager.streams.add({ name: "all", subjects: ["orders.>"] }), /channel "orders.old"/);
   await manager.streams.add({ name: "new", subjects: ["orders.new.>"] });
@@ -117,9 +117,9 @@ scenario("a channel and an indexed stream do not interfere", async (world) => {
   await assert.rejects(client.subscribe("$JS.new"), /which is no channel/);
 });
 
-scenario("acks remove a work queue's messages, and the others survive a kill", async (world) => {
-  const { server, url } = await world.server(ARGS);
-  const nc = await connected(world, url);
+scenario("acks remove a work queue's messages, and the others survive a kill", async (fixture) => {
+  const { server, url } = await fixture.server(ARGS);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   await manager.streams.add({ name: "jobs", subjects: ["jobs.*"], retention: RetentionPolicy.Workqueue });
@@ -134,16 +134,16 @@ scenario("acks remove a work queue's messages, and the others survive a kill", a
   };
   assert.deepEqual(await contents(), [2, 2, [3, 4, 5]]);
   await server.kill();
-  await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
+  await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   await eventually(() => manager.streams.info("jobs").catch(() => undefined), "the stream");
   assert.deepEqual(await contents(), [2, 2, [3, 4, 5]]);
   const left = await takeAll(await consumer.fetch({ max_messages: 2, expires: 5_000 }));
   assert.deepEqual(left.map(({ seq }) => seq).sort(), [2, 6]);
 });
 
-scenario("a stream transforms subjects, republishes to core subscribers, and limits its consumers", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const nc = await connected(world, url);
+scenario("a stream transforms subjects, republishes to core subscribers, and limits its consumers", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   const { config } = await manager.streams.add({
@@ -169,9 +169,9 @@ scenario("a stream transforms subjects, republishes to core subscribers, and lim
   await assert.rejects(manager.consumers.add("orders", greedy), /exceeds system limit of 7/);
 });
 
-scenario("a paused consumer gets nothing until the pause ends", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const nc = await connected(world, url);
+scenario("a paused consumer gets nothing until the pause ends", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   await manager.streams.add({ name: "jobs", subjects: ["jobs.*"] });
   await manager.consumers.add("jobs", { durable_name: "w", ack_policy: AckPolicy.Explicit });
@@ -187,9 +187,9 @@ scenario("a paused consumer gets nothing until the pause ends", async (world) =>
   assert.equal((await manager.consumers.info("jobs", "w")).paused, undefined);
 });
 
-scenario("a message expires by its own TTL, also after a kill", async (world) => {
-  const { server, url } = await world.server(ARGS);
-  const nc = await connected(world, url);
+scenario("a message expires by its own TTL, also after a kill", async (fixture) => {
+  const { server, url } = await fixture.server(ARGS);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   const options = { name: "notes", subjects: ["notes.*"], allow_msg_ttl: true, max_msgs_per_subject: 1 };
@@ -199,7 +199,7 @@ scenario("a message expires by its own TTL, also after a kill", async (world) =>
   await js.publish("notes.ever", "3");
   await assert.rejects(js.publish("notes.odd", "4", { ttl: "soon" }), /invalid per-message TTL/);
   await server.kill();
-  await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
+  await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   const left = async () => {
     const info = await manager.streams.info("notes", { subjects_filter: ">" }).catch(() => undefined);
     return Object.keys(info?.state.subjects ?? {}).sort();
@@ -208,9 +208,9 @@ scenario("a message expires by its own TTL, also after a kill", async (world) =>
   assert.deepEqual(await left(), ["notes.ever", "notes.long"]);
 });
 
-scenario("a bucket's watcher learns of an expired value once, also after a kill", async (world) => {
-  const { server, url } = await world.server(ARGS);
-  const nc = await connected(world, url);
+scenario("a bucket's watcher learns of an expired value once, also after a kill", async (fixture) => {
+  const { server, url } = await fixture.server(ARGS);
+  const nc = await connected(fixture, url);
   const bucket = await new Kvm(nc).create("sessions", { ttl: 1_500, markerTTL: 60_000, history: 5 });
   const seen: string[] = [];
   const watched = await bucket.watch();
@@ -222,19 +222,19 @@ scenario("a bucket's watcher learns of an expired value once, also after a kill"
   await bucket.put("guest", "2");
   await eventually(() => seen.length >= 3 || undefined, "the end of a session");
   await server.kill();
-  await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
+  await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...ARGS]).ready();
   assert.deepEqual(seen.slice(0, 3), ["PUT owner", "PUT guest", "PURGE guest"]);
   // The first client may lose what it publishes while it reconnects.
-  const another = await connected(world, url);
+  const another = await connected(fixture, url);
   const same = await new Kvm(another).open("sessions");
   assert.equal((await jetstream(another).publish("$KV.sessions.new", "3")).seq, 4);
   assert.equal((await same.get("owner"))?.string(), "1");
   assert.equal((await same.get("guest"))?.operation, "PURGE");
 });
 
-scenario("direct gets return single messages, or batches that end with a status", async (world) => {
-  const { url } = await world.server(["-js"]);
-  const nc = await connected(world, url);
+scenario("direct gets return single messages, or batches that end with a status", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
+  const nc = await connected(fixture, url);
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   const bounds = { max_msgs_per_subject: 2, allow_direct: true };
@@ -262,10 +262,10 @@ scenario("direct gets return single messages, or batches that end with a status"
 });
 
 for (const store of ["memory", "file"]) {
-  scenario(`replaced values free their disk space, next to one that stays: ${store}`, async (world) => {
+  scenario(`replaced values free their disk space, next to one that stays: ${store}`, async (fixture) => {
     const args = ["-js", "-store", store, "-dir", "data", "-m", "-1", "-file_slice_max_msgs", "300"];
-    const { server, url } = await world.server(args);
-    const nc = await connected(world, url);
+    const { server, url } = await fixture.server(args);
+    const nc = await connected(fixture, url);
     const bucket = await new Kvm(nc).create("gauges");
     await bucket.put("name", "boiler");
     const value = new Uint8Array(10_000).fill(7);
@@ -284,7 +284,7 @@ for (const store of ["memory", "file"]) {
     await look();
     if (store === "memory") return;
     await server.kill();
-    await world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...args]).ready();
+    await fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...args]).ready();
     await eventually(() => bucket.get("name").catch(() => undefined), "the bucket");
     await look();
   });

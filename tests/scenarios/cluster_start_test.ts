@@ -14,7 +14,7 @@ function contents(folder: string): Record<string, string> {
   return found;
 }
 
-scenario("an invalid cluster configuration is refused with only the error text, and exit code 1", async (world) => {
+scenario("an invalid cluster configuration is refused with only the error text, and exit code 1", async (fixture) => {
   const cases = [
     [["-clustered"], "stan: clustering mode not supported with MEMORY store type\n"],
     [
@@ -23,59 +23,59 @@ scenario("an invalid cluster configuration is refused with only the error text, 
     ],
   ] as const;
   for (const [args, text] of cases) {
-    const process = world.launch(["-p", "-1", ...args]);
+    const process = fixture.launch(["-p", "-1", ...args]);
     assert.equal(await process.exit(), 1);
     assert.equal(await process.output, text);
   }
-  assert.deepEqual([...Deno.readDirSync(world.folder)], []);
+  assert.deepEqual([...Deno.readDirSync(fixture.folder)], []);
 });
 
-scenario("the store of a standalone server is not started clustered, and stays as it is", async (world) => {
-  const alone = await world.server(["-store", "file", "-dir", "store"]);
-  const client = await world.client(alone.url, "me");
+scenario("the store of a standalone server is not started clustered, and stays as it is", async (fixture) => {
+  const alone = await fixture.server(["-store", "file", "-dir", "store"]);
+  const client = await fixture.client(alone.url, "me");
   await client.publishMany("foo", 3);
   await client.close();
   await alone.server.terminate("SIGTERM");
-  const before = contents(`${world.folder}/store`);
-  const process = world.launch(["-a", "127.0.0.1", "-p", "-1", "-store", "file", "-dir", "store", "-clustered"]);
+  const before = contents(`${fixture.folder}/store`);
+  const process = fixture.launch(["-a", "127.0.0.1", "-p", "-1", "-store", "file", "-dir", "store", "-clustered"]);
   assert.equal(await process.exit(), 1);
   assert.match(
     process.lines.at(-1)!,
     /Failed to start: stan: cannot restart server in clustered mode if it was not previously clustered$/,
   );
-  assert.deepEqual(contents(`${world.folder}/store`), before);
-  const again = await world.server(["-store", "file", "-dir", "store"]);
-  const reader = await world.client(again.url, "me");
+  assert.deepEqual(contents(`${fixture.folder}/store`), before);
+  const again = await fixture.server(["-store", "file", "-dir", "store"]);
+  const reader = await fixture.client(again.url, "me");
   assert.equal((await (await reader.subscribe("foo", { start: "first" })).take(3)).length, 3);
 });
 
 scenario(
   "a store of a cluster that was started alone in between goes back to its cluster, with all messages",
-  async (world) => {
+  async (fixture) => {
     const store = ["-store", "file", "-dir", "store"];
     const clustered = [...store, "-clustered", "-cluster_node_id", "a", "-cluster_bootstrap"];
     for (const [args, count] of [[clustered, 3], [store, 2], [clustered, 1]] as const) {
-      const { url, server } = await world.server(args);
-      const client = await world.client(url, "me");
+      const { url, server } = await fixture.server(args);
+      const client = await fixture.client(url, "me");
       await client.publishMany("foo", count);
       await client.close();
       await server.terminate("SIGTERM");
     }
-    const { url, server } = await world.server(clustered);
+    const { url, server } = await fixture.server(clustered);
     assert.ok(server.lines.some((line) => line.endsWith("STREAM: Cluster Node ID : a")));
-    const client = await world.client(url, "me");
+    const client = await fixture.client(url, "me");
     const messages = await (await client.subscribe("foo", { start: "first" })).take(6);
     assert.deepEqual(messages.map(({ sequence }) => sequence), [1, 2, 3, 4, 5, 6]);
   },
 );
 
-scenario("a peer name with a comma causes a warning", async (world) => {
-  const cluster = await Cluster.over(world, "embedded");
+scenario("a peer name with a comma causes a warning", async (fixture) => {
+  const cluster = await Cluster.over(fixture, "embedded");
   Deno.writeTextFileSync(
-    `${world.folder}/file.conf`,
+    `${fixture.folder}/file.conf`,
     `streaming { store: file, dir: store, cluster { node_id: d, peers: ["a,b,c"], log_path: log } }`,
   );
-  const process = world.launch(["-c", "file.conf", "-nats_server", cluster.url]);
+  const process = fixture.launch(["-c", "file.conf", "-nats_server", cluster.url]);
   await process.line(
     /\[WRN\] STREAM: Peer name contains ',' make sure you provided an array of peer names, not a string with commas$/,
   );
@@ -91,8 +91,8 @@ interface ClusterPage {
 
 scenario(
   "pages that must be consistent come from the leader alone; the cluster has a page of its own",
-  async (world) => {
-    const cluster = await Cluster.ofThree(world, "embedded", {}, ...Cluster.steady(world));
+  async (fixture) => {
+    const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...Cluster.steady(fixture));
     const leader = await cluster.leader();
     for (const node of cluster.nodes.values()) {
       const page = await eventually(async () => {

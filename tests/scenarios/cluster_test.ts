@@ -8,11 +8,11 @@ import type { StanClient } from "../support/stan_client.ts";
 for (const carrier of carriers) {
   scenario(
     `three nodes over the ${carrier} NATS server serve as one does; kill -9 of the leader loses nothing acknowledged`,
-    async (world) => {
-      const cluster = await Cluster.ofThree(world, carrier);
-      await serves(world, cluster);
-      const publisher = await world.client(cluster.url, "publisher", { ackTimeout: 2_000 });
-      const live = await (await world.client(cluster.url, "subscriber")).subscribe("foo");
+    async (fixture) => {
+      const cluster = await Cluster.ofThree(fixture, carrier);
+      await serves(fixture, cluster);
+      const publisher = await fixture.client(cluster.url, "publisher", { ackTimeout: 2_000 });
+      const live = await (await fixture.client(cluster.url, "subscriber")).subscribe("foo");
       const acked = new Set<string>();
       const stop = publish(publisher, acked);
       await eventually(() => acked.size >= 100 || undefined, "the first hundred messages");
@@ -23,7 +23,7 @@ for (const carrier of carriers) {
       const before = acked.size;
       await eventually(() => acked.size >= before + 100 || undefined, "a hundred messages after the kill");
       await stop();
-      await everythingIsThere(world, cluster.url, acked);
+      await everythingIsThere(fixture, cluster.url, acked);
       await eventually(() => {
         const texts = new Set(live.received.map(({ text }) => text));
         return [...acked].every((text) => texts.has(text)) || undefined;
@@ -44,8 +44,8 @@ for (const carrier of carriers) {
 const SERVED = 10;
 
 /** Checks that a client sees the same behaviour as on a standalone server, and that each node has the data. */
-async function serves(world: Scenario, cluster: Cluster): Promise<void> {
-  const client = await world.client(cluster.url, "me");
+async function serves(fixture: Scenario, cluster: Cluster): Promise<void> {
+  const client = await fixture.client(cluster.url, "me");
   const durable = await client.subscribe("bar", { durable: "d", start: "first", manualAcks: true });
   await client.publishMany("bar", SERVED);
   const messages = await durable.takeDistinct(SERVED);
@@ -61,11 +61,11 @@ async function serves(world: Scenario, cluster: Cluster): Promise<void> {
   await client.close();
 }
 
-scenario("a node without a name joins, is given one, and keeps it", async (world) => {
-  const cluster = await Cluster.over(world, "embedded");
+scenario("a node without a name joins, is given one, and keeps it", async (fixture) => {
+  const cluster = await Cluster.over(fixture, "embedded");
   cluster.start("a", "-cluster_bootstrap", "-cluster_node_id", "a");
   await cluster.leader();
-  const client = await world.client(cluster.url, "me");
+  const client = await fixture.client(cluster.url, "me");
   await client.publishMany("foo", 10);
   for (const id of ["b", "c", "d"]) {
     cluster.start(id);
@@ -89,9 +89,9 @@ scenario("a node without a name joins, is given one, and keeps it", async (world
   assert.equal(new Set(ids).size, 4);
 });
 
-scenario("all nodes killed at once recover everything", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded");
-  const client = await world.client(cluster.url, "me");
+scenario("all nodes killed at once recover everything", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded");
+  const client = await fixture.client(cluster.url, "me");
   const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true, maxInFlight: 3 });
   await client.publishMany("foo", 5);
   const messages = await durable.takeDistinct(3);
@@ -101,16 +101,16 @@ scenario("all nodes killed at once recover everything", async (world) => {
   await Promise.all([...cluster.nodes.values()].map(({ process }) => process.kill()));
   for (const id of ["a", "b", "c"]) cluster.start(id);
   await cluster.leader();
-  const next = await world.client(cluster.url, "me");
+  const next = await fixture.client(cluster.url, "me");
   const resumed = await next.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
   const seen = new Set<number>();
   while (!seen.has(5)) seen.add((await resumed.next()).sequence);
   for (const pending of [1, 3, 4]) assert.ok(seen.has(pending), `${pending} was not delivered again`);
 });
 
-scenario("a durable that resumes right after a failover gets its pending messages first, at once", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded");
-  const client = await world.client(cluster.url, "me");
+scenario("a durable that resumes right after a failover gets its pending messages first, at once", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded");
+  const client = await fixture.client(cluster.url, "me");
   const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
   await client.publishMany("foo", 20);
   for (const message of (await durable.takeDistinct(20)).slice(0, 15)) message.ack();
@@ -124,7 +124,7 @@ scenario("a durable that resumes right after a failover gets its pending message
   client.abandon();
   await (await cluster.leader()).process.kill();
   await cluster.leader();
-  const again = await world.client(cluster.url, "me");
+  const again = await fixture.client(cluster.url, "me");
   const resumed = await again.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
   await again.publish("foo", "21");
   const messages = await resumed.takeDistinct(6);
@@ -154,8 +154,8 @@ function publish(client: StanClient, acked: Set<string>): () => Promise<void> {
 }
 
 /** Reads the whole channel, and checks that it has no sequence gap and every acknowledged text. */
-async function everythingIsThere(world: Scenario, url: string, acked: ReadonlySet<string>): Promise<void> {
-  const reader = await world.client(url, "reader");
+async function everythingIsThere(fixture: Scenario, url: string, acked: ReadonlySet<string>): Promise<void> {
+  const reader = await fixture.client(url, "reader");
   const subscription = await reader.subscribe("foo", { start: "first", maxInFlight: 10_000 });
   const last = await sequenceOf(reader);
   const messages = await subscription.takeDistinct(last);

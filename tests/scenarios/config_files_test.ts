@@ -47,10 +47,10 @@ function runOf(name: string): Run {
 }
 
 /** Puts the fixture and what it includes into the process's folder. */
-function copyFixture(world: Scenario, name: string): string[] {
-  Deno.mkdirSync(`${world.folder}/include-parts`);
+function copyFixture(fixture: Scenario, name: string): string[] {
+  Deno.mkdirSync(`${fixture.folder}/include-parts`);
   for (const file of [`${name}.conf`, "include-parts/nats.conf", "include-parts/limits.conf"]) {
-    Deno.copyFileSync(new URL(file, folder), `${world.folder}/${file}`);
+    Deno.copyFileSync(new URL(file, folder), `${fixture.folder}/${file}`);
   }
   return [`${name}.conf`, "include-parts"];
 }
@@ -69,10 +69,10 @@ function comparable(lines: readonly string[]): string[] {
 }
 
 for (const name of starting) {
-  scenario(`fixture ${name} starts with the Go server's log lines`, async (world) => {
-    copyFixture(world, name);
+  scenario(`fixture ${name} starts with the Go server's log lines`, async (fixture) => {
+    copyFixture(fixture, name);
     const { args, env, log = [] } = runOf(name);
-    const process = world.launch([...args, "-p", "-1", "-a", "127.0.0.1"], env === undefined ? {} : { env });
+    const process = fixture.launch([...args, "-p", "-1", "-a", "127.0.0.1"], env === undefined ? {} : { env });
     const last = log.at(-1)!.replace(/^\[\w+\] /, "");
     await process.line(new RegExp(`${last.replace(/[^\w ]/g, "\\$&")}$`));
     assert.deepEqual(comparable(process.lines), comparable(log));
@@ -81,14 +81,14 @@ for (const name of starting) {
 }
 
 for (const name of refused) {
-  scenario(`fixture ${name} is refused as by the Go server, and leaves nothing behind`, async (world) => {
-    const copied = copyFixture(world, name);
+  scenario(`fixture ${name} is refused as by the Go server, and leaves nothing behind`, async (fixture) => {
+    const copied = copyFixture(fixture, name);
     const { args, log = [], exit_code: code } = runOf(name);
-    const process = world.launch([...args, "-p", "-1", "-a", "127.0.0.1"]);
+    const process = fixture.launch([...args, "-p", "-1", "-a", "127.0.0.1"]);
     assert.equal(await process.exit(), code);
     const lines = comparable(process.lines);
     assert.equal(lines[0], log[0]);
     assert.equal(lines.at(-1), log.at(-1));
-    assert.deepEqual([...Deno.readDirSync(world.folder)].map((entry) => entry.name).toSorted(), copied.toSorted());
+    assert.deepEqual([...Deno.readDirSync(fixture.folder)].map((entry) => entry.name).toSorted(), copied.toSorted());
   });
 }

@@ -10,9 +10,9 @@ const server = sharedServer(["-js"]);
 const explicit = { ack_policy: AckPolicy.Explicit };
 
 function test(name: string, run: (connection: NatsConnection) => Promise<void>): void {
-  scenario(name, async (world) => {
+  scenario(name, async (fixture) => {
     const connection = await connect({ servers: await server() });
-    world.finally(() => connection.close());
+    fixture.finally(() => connection.close());
     await run(connection);
   });
 }

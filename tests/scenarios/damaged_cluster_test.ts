@@ -14,21 +14,21 @@ function countIn(folder: string): number {
   return SEQUENCES.filter((sequence) => text.includes(`message ${sequence};`)).length;
 }
 
-scenario("nodes with flipped bits or a lost file fetch the messages from each other", async (world) => {
-  const cluster = await Cluster.over(world, "embedded");
+scenario("nodes with flipped bits or a lost file fetch the messages from each other", async (fixture) => {
+  const cluster = await Cluster.over(fixture, "embedded");
   const args = (id: string) => ["-cluster_node_id", id, "-file_slice_max_msgs", "5"];
   const founder = cluster.start("a", "-cluster_bootstrap", ...args("a"));
   await cluster.leader();
-  const client = await world.client(cluster.url, "me");
+  const client = await fixture.client(cluster.url, "me");
   for (const sequence of SEQUENCES) await client.publish("foo", `message ${sequence};`);
   await client.close();
   await founder.process.terminate("SIGTERM");
   // This discards the Raft log, so from now on only the stores have the messages.
-  const forced = world.launch(["-cluster_force_members", "a", ...founder.process.args]);
+  const forced = fixture.launch(["-cluster_force_members", "a", ...founder.process.args]);
   assert.equal(await forced.exit(), 0, forced.tail());
   cluster.start("a");
   for (const id of ["b", "c"]) cluster.start(id, ...args(id));
-  const folderOf = ({ id }: { readonly id: string }) => `${world.folder}/store-${id}/foo`;
+  const folderOf = ({ id }: { readonly id: string }) => `${fixture.folder}/store-${id}/foo`;
   const has = (node: ClusterNode, count: number) =>
     eventually(
       async () => (await node.page())?.total_msgs === 12 && countIn(folderOf(node)) === count || undefined,
@@ -43,7 +43,7 @@ scenario("nodes with flipped bits or a lost file fetch the messages from each ot
   }
   for (const id of ["a", "b", "c"]) cluster.start(id);
   await cluster.leader();
-  const again = await world.client(cluster.url, "me");
+  const again = await fixture.client(cluster.url, "me");
   const received = await (await again.subscribe("foo", { start: "first" })).take(12);
   assert.deepEqual(
     received.map(({ sequence, text }) => `${sequence} ${text}`),

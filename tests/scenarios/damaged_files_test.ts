@@ -8,22 +8,22 @@ import { scenario } from "../support/scenario.ts";
 
 scenario(
   "one damaged message: subscribers get all others, log, page and metrics name it, a backup has the rest",
-  async (world) => {
+  async (fixture) => {
     const file = ["-store", "file", "-dir", "data"];
-    const first = await world.server(file);
-    const writer = await world.client(first.url, "writer");
+    const first = await fixture.server(file);
+    const writer = await fixture.client(first.url, "writer");
     const durable = await writer.subscribe("foo", { durable: "d", maxInFlight: 1 });
     await writer.publishMany("foo", 3);
     await durable.take(3);
     await writer.close();
-    const away = await world.client(first.url, "another");
+    const away = await fixture.client(first.url, "another");
     for (let i = 4; i <= 9; i++) await away.publish("foo", `message ${i}`);
     await first.server.terminate("SIGTERM");
-    spoil(`${world.folder}/data/foo/msgs.1.dat`, "message 5");
+    spoil(`${fixture.folder}/data/foo/msgs.1.dat`, "message 5");
 
     const [monitorPort] = freePorts(1) as [number];
-    const { server, url } = await world.server([...file, "-m", `${monitorPort}`]);
-    const client = await world.client(url, "writer");
+    const { server, url } = await fixture.server([...file, "-m", `${monitorPort}`]);
+    const client = await fixture.client(url, "writer");
     const all = await (await client.subscribe("foo", { start: "first" })).take(8);
     assert.deepEqual(all.map(({ sequence }) => sequence), [1, 2, 3, 4, 6, 7, 8, 9]);
     const resumed = await (await client.subscribe("foo", { durable: "d", maxInFlight: 1 })).take(5);
@@ -49,7 +49,7 @@ scenario(
     assert.match(health.text, named);
     assert.match(await get("/metrics"), /^nss_server_losses\{.*\} 1$/m);
 
-    const backup = `${world.folder}/backup`;
+    const backup = `${fixture.folder}/backup`;
     const made = await order(["backup", backup, "-nats_server", url]);
     assert.deepEqual([made.code, /copied: 1 channels, 8 messages/.test(made.output)], [3, true], made.errors);
     assert.match(made.errors, /channel foo: message 5 is lost/);
@@ -66,20 +66,20 @@ scenario(
 
 scenario(
   "files that are gone after an ordinary stop: the start names them, and the channel goes on with its numbers",
-  async (world) => {
+  async (fixture) => {
     const file = ["-store", "file", "-dir", "data", "-file_slice_max_msgs", "5"];
-    const first = await world.server(file);
-    const client = await world.client(first.url, "me");
+    const first = await fixture.server(file);
+    const client = await fixture.client(first.url, "me");
     await client.publishMany("foo", 12);
     await client.publishMany("bar", 2);
     await client.close();
     await first.server.terminate("SIGTERM");
-    Deno.removeSync(`${world.folder}/data/foo/msgs.3.dat`);
-    Deno.removeSync(`${world.folder}/data/bar/subs.dat`);
+    Deno.removeSync(`${fixture.folder}/data/foo/msgs.3.dat`);
+    Deno.removeSync(`${fixture.folder}/data/bar/subs.dat`);
 
     const [monitorPort] = freePorts(1) as [number];
-    const { server, url } = await world.server([...file, "-m", `${monitorPort}`]);
-    const again = await world.client(url, "me");
+    const { server, url } = await fixture.server([...file, "-m", `${monitorPort}`]);
+    const again = await fixture.client(url, "me");
     await again.publish("foo", "13");
     const messages = await (await again.subscribe("foo", { start: "first" })).take(11);
     assert.deepEqual(messages.map(({ sequence }) => sequence), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 13]);
@@ -91,9 +91,9 @@ scenario(
     const { losses } = await (await fetch(`http://127.0.0.1:${monitorPort}/streaming/storez`)).json();
     assert.equal(losses.length, 1, "there were no subscriptions on the other channel");
     await server.terminate("SIGTERM");
-    const accepting = await world.server([...file, "-file_truncate_bad_eof"]);
+    const accepting = await fixture.server([...file, "-file_truncate_bad_eof"]);
     await accepting.server.terminate("SIGTERM");
-    const last = await world.server(file);
+    const last = await fixture.server(file);
     assert.ok(!last.server.lines.some((line) => line.includes("missing")));
   },
 );

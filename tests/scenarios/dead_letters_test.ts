@@ -6,12 +6,12 @@ import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-scenario("a message that a durable never acknowledges goes to the dead-letter channel unchanged", async (world) => {
-  const { server, url } = await world.server(["-store", "file", "-dir", "store", ...LIMITS]);
-  const client = await world.client(url, "me");
+scenario("a message that a durable never acknowledges goes to the dead-letter channel unchanged", async (fixture) => {
+  const { server, url } = await fixture.server(["-store", "file", "-dir", "store", ...LIMITS]);
+  const client = await fixture.client(url, "me");
   const durable = await client.subscribe("orders", { durable: "bills", start: "first", manualAcks: true });
   for (const text of ["good", "poison", "good too"]) await client.publish("orders", text);
-  const letters = await (await world.client(url, "undertaker")).subscribe("dead", { start: "first" });
+  const letters = await (await fixture.client(url, "undertaker")).subscribe("dead", { start: "first" });
   for (let i = 0; i < 4; i++) {
     const message = await durable.next();
     if (message.text !== "poison") message.ack();
@@ -23,30 +23,30 @@ scenario("a message that a durable never acknowledges goes to the dead-letter ch
     ...{ client_id: "me", durable_name: "bills" },
   });
   await server.kill();
-  const again = await world.server(["-store", "file", "-dir", "store", ...LIMITS]);
-  const late = await world.client(again.url, "late");
+  const again = await fixture.server(["-store", "file", "-dir", "store", ...LIMITS]);
+  const late = await fixture.client(again.url, "late");
   const rest = await late.subscribe("dead", { start: "first" });
   await late.publish("dead", "the end");
   assert.deepEqual((await rest.take(2)).map(({ text }) => text), ["poison", "the end"]);
 });
 
-scenario("a dead letter of the maximum NATS payload is delivered", async (world) => {
-  const { url } = await world.server(["-store", "memory", ...LIMITS]);
-  const client = await world.client(url, "me");
+scenario("a dead letter of the maximum NATS payload is delivered", async (fixture) => {
+  const { url } = await fixture.server(["-store", "memory", ...LIMITS]);
+  const client = await fixture.client(url, "me");
   await client.subscribe("orders", { manualAcks: true });
   const large = "x".repeat(1024 * 1024 - 130);
   await client.publish("orders", large);
-  const letters = await (await world.client(url, "undertaker")).subscribe("dead", { start: "first" });
+  const letters = await (await fixture.client(url, "undertaker")).subscribe("dead", { start: "first" });
   assert.equal((await letters.next()).text, large);
 });
 
-scenario("kill -9 while dead letters are written neither loses nor duplicates one", async (world) => {
-  await killWhileBurying(world, ["-store", "file", "-dir", "store"]);
+scenario("kill -9 while dead letters are written neither loses nor duplicates one", async (fixture) => {
+  await killWhileBurying(fixture, ["-store", "file", "-dir", "store"]);
 });
 
-scenario("a leader change neither loses nor duplicates a dead letter", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded", {}, ...LIMITS);
-  await buryAll(world, () => cluster.url, async () => {
+scenario("a leader change neither loses nor duplicates a dead letter", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...LIMITS);
+  await buryAll(fixture, () => cluster.url, async () => {
     for (let kills = 0; kills < 3; kills++) {
       const leader = await cluster.leader();
       await leader.process.line(/Dead letters in channel "dead" now/);
@@ -58,8 +58,8 @@ scenario("a leader change neither loses nor duplicates a dead letter", async (wo
 });
 
 /** Leaves `count` dead letters in the channel "dead", alternately from the channels "orders" and "bills". */
-async function leaveLetters(world: Scenario, url: string, count: number): Promise<void> {
-  const client = await world.client(url, "victim");
+async function leaveLetters(fixture: Scenario, url: string, count: number): Promise<void> {
+  const client = await fixture.client(url, "victim");
   for (const channel of ["orders", "bills"]) await client.subscribe(channel, { manualAcks: true });
   for (let i = 1; i <= count; i++) await client.publish(i % 2 === 1 ? "orders" : "bills", `poison ${i}`);
   await eventually(async () => {
@@ -69,10 +69,10 @@ async function leaveLetters(world: Scenario, url: string, count: number): Promis
   await client.close();
 }
 
-scenario("operators list dead letters and requeue them", async (world) => {
-  const { url } = await world.server(["-store", "memory", ...LIMITS]);
+scenario("operators list dead letters and requeue them", async (fixture) => {
+  const { url } = await fixture.server(["-store", "memory", ...LIMITS]);
   const run = adminClientOf(url);
-  await leaveLetters(world, url, 5);
+  await leaveLetters(fixture, url, 5);
   const lines = (await run("channel", "messages", "dead", "--from", "2", "--count", "2")).output.split("\n");
   assert.match(lines[0]!, /^SEQUENCE +TIME +BYTES +DEAD LETTER OF +DATA$/);
   assert.match(lines[1]!, /^ +2 .* (orders|bills) \d, 2 deliveries +poison \d$/);
@@ -88,12 +88,12 @@ scenario("operators list dead letters and requeue them", async (world) => {
   assert.match(refused.errors, /message 6 of channel "dead" is no dead letter, and letters go back in their order/);
 });
 
-scenario("dead letters that are requeued while the server is killed are stored once", async (world) => {
+scenario("dead letters that are requeued while the server is killed are stored once", async (fixture) => {
   const args = ["-store", "file", "-dir", "store", ...LIMITS];
-  let { server, url } = await world.server(args);
+  let { server, url } = await fixture.server(args);
   const port = new URL(url).port;
   const count = 400;
-  await leaveLetters(world, url, count);
+  await leaveLetters(fixture, url, count);
   let isDone = false;
   const requeuing = order(["channel", "requeue", "dead", "--wait", "60s", "-nats_server", url]).then((done) => {
     isDone = true;
@@ -102,7 +102,7 @@ scenario("dead letters that are requeued while the server is killed are stored o
   for (let kills = 0; kills < 3 && !isDone; kills++) {
     await eventually(async () => isDone || (await told(url)) < count - 60 * kills || undefined, "some that went back");
     await server.kill();
-    server = await world.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
+    server = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
     url = await server.natsUrl();
   }
   assert.equal((await requeuing).errors, "");

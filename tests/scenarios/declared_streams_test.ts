@@ -8,9 +8,9 @@ import { eventually } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 import { serverInProcess } from "../support/server_in_process.ts";
 
-async function clientOf(world: Scenario, url: string) {
+async function clientOf(fixture: Scenario, url: string) {
   const connection = await connect({ servers: url, reconnect: false });
-  world.finally(() => connection.close());
+  fixture.finally(() => connection.close());
   const { streams, consumers } = await jetstreamManager(connection, { checkAPI: false });
   return { connection, streams, consumers, js: jetstream(connection) };
 }
@@ -22,10 +22,10 @@ const file = (stream: string, consumer: string, bucket: string) =>
   object_stores { files { max_bytes: 1MB } }
 }`;
 
-scenario("declarations exist at once, follow reloads, and never remove anything", async (world) => {
+scenario("declarations exist at once, follow reloads, and never remove anything", async (fixture) => {
   const original = file("max_msgs: 100", 'ack_wait: "10s"', "history: 3");
-  const { server, reload, problems, log } = await serverInProcess(world, original);
-  const { connection, streams, consumers, js } = await clientOf(world, server.url);
+  const { server, reload, problems, log } = await serverInProcess(fixture, original);
+  const { connection, streams, consumers, js } = await clientOf(fixture, server.url);
   for (let i = 0; i < 5; i++) await js.publish("jobs.a");
   const bucket = await new Kvm(connection).open("config");
   for (const value of ["1", "2", "3", "4"]) await bucket.put("key", value);
@@ -51,26 +51,26 @@ scenario("declarations exist at once, follow reloads, and never remove anything"
   assert.deepEqual([log.count(/JetStream: created/), log.count(/JetStream: updated/)], [4, 2]);
 
   await server.stop();
-  const again = await serverInProcess(world, final);
+  const again = await serverInProcess(fixture, final);
   assert.deepEqual([again.log.count(/JetStream: (created|updated)/), await again.problems()], [0, "[]"]);
 });
 
-scenario("a declared stream takes over a channel without trimming it", async (world) => {
-  const { server, reload, problems } = await serverInProcess(world, "jetstream {}");
-  const stan = await world.client(server.url, "publisher");
+scenario("a declared stream takes over a channel without trimming it", async (fixture) => {
+  const { server, reload, problems } = await serverInProcess(fixture, "jetstream {}");
+  const stan = await fixture.client(server.url, "publisher");
   for (const text of ["1", "2", "3"]) await stan.publish("orders", text);
   await reload('jetstream { streams { orders { max_msgs: 2 }, fresh { max_age: "1m" } } }');
-  const { streams } = await clientOf(world, server.url);
+  const { streams } = await clientOf(fixture, server.url);
   assert.equal((await streams.info("orders")).state.messages, 3);
   assert.equal((await streams.info("fresh")).config.max_age, 60e9);
   assert.match(await problems(), /its max_msgs would remove/);
 });
 
-scenario("a new filter that would release an interest stream's messages is refused", async (world) => {
+scenario("a new filter that would release an interest stream's messages is refused", async (fixture) => {
   const withFilter = (filter: string) =>
     `jetstream { streams { S { subjects: ["s.*"], retention: interest, consumers { c { filter_subject: "${filter}" } } } } }`;
-  const { server, reload, problems } = await serverInProcess(world, withFilter("s.a"));
-  const { js, consumers } = await clientOf(world, server.url);
+  const { server, reload, problems } = await serverInProcess(fixture, withFilter("s.a"));
+  const { js, consumers } = await clientOf(fixture, server.url);
   await js.publish("s.a");
   await reload(withFilter("s.b"));
   assert.match(await problems(), /its new filter could remove messages/);
@@ -79,17 +79,17 @@ scenario("a new filter that would release an interest stream's messages is refus
   assert.deepEqual([config.filter_subject, num_pending, await problems()], ["s.*", 1, "[]"]);
 });
 
-scenario("nodes with one file create a stream once, when enough of them have joined", async (world) => {
+scenario("nodes with one file create a stream once, when enough of them have joined", async (fixture) => {
   const textOf = (id: string, routes: string, limit: number) => `
     cluster { name: c, listen: "127.0.0.1:-1", routes: [${routes}] }
-    streaming { store: file, dir: "${world.folder}/${id}", cluster { node_id: ${id}, ${
+    streaming { store: file, dir: "${fixture.folder}/${id}", cluster { node_id: ${id}, ${
     id === "a" ? "bootstrap: true" : ""
   } } }
     jetstream { streams { S { subjects: ["s.*"], num_replicas: 2, max_msgs: ${limit}, consumers { c {} } } } }`;
-  const a = await serverInProcess(world, textOf("a", "", 10), "a");
+  const a = await serverInProcess(fixture, textOf("a", "", 10), "a");
   const route = `"${a.server.routeUrl}"`;
-  const b = await serverInProcess(world, textOf("b", route, 10), "b");
-  const { streams, consumers } = await clientOf(world, b.server.url);
+  const b = await serverInProcess(fixture, textOf("b", route, 10), "b");
+  const { streams, consumers } = await clientOf(fixture, b.server.url);
   await eventually(() => consumers.info("S", "c").catch(() => undefined), "the declared consumer");
   await b.reload(textOf("b", route, 20));
   assert.equal((await streams.info("S")).config.max_msgs, 20);

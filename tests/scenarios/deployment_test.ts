@@ -3,7 +3,7 @@
  * dashboard and alert rules use metrics that exist.
  */
 import assert from "node:assert/strict";
-import { STORES } from "../../src/compose/parts.ts";
+import { STORES } from "../../src/compose/plugin_list.ts";
 import { parse, parseAllDocuments } from "yaml";
 import { RUNTIME_ENVIRONMENT } from "../../scripts/engine_flags.ts";
 import { checkStart, type Options, parseCommandLine } from "../../src/config/mod.ts";
@@ -54,16 +54,16 @@ Deno.test("the container takes the arguments of the official image, and listens 
   assert.equal(`${nats.port} ${nats.httpPort}`, ports);
 });
 
-scenario("the container's health check finds the server's port however it is configured", async (world) => {
+scenario("the container's health check finds the server's port however it is configured", async (fixture) => {
   // Nothing listens there, so a check that knows the port fails, and one that knows none succeeds.
   const [port] = freePorts(1);
   const check = decodeURIComponent(new URL("container/healthcheck.sh", folder).pathname);
-  Deno.writeTextFileSync(`${world.folder}/first.sh`, `bash ${check} 2>/dev/null`);
-  Deno.writeTextFileSync(`${world.folder}/stan.conf`, `http: ${port}\nstreaming { id: "x" }\n`);
-  Deno.writeTextFileSync(`${world.folder}/other.conf`, `port: 4222\n`);
+  Deno.writeTextFileSync(`${fixture.folder}/first.sh`, `bash ${check} 2>/dev/null`);
+  Deno.writeTextFileSync(`${fixture.folder}/stan.conf`, `http: ${port}\nstreaming { id: "x" }\n`);
+  Deno.writeTextFileSync(`${fixture.folder}/other.conf`, `port: 4222\n`);
   const checked = async (command: string) => {
     const args = ["--mount-proc", "--pid", "--fork", "sh", "first.sh", ...command.split(" ")];
-    return (await new Deno.Command("unshare", { args, cwd: world.folder, stdin: "null" }).output()).success;
+    return (await new Deno.Command("unshare", { args, cwd: fixture.folder, stdin: "null" }).output()).success;
   };
   for (
     const command of [`-m ${port}`, `--http_port=${port}`, "-c stan.conf", "-sc stan.conf", "--stan_config=stan.conf"]
@@ -149,31 +149,31 @@ Deno.test("the nodes of the Kubernetes manifest are named for their pods, and fo
 networkScenario(
   import.meta.url,
   "three hosts with the configuration of the Kubernetes manifest become a cluster, and one that lost its disk comes back",
-  async (world) => {
+  async (fixture) => {
     const { config, pods, nodes, pages, volume } = kubernetes();
     const names = ["a", "b", "c"];
     const hosts = await Hosts.make(names);
     // One name resolves to three addresses, as in the cluster's DNS. This file is visible only on the test's network.
-    const file = `${world.folder}/hosts`;
+    const file = `${fixture.folder}/hosts`;
     Deno.writeTextFileSync(file, names.map((name) => `${hosts.address(name)} ${nodes.metadata.name}\n`).join(""));
     const { success } = await new Deno.Command("mount", { args: ["--bind", file, "/etc/hosts"] }).output();
     assert.ok(success);
     const start = (name: string) => {
-      const disk = `${world.folder}/${name}`;
+      const disk = `${fixture.folder}/${name}`;
       Deno.mkdirSync(disk);
       Deno.writeTextFileSync(`${disk}/server.conf`, config.replaceAll(volume, disk));
       const env = { POD_NAME: pods[names.indexOf(name)]! };
-      return world.launch(["-c", `${disk}/server.conf`], { command: hosts.command(name, serverCommand()), env });
+      return fixture.launch(["-c", `${disk}/server.conf`], { command: hosts.command(name, serverCommand()), env });
     };
     const servers = names.map(start);
     await Promise.race(servers.map((server) => server.leads()));
-    const first = await world.client(`nats://${hosts.address("a")}:4222`, "first");
+    const first = await fixture.client(`nats://${hosts.address("a")}:4222`, "first");
     await first.publish("foo", "kept");
     for (const name of names) {
       for (const page of pages) assert.equal((await fetch(`http://${hosts.address(name)}${page}`)).status, 200, page);
     }
     await servers[2]!.kill();
-    Deno.removeSync(`${world.folder}/c`, { recursive: true });
+    Deno.removeSync(`${fixture.folder}/c`, { recursive: true });
     start("c");
     const holdsAll = async () => {
       const page = await fetch(`http://${hosts.address("c")}:8222/streaming/serverz`).catch(() => undefined);
@@ -212,14 +212,14 @@ function labelsByName(texts: readonly string[]): Map<string, Set<string>> {
   return found;
 }
 
-scenario("dashboard and alert rules use only metrics and labels that a cluster exports", async (world) => {
+scenario("dashboard and alert rules use only metrics and labels that a cluster exports", async (fixture) => {
   const limits = ["-max_deliver", "5", "-dead_letter", "dead"];
-  const cluster = await Cluster.ofThree(world, "embedded", {}, ...Cluster.steady(world), ...limits);
-  const client = await world.client(cluster.url, "me");
+  const cluster = await Cluster.ofThree(fixture, "embedded", {}, ...Cluster.steady(fixture), ...limits);
+  const client = await fixture.client(cluster.url, "me");
   await client.subscribe("foo", { durable: "dur" });
   // The nodes use an external NATS server, so the embedded server's metrics come from a separate server.
   const [port] = freePorts(1);
-  await world.server(["-cid", "alone", "-m", String(port)]);
+  await fixture.server(["-cid", "alone", "-m", String(port)]);
   const urls = [...[...cluster.nodes.values()].map(({ monitorUrl }) => monitorUrl), `http://127.0.0.1:${port}`];
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);

@@ -17,8 +17,8 @@ function missingFeature(error: unknown): string | undefined {
 
 for (const { page, sections, end, ...options } of walkthroughs) {
   const name = `${page}: ${sections.join(", ")}`;
-  const follow = async (world: Scenario) => {
-    const reader = new Reader(world, { ...options, skipped: Object.keys(skippedCommands) });
+  const follow = async (fixture: Scenario) => {
+    const reader = new Reader(fixture, { ...options, skipped: Object.keys(skippedCommands) });
     await options.setUp?.(reader);
     for (const block of blocksOf(page)) {
       if (sections.includes(block.section)) await reader.follow(block);
@@ -31,7 +31,7 @@ for (const { page, sections, end, ...options } of walkthroughs) {
     if (!(error instanceof ProgramMissing)) throw error;
     console.warn(`SKIPPED: the rest of "${name}" needs ${error.message}`);
   };
-  scenario(name, (world) => follow(world).catch(skipped), { ignore: !isOwnServer });
+  scenario(name, (fixture) => follow(fixture).catch(skipped), { ignore: !isOwnServer });
 }
 
 Deno.test("every command of the documentation is run, or skipped with a reason", () => {
@@ -75,14 +75,14 @@ Deno.test("configuration blocks that no command uses parse without warnings", ()
 for (const { text, place, section } of unused) {
   // This needs a database; tests/interop/sql_server_test.ts covers it.
   if (text.includes("store: sql")) continue;
-  scenario(`a server starts with the configuration in "${section}", ${place}`, async (world) => {
-    const reader = new Reader(world);
+  scenario(`a server starts with the configuration in "${section}", ${place}`, async (fixture) => {
+    const reader = new Reader(fixture);
     reader.save("server.conf", text);
     const env = { CLUSTER_SECRET: "0123456789abcdef" };
     const port = reader.port(4222);
     const hasShop = text.includes("user: shop,");
     const args = ["-a", "127.0.0.1", "-p", String(port), ...hasShop ? ["-js"] : [], "-c", "server.conf"];
-    await world.launch(args, { env }).line(UP).catch((error) => {
+    await fixture.launch(args, { env }).line(UP).catch((error) => {
       if (missingFeature(error) === undefined) throw error;
       console.warn(`SKIPPED: ${place}, as ${missingFeature(error)}`);
     });

@@ -17,9 +17,9 @@ function filesWith(text: string, directory: string): string[] {
 for (const clustered of [false, true]) {
   scenario(
     `no file shows a subject, and a restart keeps the stream's limits; clustered: ${clustered}`,
-    async (world) => {
+    async (fixture) => {
       const cluster = clustered ? { clustered, cluster_bootstrap: true, cluster_trailing_logs: 1 } : {};
-      const flags = { jetstream: true, port: 0, store: "file", dir: world.folder, max_msgs: 1, ...cluster };
+      const flags = { jetstream: true, port: 0, store: "file", dir: fixture.folder, max_msgs: 1, ...cluster };
       const withBucket = async (use: (bucket: Awaited<ReturnType<Kvm["create"]>>, url: string) => Promise<void>) => {
         await using server = await startServer({ ...flags, encryption_key: "k" });
         const connection = await connect({ servers: server.url });
@@ -37,7 +37,7 @@ for (const clustered of [false, true]) {
         });
         await connection.close();
       });
-      assert.deepEqual(filesWith("telling", world.folder), []);
+      assert.deepEqual(filesWith("telling", fixture.folder), []);
       await assert.rejects(startServer(flags), clustered ? /is encrypted/ : /the store holds encrypted streams/);
       await assert.rejects(startServer({ ...flags, encryption_key: "other" }), /key/);
       await withBucket(async (bucket) => {

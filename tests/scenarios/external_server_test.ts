@@ -12,53 +12,56 @@ const ignore = natsServerPath === undefined;
 /** The Go server's line once it serves. */
 const ready = /STREAM: Streaming Server is ready$/;
 
-async function nats(world: Scenario, config = "", port?: number) {
+async function nats(fixture: Scenario, config = "", port?: number) {
   const server = await startNatsServer({ config, ...(port === undefined ? {} : { port }) });
-  world.finally(() => server.stop());
+  fixture.finally(() => server.stop());
   return server;
 }
 
 /** Starts a server with a configuration file of these streaming settings. */
-function launch(world: Scenario, name: string, streaming: string): ServerProcess {
-  const file = `${world.folder}/${name}.conf`;
+function launch(fixture: Scenario, name: string, streaming: string): ServerProcess {
+  const file = `${fixture.folder}/${name}.conf`;
   Deno.writeTextFileSync(file, `streaming { id: ${name}\n ${streaming} }`);
-  return world.launch(["-c", file]);
+  return fixture.launch(["-c", file]);
 }
 
-scenario("the server logs in with a user, a token, an nkey or credentials", async (world) => {
+scenario("the server logs in with a user, a token, an nkey or credentials", async (fixture) => {
   const { seed, publicKey } = makeUserKey();
-  const users = await nats(world, `authorization { users: [{ user: me, password: pw }, { nkey: ${publicKey} }] }`);
-  const token = await nats(world, `authorization { token: s3cr3t }`);
+  const users = await nats(fixture, `authorization { users: [{ user: me, password: pw }, { nkey: ${publicKey} }] }`);
+  const token = await nats(fixture, `authorization { token: s3cr3t }`);
   const { config, credentials } = makeCredentials();
-  const operator = await nats(world, config);
-  Deno.writeTextFileSync(`${world.folder}/user.seed`, `${seed}\n`);
-  Deno.writeTextFileSync(`${world.folder}/user.creds`, credentials);
+  const operator = await nats(fixture, config);
+  Deno.writeTextFileSync(`${fixture.folder}/user.seed`, `${seed}\n`);
+  Deno.writeTextFileSync(`${fixture.folder}/user.creds`, credentials);
   const to = (port: number) => `nats_server_url: "nats://127.0.0.1:${port}"\n`;
   const servers = [
-    launch(world, "by-user", `${to(users.port)} username: me, password: pw`),
-    launch(world, "by-url", `nats_server_url: "nats://me:pw@127.0.0.1:${users.port}"`),
-    launch(world, "by-nkey", `${to(users.port)} nkey_seed_file: "${world.folder}/user.seed"`),
-    launch(world, "by-token", `${to(token.port)} token: s3cr3t`),
-    launch(world, "by-creds", `${to(operator.port)} credentials: "${world.folder}/user.creds"`),
+    launch(fixture, "by-user", `${to(users.port)} username: me, password: pw`),
+    launch(fixture, "by-url", `nats_server_url: "nats://me:pw@127.0.0.1:${users.port}"`),
+    launch(fixture, "by-nkey", `${to(users.port)} nkey_seed_file: "${fixture.folder}/user.seed"`),
+    launch(fixture, "by-token", `${to(token.port)} token: s3cr3t`),
+    launch(fixture, "by-creds", `${to(operator.port)} credentials: "${fixture.folder}/user.creds"`),
   ];
   for (const server of servers) await server.line(ready);
   // Flags take precedence over the file.
   const flags = ["-nats_server", `nats://127.0.0.1:${users.port}`, "-cid", "by-flags", "-user", "me", "-pass", "pw"];
-  await world.launch(flags).line(ready);
-  const refused = launch(world, "refused", `${to(users.port)} username: me, password: wrong`);
+  await fixture.launch(flags).line(ready);
+  const refused = launch(fixture, "refused", `${to(users.port)} username: me, password: wrong`);
   await refused.line(/\[FTL\] STREAM: Failed to start: nats: Authorization Violation$/);
   assert.equal(await refused.exit(), 1);
 }, { ignore });
 
-scenario("mutual TLS; without the CA, start-up fails with the reason", async (world) => {
+scenario("mutual TLS; without the CA, start-up fails with the reason", async (fixture) => {
   const [cert, key, ca] = ["server.pem", "server.key", "authority.pem"].map(certificatePath);
-  const server = await nats(world, `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`);
+  const server = await nats(
+    fixture,
+    `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`,
+  );
   const url = `nats_server_url: "nats://127.0.0.1:${server.port}"\n`;
   const [clientCert, clientKey] = [certificatePath("client.pem"), certificatePath("client.key")];
   const tls = `tls { client_ca: "${ca}", client_cert: "${clientCert}", client_key: "${clientKey}" }`;
-  await launch(world, "trusting", url + tls).line(ready);
+  await launch(fixture, "trusting", url + tls).line(ready);
   const careless = launch(
-    world,
+    fixture,
     "careless",
     `${url} tls { client_cert: "${clientCert}", client_key: "${clientKey}", insecure: true }`,
   );
@@ -66,26 +69,26 @@ scenario("mutual TLS; without the CA, start-up fails with the reason", async (wo
     /\[WRN\] STREAM: TLS certificate chain and hostname will not be verified. DO NOT USE IN PRODUCTION!$/,
   );
   await careless.line(ready);
-  const strict = launch(world, "strict", `${url} secure: true`);
+  const strict = launch(fixture, "strict", `${url} secure: true`);
   await strict.line(/\[FTL\] STREAM: Failed to start: x509: certificate signed by unknown authority$/);
   assert.equal(await strict.exit(), 1);
 }, { ignore });
 
-scenario("the NATS server restarts: the streaming server comes back and serves its clients", async (world) => {
+scenario("the NATS server restarts: the streaming server comes back and serves its clients", async (fixture) => {
   const port = freePort();
-  const first = await nats(world, "", port);
+  const first = await nats(fixture, "", port);
   const url = `nats://127.0.0.1:${port}`;
-  const server = await world.launch(["-nats_server", url]).ready();
-  const before = await world.client(url, "before", { reconnect: true });
+  const server = await fixture.launch(["-nats_server", url]).ready();
+  const before = await fixture.client(url, "before", { reconnect: true });
   await before.publishMany("foo", 10);
   await first.stop();
   await server.line(/\[ERR\] STREAM: connection "_NSS-test-cluster-\w+" has been disconnected: /);
-  await nats(world, "", port);
+  await nats(fixture, "", port);
   const [, where] = await server.line(
     /STREAM: connection "_NSS-test-cluster-\w+" reconnected to NATS Server at "(.*)"$/,
   );
   assert.equal(where, url);
-  const after = await world.client(url, "after");
+  const after = await fixture.client(url, "after");
   await after.publishMany("foo", 10, 11);
   const subscription = await after.subscribe("foo", { start: "first" });
   const got = await subscription.take(20);
@@ -93,12 +96,12 @@ scenario("the NATS server restarts: the streaming server comes back and serves i
   await after.close();
 }, { ignore });
 
-scenario("a dead server first in the list does no harm; no server at all ends the start at once", async (world) => {
+scenario("a dead server first in the list does no harm; no server at all ends the start at once", async (fixture) => {
   const dead = freePort();
-  const alive = await nats(world);
+  const alive = await nats(fixture);
   const list = `nats://127.0.0.1:${dead}, nats://127.0.0.1:${alive.port}`;
-  await world.launch(["-nats_server", list]).ready();
-  const alone = world.launch(["-nats_server", `nats://127.0.0.1:${dead}`, "-cid", "alone"]);
+  await fixture.launch(["-nats_server", list]).ready();
+  const alone = fixture.launch(["-nats_server", `nats://127.0.0.1:${dead}`, "-cid", "alone"]);
   await alone.line(/\[FTL\] STREAM: Failed to start: nats: no servers available for connection$/);
   assert.equal(await alone.exit(), 1);
 }, { ignore });

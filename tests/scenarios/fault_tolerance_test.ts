@@ -13,9 +13,9 @@ interface Member {
 }
 
 /** Starts a member of a group against the NATS server at `url`. */
-function member(world: Scenario, url: string, { dir = "store", group = "ft", cid = "test-cluster" } = {}): Member {
+function member(fixture: Scenario, url: string, { dir = "store", group = "ft", cid = "test-cluster" } = {}): Member {
   const [port] = freePorts(1);
-  const process = world.launch([
+  const process = fixture.launch([
     ...["-cid", cid, "-store", "file", "-dir", dir, "-ft_group", group, "-nats_server", url],
     ...["-a", "127.0.0.1", "-m", `${port}`],
   ]);
@@ -50,9 +50,9 @@ function active(members: readonly Member[]): Promise<Member> {
 
 scenario(
   "of three servers on one store the active one is killed: another one takes over with all acked data",
-  async (world) => {
-    const { url } = await world.server(["-cid", "carrier"]);
-    const members = [1, 2, 3].map(() => member(world, url));
+  async (fixture) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
+    const members = [1, 2, 3].map(() => member(fixture, url));
     const first = await active(members);
     await eventually(async () => {
       const states = await Promise.all(members.map(state));
@@ -61,7 +61,7 @@ scenario(
     assert.equal(await state(first), "FT_ACTIVE");
     assert.equal((await fetch(`${first.monitor}/streaming/isFTActive`)).status, 200);
 
-    const client = await world.client(url, "publisher");
+    const client = await fixture.client(url, "publisher");
     await client.publishMany("foo", 100);
     const durable = await client.subscribe("foo", { durable: "dur", start: "first", manualAcks: true });
     for (const message of (await durable.take(100)).slice(0, 60)) message.ack();
@@ -90,41 +90,41 @@ scenario(
   },
 );
 
-scenario("a standby is stopped cleanly and has touched nothing", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const first = member(world, url);
+scenario("a standby is stopped cleanly and has touched nothing", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const first = member(fixture, url);
   await first.process.line(/Server is active$/);
-  const standby = member(world, url, { dir: "store" });
+  const standby = member(fixture, url, { dir: "store" });
   await standby.process.line(/Starting in standby mode$/);
   await eventually(async () => await state(standby) === "FT_STANDBY" || undefined, "the standby's page");
   assert.equal(await standby.process.terminate("SIGINT"), 0);
   assert.deepEqual(standby.process.lines.filter((line) => /\[(ERR|FTL)\]/.test(line)), []);
   assert.equal(await first.process.terminate("SIGINT"), 0);
-  const again = member(world, url);
+  const again = member(fixture, url);
   await again.process.line(/Server is active$/);
 });
 
-scenario("a paused active server is still active when it resumes", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const first = member(world, url);
+scenario("a paused active server is still active when it resumes", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const first = member(fixture, url);
   await first.process.ready();
-  const standby = member(world, url);
+  const standby = member(fixture, url);
   await standby.process.line(/Starting in standby mode$/);
   first.process.signal("SIGSTOP");
   await standby.process.line(/unable to get store lock at this time, going back to standby$/);
   first.process.signal("SIGCONT");
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await client.publish("foo", "still here");
   assert.equal(await state(first), "FT_ACTIVE");
   assert.equal(await state(standby), "FT_STANDBY");
 });
 
-scenario("the cluster id of the store is compared at activation, which then fails", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const right = member(world, url);
+scenario("the cluster id of the store is compared at activation, which then fails", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const right = member(fixture, url);
   await right.process.ready();
   await right.process.terminate();
-  const wrong = member(world, url, { cid: "another" });
+  const wrong = member(fixture, url, { cid: "another" });
   await wrong.process.line(/Starting in standby mode$/);
   assert.equal(await wrong.process.exit(), 1);
   assert.match(
@@ -133,26 +133,26 @@ scenario("the cluster id of the store is compared at activation, which then fail
   );
 });
 
-scenario("modes that are incompatible with fault tolerance are refused", async (world) => {
-  const memory = world.launch(["-p", "-1", "-a", "127.0.0.1", "-store", "memory", "-ft_group", "ft"]);
+scenario("modes that are incompatible with fault tolerance are refused", async (fixture) => {
+  const memory = fixture.launch(["-p", "-1", "-a", "127.0.0.1", "-store", "memory", "-ft_group", "ft"]);
   assert.equal(await memory.exit(), 1);
   assert.match(memory.tail(), /\[FTL\] STREAM: Failed to start: ft: only FILE or SQL stores supported in FT mode$/m);
-  const clustered = world.launch(["-store", "file", "-dir", "store", "-ft_group", "ft", "-clustered"]);
+  const clustered = fixture.launch(["-store", "file", "-dir", "store", "-ft_group", "ft", "-clustered"]);
   assert.equal(await clustered.exit(), 1);
   assert.match(await clustered.output, /stan: fault tolerance in clustering mode is not supported/);
 });
 
-scenario("a server of another group, and one with another directory, do not become active", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const first = member(world, url);
+scenario("a server of another group, and one with another directory, do not become active", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const first = member(fixture, url);
   await first.process.ready();
-  const other = member(world, url, { group: "other", dir: "elsewhere" });
+  const other = member(fixture, url, { group: "other", dir: "elsewhere" });
   assert.equal(await other.process.exit(), 1);
   assert.match(
     other.process.tail(),
     /\[FTL\] STREAM: ft: server "\w+" of the group "ft" is active for cluster ID "test-cluster"; /,
   );
-  const empty = member(world, url, { dir: "empty" });
+  const empty = member(fixture, url, { dir: "empty" });
   await empty.process.line(/Starting in standby mode$/);
   await eventually(async () => await state(empty) === "FT_STANDBY" || undefined, "the standby's page");
   // The server must learn which store the active one has. The first heartbeat may have come before it subscribed.
@@ -165,21 +165,21 @@ scenario("a server of another group, and one with another directory, do not beco
   );
 });
 
-scenario("a standalone server on the store of an active one is refused", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  await member(world, url).process.ready();
-  const alone = world.launch(["-store", "file", "-dir", "store", "-p", "-1", "-a", "127.0.0.1"]);
+scenario("a standalone server on the store of an active one is refused", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  await member(fixture, url).process.ready();
+  const alone = fixture.launch(["-store", "file", "-dir", "store", "-p", "-1", "-a", "127.0.0.1"]);
   assert.equal(await alone.exit(), 1);
   assert.match(alone.tail(), /\[FTL\] STREAM: Failed to start: store directory "store" is in use by another process/);
 });
 
-scenario("an active server whose store was taken over writes nothing and exits", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
-  const first = member(world, url);
+scenario("an active server whose store was taken over writes nothing and exits", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
+  const first = member(fixture, url);
   await first.process.ready();
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await client.publish("foo", "one");
-  const path = `${world.folder}/store/.ft_owner`;
+  const path = `${fixture.folder}/store/.ft_owner`;
   const note = JSON.parse(Deno.readTextFileSync(path));
   Deno.writeTextFileSync(path, JSON.stringify({ ...note, epoch: note.epoch + 1, server: "thief" }));
   await assert.rejects(client.publish("foo", "two"));
@@ -192,24 +192,24 @@ scenario("an active server whose store was taken over writes nothing and exits",
 
 scenario(
   "during a NATS outage the standby stays a standby, and the active server resumes afterwards",
-  async (world) => {
+  async (fixture) => {
     const nats = await startNatsServer();
-    world.finally(() => nats.stop());
+    fixture.finally(() => nats.stop());
     const url = `nats://127.0.0.1:${nats.port}`;
-    const first = member(world, url);
+    const first = member(fixture, url);
     await first.process.ready();
-    const standby = member(world, url);
+    const standby = member(fixture, url);
     await standby.process.line(/Starting in standby mode$/);
     await nats.stop();
     await first.process.line(/Unable to send FT heartbeat: nats: outbound buffer limit exceeded$/);
     await standby.process.line(/unable to get store lock at this time, going back to standby$/);
     const again = await startNatsServer({ port: nats.port });
-    world.finally(() => again.stop());
+    fixture.finally(() => again.stop());
     // Each connection reconnects separately. Client requests arrive on the general one.
     const back = (role: string) => new RegExp(`"_NSS-test-cluster-${role}" reconnected to NATS`);
     await first.process.line(back("general"));
     await Promise.all([first, standby].map(({ process }) => process.line(back("ft"))));
-    const client = await world.client(url, "me");
+    const client = await fixture.client(url, "me");
     await client.publish("foo", "still here");
     assert.equal(await state(first), "FT_ACTIVE");
     assert.equal(await state(standby), "FT_STANDBY");

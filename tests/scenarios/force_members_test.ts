@@ -6,9 +6,9 @@ import { scenario } from "../support/scenario.ts";
 
 scenario(
   "the last of three nodes goes on alone with everything, others join it anew, lost ones are turned away",
-  async (world) => {
-    const cluster = await Cluster.ofThree(world, "embedded");
-    const client = await world.client(cluster.url, "me");
+  async (fixture) => {
+    const cluster = await Cluster.ofThree(fixture, "embedded");
+    const client = await fixture.client(cluster.url, "me");
     const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
     await client.publishMany("foo", 20);
     const messages = await durable.take(20);
@@ -20,7 +20,7 @@ scenario(
     );
     const left = cluster.nodes.get("a")!;
     const force = ["-cluster_force_members", "a", ...left.process.args];
-    const refused = world.launch(force);
+    const refused = fixture.launch(force);
     assert.equal(await refused.exit(), 1);
     assert.match(refused.lines.join("\n"), /in use by another process/);
 
@@ -28,7 +28,7 @@ scenario(
     for (const node of cluster.nodes.values()) {
       await node.process.kill();
     }
-    const forced = world.launch(force);
+    const forced = fixture.launch(force);
     assert.equal(await forced.exit(), 0, forced.tail());
     assert.match(forced.lines.join("\n"), /Cluster Log Path: log-a$/m);
     assert.match(forced.lines.join("\n"), /the cluster's identity is [0-9a-f]{32} from now on: start node a first/);
@@ -38,7 +38,7 @@ scenario(
     cluster.nodes.delete("c");
     const alone = cluster.start("a");
     await cluster.leader();
-    const again = await world.client(cluster.url, "me");
+    const again = await fixture.client(cluster.url, "me");
     const resumed = await again.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
     await again.publish("foo", "21");
     const seen = new Set<number>();
@@ -47,7 +47,7 @@ scenario(
 
     const wiped = cluster.start("b2", "-cluster_node_id", "b");
     await eventually(async () => (await wiped.page())?.total_msgs === 21 || undefined, "everything on the wiped node");
-    const back = world.launch(lost.process.args);
+    const back = fixture.launch(lost.process.args);
     assert.equal(await back.exit(), 1);
     assert.match(back.lines.join("\n"), /belongs to another cluster with the ID "test-cluster".*Its data is untouched/);
     assert.ok(alone.process.running);

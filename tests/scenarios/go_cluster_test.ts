@@ -22,10 +22,10 @@ import type { ServerProcess } from "../support/server_process.ts";
 const FEW = ["default-paths", "encrypted", "killed"];
 
 for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.includes(name))) {
-  scenario(`${name}: every node has everything that was committed`, async (world) => {
-    copyGoClusterTo(name, world.folder);
+  scenario(`${name}: every node has everything that was committed`, async (harness) => {
+    copyGoClusterTo(name, harness.folder);
     const fixture = readGoCluster(name);
-    const nodes = await startAll(world, name, fixture);
+    const nodes = await startAll(harness, name, fixture);
     await Promise.all(
       [...nodes.values()].map((node) => node.line(/the Go server's cluster log .* was set aside in .*go-server/)),
     );
@@ -33,21 +33,21 @@ for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.i
     await eventually(() => hasMessages(leader, fixture), "the messages that the reference finds");
     for (const node of nodes.values()) await node.terminate();
     for (const node of Object.values(fixture.nodes)) {
-      const state = takenOver(`${world.folder}/${node.raft_dir}`, fixture);
+      const state = takenOver(`${harness.folder}/${node.raft_dir}`, fixture);
       assertState(name, state, fixture);
-      assertMessages(`${world.folder}/${node.store_dir}`, state, fixture);
+      assertMessages(`${harness.folder}/${node.store_dir}`, state, fixture);
     }
   });
 }
 
-async function startAll(world: Scenario, name: string, fixture: GoFixture): Promise<Map<string, ServerProcess>> {
-  const { url } = await world.server(["-cid", "carrier"]);
+async function startAll(harness: Scenario, name: string, fixture: GoFixture): Promise<Map<string, ServerProcess>> {
+  const { url } = await harness.server(["-cid", "carrier"]);
   return new Map(
     Object.entries(fixture.server_flags).map(([id, flags]) => {
-      const cwd = name === "default-paths" ? world.folder : `${world.folder}/${id}`;
+      const cwd = name === "default-paths" ? harness.folder : `${harness.folder}/${id}`;
       return [
         id,
-        world.launch([...flags.split(" "), "-nats_server", url, "-m", `${freePort()}`], {
+        harness.launch([...flags.split(" "), "-nats_server", url, "-m", `${freePort()}`], {
           cwd,
           env: fixture.environment ?? {},
         }),
@@ -150,28 +150,28 @@ function assertMessages(store: string, state: StateSnapshot, { recovered, acked_
 
 scenario(
   "when two nodes of a Go cluster are lost for good, the third continues alone with all its data",
-  async (world) => {
-    copyGoClusterTo("default-paths", world.folder);
+  async (harness) => {
+    copyGoClusterTo("default-paths", harness.folder);
     const fixture = readGoCluster("default-paths");
-    const { url } = await world.server(["-cid", "carrier"]);
+    const { url } = await harness.server(["-cid", "carrier"]);
     const options = [...fixture.server_flags["b"]!.split(" "), "-nats_server", url, "-m", `${freePort()}`];
-    const waiting = world.launch(options);
+    const waiting = harness.launch(options);
     await waiting.line(/taken over once a majority of these nodes is there: waiting for a, c/);
     await waiting.terminate();
-    const several = world.launch(["-cluster_force_members", "b,c", ...options]);
+    const several = harness.launch(["-cluster_force_members", "b,c", ...options]);
     assert.equal(await several.exit(), 1);
     assert.match(several.tail(), /can be taken over from one node alone: name only the one whose log goes furthest/);
-    const forced = world.launch(["-cluster_force_members", "b", ...options]);
+    const forced = harness.launch(["-cluster_force_members", "b", ...options]);
     assert.equal(await forced.exit(), 0, forced.tail());
-    const alone = await world.launch(options).leads();
+    const alone = await harness.launch(options).leads();
     await eventually(() => hasMessages(alone, fixture), "the messages that the reference finds");
     await alone.terminate();
-    const again = await world.launch(options).leads();
+    const again = await harness.launch(options).leads();
     await again.line(
       /read: .*go-server: the log of the Go server that this state is from; "export-go" gives the state back/,
     );
     await again.terminate();
-    const state = takenOver(`${world.folder}/test-cluster/b/test-cluster`, fixture);
+    const state = takenOver(`${harness.folder}/test-cluster/b/test-cluster`, fixture);
     assertState("default-paths", state, fixture);
   },
 );

@@ -6,12 +6,12 @@ import { eventually } from "../support/deadline.ts";
 import { adminClientOf, order } from "../support/admin_client.ts";
 import { scenario } from "../support/scenario.ts";
 
-scenario("a shared queue group is listed, repositioned and removed", async (world) => {
-  const { url } = await world.server(["-js"]);
+scenario("a shared queue group is listed, repositioned and removed", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
   const run = adminClientOf(url);
   const refused = async (...words: string[]) => (await order([...words, "--yes", "-nats_server", url])).errors;
   const nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc);
   await manager.streams.add({ name: "orders" });
   await manager.consumers.add("orders", { durable_name: "workers", ack_policy: AckPolicy.Explicit });
@@ -31,7 +31,7 @@ scenario("a shared queue group is listed, repositioned and removed", async (worl
   await eventually(() => heard.length === 7 || undefined, "the last two again");
   assert.deepEqual(heard.splice(0), [1, 2, 3, 4, 5, 4, 5]);
 
-  const old = await (await world.client(url, "old")).subscribe("orders", { queue: "workers", durable: "workers" });
+  const old = await (await fixture.client(url, "old")).subscribe("orders", { queue: "workers", durable: "workers" });
   const listed = (await run("sub", "ls", "orders", "--json")).json;
   assert.deepEqual(listed.map(({ client_id }: { client_id: string }) => client_id), ["", "old"]);
   await run("sub", "reset", "orders", "workers", "--all", "--yes");

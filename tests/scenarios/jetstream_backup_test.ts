@@ -8,10 +8,10 @@ import { scenario } from "../support/scenario.ts";
 
 scenario(
   "a backup brings streams back with their subjects, numbers and consumers, also over a restart",
-  async (world) => {
-    const { url } = await world.server(["-js"]);
+  async (fixture) => {
+    const { url } = await fixture.server(["-js"]);
     const nc = await connect({ servers: url });
-    world.finally(() => nc.close());
+    fixture.finally(() => nc.close());
     const { streams, consumers } = await jetstreamManager(nc);
     const js = jetstream(nc);
     await streams.add({ name: "many", subjects: ["many.*"], max_msgs_per_subject: 2 });
@@ -27,7 +27,7 @@ scenario(
       );
       await first!.ackAck();
     }
-    const file = `${world.folder}/copy`;
+    const file = `${fixture.folder}/copy`;
     await adminClientOf(url)("backup", file);
 
     const args = ["-js", "-sd", "other"];
@@ -47,13 +47,13 @@ scenario(
     };
     const before = await look(url);
     assert.deepEqual([before.subjects, before.sequences], [{ "many.a": 2, "many.b": 1 }, [2, 4, 3]]);
-    const other = await world.server(args);
+    const other = await fixture.server(args);
     const renamed = await order(["restore", file, "--as", "copy.*", "-nats_server", other.url]);
     assert.match(renamed.errors, /stream "?many"? cannot be restored under another name/);
     await adminClientOf(other.url)("restore", file);
     assert.deepEqual(await look(other.url), before);
     await other.server.kill();
-    const again = await world.server(args);
+    const again = await fixture.server(args);
     assert.deepEqual(await look(again.url), before);
   },
 );

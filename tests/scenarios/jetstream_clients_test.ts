@@ -194,8 +194,8 @@ test("an unsupported feature is refused by name", async ({ manager }) => {
   await assert.rejects(counting, /does not support the stream option "allow_msg_counter"/);
 });
 
-scenario("streams and consumers survive the kill of a standalone server", async (world) => {
-  await killAndLook(world, ["-js", "-sd", "store"]);
+scenario("streams and consumers survive the kill of a standalone server", async (fixture) => {
+  await killAndLook(fixture, ["-js", "-sd", "store"]);
 });
 
 test("ordered and push consumers get messages as they come", async ({ js, manager, nc }) => {
@@ -216,13 +216,13 @@ test("ordered and push consumers get messages as they come", async ({ js, manage
   assert.deepEqual(heard, ["1", "2", "3", "Idle Heartbeat"]);
 });
 
-scenario("STAN clients are told that a channel has become an indexed stream", async (world) => {
-  const { url } = await world.server(["-js"]);
+scenario("STAN clients are told that a channel has become an indexed stream", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
   const nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const { streams } = await jetstreamManager(nc);
   await streams.add({ name: "orders" });
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await client.publish("orders", "1");
   const subscription = await client.subscribe("orders");
   await assert.rejects(streams.delete("orders"), /is in use: 1 client is subscribed to it; close them$/);

@@ -8,9 +8,9 @@ import { freePorts } from "../support/ports.ts";
 import { scenario } from "../support/scenario.ts";
 import { isOwnServer } from "../support/server_process.ts";
 
-scenario("publishers and subscribers do not notice that the leader is killed", async (world) => {
-  const hosts = new JetStreamHosts(world);
-  const { js, manager } = await hosts.connect(world);
+scenario("publishers and subscribers do not notice that the leader is killed", async (fixture) => {
+  const hosts = new JetStreamHosts(fixture);
+  const { js, manager } = await hosts.connect(fixture);
   const { config } = await manager.streams.add({ name: "orders", num_replicas: 3 });
   assert.equal(config.num_replicas, 3);
   await manager.consumers.add("orders", { durable_name: "w", ack_policy: AckPolicy.Explicit });
@@ -36,9 +36,9 @@ scenario("publishers and subscribers do not notice that the leader is killed", a
   assert.deepEqual([counts.size, new Set(counts.values())], [total, new Set([1])]);
 }, { ignore: !isOwnServer });
 
-scenario("a step-down request for a stream or a consumer changes the leader", async (world) => {
-  const hosts = new JetStreamHosts(world);
-  const { nc, manager } = await hosts.connect(world);
+scenario("a step-down request for a stream or a consumer changes the leader", async (fixture) => {
+  const hosts = new JetStreamHosts(fixture);
+  const { nc, manager } = await hosts.connect(fixture);
   await manager.streams.add({ name: "orders", num_replicas: 3 });
   await manager.consumers.add("orders", { durable_name: "w", ack_policy: AckPolicy.Explicit });
   const leader = async () => (await manager.streams.info("orders")).cluster!.leader;
@@ -60,14 +60,14 @@ scenario("a step-down request for a stream or a consumer changes the leader", as
   await askUntil((now) => now === first, "CONSUMER.LEADER.STEPDOWN.orders.w", first);
 }, { ignore: !isOwnServer });
 
-scenario("clients get an error before their timeout when there is no quorum", async (world) => {
-  const hosts = new JetStreamHosts(world);
-  const { manager } = await hosts.connect(world);
+scenario("clients get an error before their timeout when there is no quorum", async (fixture) => {
+  const hosts = new JetStreamHosts(fixture);
+  const { manager } = await hosts.connect(fixture);
   await manager.streams.add({ name: "orders", subjects: ["orders.*"], num_replicas: 3 });
   const left = hosts.all[0]!;
   for (const host of hosts.all.slice(1)) await host.process.kill();
   const nc = await connect({ servers: left.url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const { streams } = await jetstreamManager(nc, { checkAPI: false });
   const ask = (name: string) =>
     streams.info(name).then(() => "answered", (error: Error) => {
@@ -83,7 +83,7 @@ scenario("clients get an error before their timeout when there is no quorum", as
   await eventually(async () => await ask("orders").catch(() => "") === "answered" || undefined, "a leader");
 }, { ignore: !isOwnServer });
 
-scenario("three servers with nats-server configurations form a JetStream cluster", async (world) => {
+scenario("three servers with nats-server configurations form a JetStream cluster", async (fixture) => {
   const [a, b, c, ...routes] = freePorts(6);
   const all = routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ");
   const urls = [a, b, c].map((port, i) => {
@@ -91,12 +91,12 @@ scenario("three servers with nats-server configurations form a JetStream cluster
       listen: "127.0.0.1:${port}"
       jetstream { store_dir: "data${i}" }
       cluster { name: shop, listen: "127.0.0.1:${routes[i]}", routes: [${all}] }`;
-    Deno.writeTextFileSync(`${world.folder}/${i}.conf`, config);
-    world.launch(["-c", `${i}.conf`]);
+    Deno.writeTextFileSync(`${fixture.folder}/${i}.conf`, config);
+    fixture.launch(["-c", `${i}.conf`]);
     return `nats://127.0.0.1:${port}`;
   });
   const nc = await connect({ servers: urls, waitOnFirstConnect: true });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc, { checkAPI: false });
   const config = { name: "orders", subjects: ["orders.*"], num_replicas: 3, placement: { cluster: "shop", tags: [] } };
   const stream = await eventually(() => manager.streams.add(config).catch(() => undefined), "three nodes");

@@ -8,11 +8,11 @@ import { scenario } from "../support/scenario.ts";
 
 scenario(
   "a mirror keeps the sequences of its origin, and a stream with sources has the messages of several",
-  async (world) => {
+  async (fixture) => {
     const args = ["-js", "-sd", "store"];
-    const { url, server } = await world.server(args);
+    const { url, server } = await fixture.server(args);
     let nc = await connect({ servers: url });
-    world.finally(() => nc.close());
+    fixture.finally(() => nc.close());
     let manager = await jetstreamManager(nc);
     await manager.streams.add({ name: "a", subjects: ["a.*"] });
     await manager.streams.add({ name: "b" });
@@ -52,7 +52,7 @@ scenario(
     await manager.streams.purge("all");
     await nc.close();
     await server.kill();
-    const again = await world.server(args);
+    const again = await fixture.server(args);
     nc = await connect({ servers: again.url });
     manager = await jetstreamManager(nc);
     await jetstream(nc).publish("a.6", "a6");
@@ -62,11 +62,11 @@ scenario(
   },
 );
 
-scenario("a promoted mirror continues the sequences of its interest stream and releases it", async (world) => {
+scenario("a promoted mirror continues the sequences of its interest stream and releases it", async (fixture) => {
   const args = ["-js", "-sd", "store"];
-  const { url, server } = await world.server(args);
+  const { url, server } = await fixture.server(args);
   let nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const { streams } = await jetstreamManager(nc);
   const until = (stream: string, field: "messages" | "consumer_count", count: number) =>
     eventually(async () => (await streams.info(stream)).state[field] === count || undefined, `${field} of ${stream}`);
@@ -82,7 +82,7 @@ scenario("a promoted mirror continues the sequences of its interest stream and r
 
   await nc.close();
   await server.kill();
-  nc = await connect({ servers: (await world.server(args)).url });
+  nc = await connect({ servers: (await fixture.server(args)).url });
   const consumer = await jetstream(nc).consumers.get("new");
   const messages = await takeAll(await consumer.fetch({ max_messages: 3, expires: 5_000 }));
   assert.deepEqual(messages.map((message) => [message.seq, message.string()]), [[10, "one"], [11, "two"], [

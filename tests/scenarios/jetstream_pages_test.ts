@@ -4,12 +4,12 @@ import { AckPolicy, jetstream, jetstreamManager, RetentionPolicy } from "@nats-i
 import { connect } from "@nats-io/transport-node";
 import { scenario } from "../support/scenario.ts";
 
-scenario("/jsz reports streams and consumers in the requested detail", async (world) => {
-  const { url, server } = await world.server(["-js", "-m", "-1"]);
+scenario("/jsz reports streams and consumers in the requested detail", async (fixture) => {
+  const { url, server } = await fixture.server(["-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const get = async (query = "") => await (await fetch(`${base}/jsz${query}`)).json();
   const nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc);
   await manager.streams.add({ name: "orders", subjects: ["orders.new"] });
   for (const text of ["1", "2"]) await jetstream(nc).publish("orders.new", text);
@@ -52,11 +52,11 @@ scenario("/jsz reports streams and consumers in the requested detail", async (wo
   assert.equal(detail.jetstream_enabled, true);
 });
 
-scenario("a consumer's backlog excludes messages that are for others", async (world) => {
-  const { url, server } = await world.server(["-js", "-m", "-1"]);
+scenario("a consumer's backlog excludes messages that are for others", async (fixture) => {
+  const { url, server } = await fixture.server(["-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc);
   await manager.streams.add({ name: "queue", subjects: ["q.*"], retention: RetentionPolicy.Workqueue });
   await manager.streams.add({ name: "channel" });
@@ -92,10 +92,10 @@ interface Listed {
   readonly condition: { readonly state: string; readonly undelivered: number };
 }
 
-scenario("operators see when a consumer last got a message, and when one was last acknowledged", async (world) => {
-  const { url } = await world.server(["-js"]);
+scenario("operators see when a consumer last got a message, and when one was last acknowledged", async (fixture) => {
+  const { url } = await fixture.server(["-js"]);
   const nc = await connect({ servers: url });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc);
   await manager.streams.add({ name: "orders" });
   await manager.consumers.add("orders", { durable_name: "w", ack_policy: AckPolicy.Explicit });

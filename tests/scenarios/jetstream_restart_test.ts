@@ -17,10 +17,10 @@ const args = ["-js", "-sd", "store"];
 
 scenario(
   "what is left of a large stream is known after a stop and after a kill, and told anew once a message was deleted",
-  async (world) => {
+  async (fixture) => {
     /** Starts the server, reads the stream's state, applies `change`, and stops the server with `signal`. */
     const run = async (signal: Deno.Signal, change: (url: string) => Promise<unknown> = async () => {}) => {
-      const { url, server } = await world.server(args);
+      const { url, server } = await fixture.server(args);
       const nc = await connect({ servers: url });
       const { streams } = await jetstreamManager(nc, { checkAPI: false });
       const { state } = await eventually<StreamInfo>(() => streams.info("many").catch(() => undefined), "the stream");
@@ -36,7 +36,7 @@ scenario(
       await nc.close();
     };
 
-    const { url, server } = await world.server(args);
+    const { url, server } = await fixture.server(args);
     const nc = await connect({ servers: url });
     const { streams } = await jetstreamManager(nc);
     await streams.add({ name: "many", subjects: ["many.*"], max_msgs_per_subject: 11 });
@@ -44,7 +44,7 @@ scenario(
     await publish(url, 70);
     await server.terminate();
 
-    damageFirstMessage(`${world.folder}/store`);
+    damageFirstMessage(`${fixture.folder}/store`);
     assert.deepEqual(await run("SIGKILL", (url) => publish(url, 14)), [70, 7, 70]);
     assert.deepEqual(await run("SIGKILL"), [77, 7, 84]);
     await run("SIGKILL", async (url) => {
@@ -69,9 +69,9 @@ function damageFirstMessage(folder: string): void {
   }
 }
 
-scenario("after a restart streams follow their own limits, not the channel limits", async (world) => {
+scenario("after a restart streams follow their own limits, not the channel limits", async (fixture) => {
   const limited = [...args, "-mm", "10"];
-  const { url, server } = await world.server(limited);
+  const { url, server } = await fixture.server(limited);
   const nc = await connect({ servers: url });
   const { streams } = await jetstreamManager(nc);
   await streams.add({ name: "one" });
@@ -80,9 +80,9 @@ scenario("after a restart streams follow their own limits, not the channel limit
   for (let i = 1; i <= 25; i++) await Promise.all([js.publish("one", "text"), js.publish("many.a", "text")]);
   await nc.close();
   await server.terminate();
-  const again = await world.server(limited);
+  const again = await fixture.server(limited);
   const other = await connect({ servers: again.url });
-  world.finally(() => other.close());
+  fixture.finally(() => other.close());
   const manager = await jetstreamManager(other, { checkAPI: false });
   const countIn = async (stream: string) => (await manager.streams.info(stream)).state.messages;
   assert.deepEqual([await countIn("one"), await countIn("many")], [25, 20]);
@@ -90,8 +90,8 @@ scenario("after a restart streams follow their own limits, not the channel limit
   assert.equal(await countIn("one"), 26);
 });
 
-scenario("requests during start-up get their replies once the streams are recovered", async (world) => {
-  const { url, server } = await world.server(args);
+scenario("requests during start-up get their replies once the streams are recovered", async (fixture) => {
+  const { url, server } = await fixture.server(args);
   const nc = await connect({ servers: url });
   const js = jetstream(nc);
   await (await jetstreamManager(nc)).streams.add({ name: "many", subjects: ["many.*"] });
@@ -100,9 +100,9 @@ scenario("requests during start-up get their replies once the streams are recove
   await (await jetstreamManager(nc)).streams.deleteMessage("many", 1);
   await nc.close();
   await server.kill();
-  const again = world.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...args]);
+  const again = fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, ...args]);
   const early = await eventually(() => connect({ servers: url }).catch(() => undefined), "the port");
-  world.finally(() => early.close());
+  fixture.finally(() => early.close());
   const [ack, { state }] = await Promise.all([
     jetstream(early).publish("many.7", "text"),
     jetstreamManager(early).then(({ streams }) => streams.info("many")),
@@ -111,8 +111,8 @@ scenario("requests during start-up get their replies once the streams are recove
   await again.ready();
 });
 
-scenario("after a restart consumers report their positions, whatever their filters skipped", async (world) => {
-  const { url, server } = await world.server(args);
+scenario("after a restart consumers report their positions, whatever their filters skipped", async (fixture) => {
+  const { url, server } = await fixture.server(args);
   const connection = await connect({ servers: url });
   const manager = await jetstreamManager(connection);
   await manager.streams.add({ name: "all", subjects: ["a.*"] });
@@ -132,8 +132,8 @@ scenario("after a restart consumers report their positions, whatever their filte
   await connection.close();
   await server.terminate();
 
-  const again = await connect({ servers: (await world.server(args)).url });
-  world.finally(() => again.close());
+  const again = await connect({ servers: (await fixture.server(args)).url });
+  fixture.finally(() => again.close());
   const told = await jetstreamManager(again);
   for (const [stream] of consumers) {
     const { delivered, ack_floor: floor } = await told.consumers.info(stream, "c");

@@ -11,64 +11,64 @@ import { startShopCluster } from "../support/shop_cluster.ts";
 const CREATED = /Leafnode connection created for account/;
 
 /** Starts the hub; the shop dials `leafPort`. */
-async function startOffice(world: Scenario, port: number, leafPort: number) {
+async function startOffice(fixture: Scenario, port: number, leafPort: number) {
   const config = `leafnodes { listen: "127.0.0.1:${leafPort}" }\njetstream: enabled\nstreaming { id: office }`;
-  Deno.writeTextFileSync(`${world.folder}/office.conf`, config);
-  return await world.server(["-p", String(port), "-c", "office.conf"]);
+  Deno.writeTextFileSync(`${fixture.folder}/office.conf`, config);
+  return await fixture.server(["-p", String(port), "-c", "office.conf"]);
 }
 
-async function startShop(world: Scenario, leafPort: number) {
+async function startShop(fixture: Scenario, leafPort: number) {
   const config = `leafnodes { remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }], reconnect: 1 }
     jetstream { domain: shop }
     streaming { id: shop, store: file, dir: shop }`;
-  Deno.writeTextFileSync(`${world.folder}/shop.conf`, config);
-  const shop = await world.server(["-c", "shop.conf"]);
+  Deno.writeTextFileSync(`${fixture.folder}/shop.conf`, config);
+  const shop = await fixture.server(["-c", "shop.conf"]);
   await shop.server.line(CREATED);
   return shop;
 }
 
 /** Connects a STAN client to a server across the leaf connection, once its subscriptions have propagated. */
-async function clientBeyond(world: Scenario, url: string, clusterId: string, clientId: string) {
+async function clientBeyond(fixture: Scenario, url: string, clusterId: string, clientId: string) {
   const connection = await connect({ servers: url });
   const isKnown = () => connection.request(`_STAN.discover.${clusterId}`).then(() => true, () => undefined);
   await eventually(isKnown, `${clusterId} from afar`);
   await connection.close();
-  return await world.client(url, clientId, { clusterId });
+  return await fixture.client(url, clientId, { clusterId });
 }
 
 scenario(
   "clients of the head office use the shop's channels and the reverse, and each side lives without the other",
-  async (world) => {
+  async (fixture) => {
     const [port, leafPort] = freePorts(2) as [number, number];
-    const office = await startOffice(world, port, leafPort);
-    const shop = await startShop(world, leafPort);
-    const buyer = await clientBeyond(world, office.url, "shop", "buyer");
-    const seller = await world.client(shop.url, "seller", { clusterId: "shop" });
+    const office = await startOffice(fixture, port, leafPort);
+    const shop = await startShop(fixture, leafPort);
+    const buyer = await clientBeyond(fixture, office.url, "shop", "buyer");
+    const seller = await fixture.client(shop.url, "seller", { clusterId: "shop" });
     const orders = await seller.subscribe("orders", { durable: "orders", start: "first" });
     await buyer.publish("orders", "one book");
     assert.deepEqual((await orders.take(1)).map(({ text }) => text), ["one book"]);
-    const manager = await clientBeyond(world, shop.url, "office", "manager");
+    const manager = await clientBeyond(fixture, shop.url, "office", "manager");
     await manager.publish("figures", "good");
-    const reader = await world.client(office.url, "reader", { clusterId: "office" });
+    const reader = await fixture.client(office.url, "reader", { clusterId: "office" });
     const figures = await reader.subscribe("figures", { start: "first" });
     assert.deepEqual((await figures.take(1)).map(({ text }) => text), ["good"]);
 
     await office.server.kill();
     await seller.publish("orders", "without the office");
     assert.deepEqual((await orders.take(1)).map(({ text }) => text), ["without the office"]);
-    const again = await startOffice(world, port, leafPort);
-    const late = await clientBeyond(world, again.url, "shop", "late");
+    const again = await startOffice(fixture, port, leafPort);
+    const late = await clientBeyond(fixture, again.url, "shop", "late");
     const all = await late.subscribe("orders", { start: "first" });
     assert.deepEqual((await all.take(2)).map(({ text }) => text), ["one book", "without the office"]);
   },
 );
 
-scenario("JetStream clients of the head office reach the shop's JetStream by its domain", async (world) => {
+scenario("JetStream clients of the head office reach the shop's JetStream by its domain", async (fixture) => {
   const leafPort = freePort();
-  const office = await startOffice(world, freePort(), leafPort);
-  await startShop(world, leafPort);
+  const office = await startOffice(fixture, freePort(), leafPort);
+  await startShop(fixture, leafPort);
   const connection = await connect({ servers: office.url });
-  world.finally(() => connection.close());
+  fixture.finally(() => connection.close());
   const domain = { domain: "shop" };
   const manager = await eventually(() => jetstreamManager(connection, domain).catch(() => undefined), "the shop");
   await manager.streams.add({ name: "orders" });
@@ -97,26 +97,29 @@ scenario("JetStream clients of the head office reach the shop's JetStream by its
   assert.ok(await kept!.ackAck());
 });
 
-scenario("three nodes are leaf nodes of one hub: a client there goes on when one of them is killed", async (world) => {
-  const leafPort = freePort();
-  const office = await startOffice(world, freePort(), leafPort);
-  const nodes = await startShopCluster(world, [`nats-leaf://127.0.0.1:${leafPort}`]);
-  const buyer = await clientBeyond(world, office.url, "shop", "buyer");
-  await buyer.publishMany("orders", 10);
-  await nodes[0]!.kill();
-  await buyer.publishMany("orders", 10);
-  const heard = await (await buyer.subscribe("orders", { start: "first" })).takeDistinct(20);
-  assert.deepEqual(heard.map(({ sequence }) => sequence), Array.from({ length: 20 }, (_, i) => i + 1));
-});
+scenario(
+  "three nodes are leaf nodes of one hub: a client there goes on when one of them is killed",
+  async (fixture) => {
+    const leafPort = freePort();
+    const office = await startOffice(fixture, freePort(), leafPort);
+    const nodes = await startShopCluster(fixture, [`nats-leaf://127.0.0.1:${leafPort}`]);
+    const buyer = await clientBeyond(fixture, office.url, "shop", "buyer");
+    await buyer.publishMany("orders", 10);
+    await nodes[0]!.kill();
+    await buyer.publishMany("orders", 10);
+    const heard = await (await buyer.subscribe("orders", { start: "first" })).takeDistinct(20);
+    assert.deepEqual(heard.map(({ sequence }) => sequence), Array.from({ length: 20 }, (_, i) => i + 1));
+  },
+);
 
 /** Starts the nodes of one JetStream domain from nats-server configurations, and returns the first one's URL. */
-function startDomain(world: Scenario, name: string, leafnodes: string): string {
+function startDomain(fixture: Scenario, name: string, leafnodes: string): string {
   const [port, ...routes] = freePorts(4);
   const all = routes.map((each) => `"nats://127.0.0.1:${each}"`).join(", ");
   routes.forEach((route, i) => {
     const file = `${name}${i}.conf`;
     Deno.writeTextFileSync(
-      `${world.folder}/${file}`,
+      `${fixture.folder}/${file}`,
       `server_name: ${name}${i}
 listen: "127.0.0.1:${i === 0 ? port : -1}"
 jetstream { store_dir: "${name}${i}", domain: ${name} }
@@ -124,19 +127,19 @@ cluster { name: ${name}, listen: "127.0.0.1:${route}", routes: [${all}] }
 leafnodes { ${i === 0 || leafnodes.startsWith("remotes") ? leafnodes : ""} }
 `,
     );
-    world.launch(["-c", file]);
+    fixture.launch(["-c", file]);
   });
   return `nats://127.0.0.1:${port}`;
 }
 
-scenario("two clusters with domains stay separate, and one mirrors the other's stream", async (world) => {
+scenario("two clusters with domains stay separate, and one mirrors the other's stream", async (fixture) => {
   const leafPort = freePort();
-  const office = startDomain(world, "office", `listen: "127.0.0.1:${leafPort}"`);
-  const shop = startDomain(world, "shop", `remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }]`);
+  const office = startDomain(fixture, "office", `listen: "127.0.0.1:${leafPort}"`);
+  const shop = startDomain(fixture, "shop", `remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }]`);
   const [atOffice, atShop] = await Promise.all(
     [office, shop].map((url) => connect({ servers: url, waitOnFirstConnect: true })),
   );
-  world.finally(() => Promise.all([atOffice!.close(), atShop!.close()]));
+  fixture.finally(() => Promise.all([atOffice!.close(), atShop!.close()]));
   /** Only three nodes can have three replicas. */
   const add = async (connection: NatsConnection, config: Partial<StreamConfig>) => {
     const { streams } = await jetstreamManager(connection, { checkAPI: false });
@@ -153,12 +156,12 @@ scenario("two clusters with domains stay separate, and one mirrors the other's s
   await eventually(isWhole, "both prices at the shop");
 });
 
-scenario("a shop with the cluster id of its head office warns that messages go to both", async (world) => {
+scenario("a shop with the cluster id of its head office warns that messages go to both", async (fixture) => {
   const leafPort = freePort();
-  await startOffice(world, freePort(), leafPort);
+  await startOffice(fixture, freePort(), leafPort);
   const remote = `leafnodes { remotes: [{ url: "nats-leaf://127.0.0.1:${leafPort}" }] }`;
-  Deno.writeTextFileSync(`${world.folder}/twin.conf`, `${remote}\nstreaming { id: office }`);
-  const { server } = await world.server(["-c", "twin.conf"]);
+  Deno.writeTextFileSync(`${fixture.folder}/twin.conf`, `${remote}\nstreaming { id: office }`);
+  const { server } = await fixture.server(["-c", "twin.conf"]);
   await server.line(
     /\[WRN\] STREAM: Another streaming server with cluster ID "office" is reached by a leaf connection/,
   );

@@ -10,14 +10,14 @@ const script = decodeURIComponent(new URL("../../scripts/cluster.ts", import.met
 
 scenario(
   "clients on any of the three nodes see the same messages, and an interrupt ends all three",
-  async (world) => {
+  async (fixture) => {
     const first = freeRange();
     const ports = portsFrom(first);
     const command = [Deno.execPath(), "run", "-A", "--no-check", script];
-    const process = new ServerProcess([String(first), `${world.folder}/cluster`], { command });
-    world.servers.push(process);
+    const process = new ServerProcess([String(first), `${fixture.folder}/cluster`], { command });
+    fixture.servers.push(process);
     try {
-      await useCluster(world, ports);
+      await useCluster(fixture, ports);
     } finally {
       // Killing the script would leave its nodes behind.
       await process.terminate("SIGINT");
@@ -28,7 +28,7 @@ scenario(
   { ignore: !isOwnServer },
 );
 
-async function useCluster(world: Scenario, ports: ReturnType<typeof portsFrom>): Promise<void> {
+async function useCluster(fixture: Scenario, ports: ReturnType<typeof portsFrom>): Promise<void> {
   const roles = await eventually(
     async () => {
       const pages = await Promise.all(ports.map(({ monitor }) => page(monitor)));
@@ -39,7 +39,7 @@ async function useCluster(world: Scenario, ports: ReturnType<typeof portsFrom>):
   assert.deepEqual(roles.map((one) => one!.node_id), ["a", "b", "c"]);
 
   const clients = await Promise.all(
-    ports.map(({ client }, i) => world.client(`nats://127.0.0.1:${client}`, `client-${i}`)),
+    ports.map(({ client }, i) => fixture.client(`nats://127.0.0.1:${client}`, `client-${i}`)),
   );
   const subscriptions = await Promise.all(clients.map((client) => client.subscribe("foo", { start: "first" })));
   for (const [i, client] of clients.entries()) await client.publish("foo", `from ${i}`);

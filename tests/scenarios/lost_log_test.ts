@@ -14,22 +14,22 @@ async function holds(node: ClusterNode, count: number): Promise<void> {
 
 scenario(
   "a node without its log, then one with a damaged one, come back to the living cluster",
-  async (world) => {
-    const cluster = await Cluster.ofThree(world, "embedded");
-    const client = await world.client(cluster.url, "me");
+  async (fixture) => {
+    const cluster = await Cluster.ofThree(fixture, "embedded");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 50);
     const [lost, damaged] = await cluster.followers();
     await Promise.all([...cluster.nodes.values()].map((node) => holds(node, 50)));
 
     await lost!.process.kill();
-    Deno.removeSync(`${world.folder}/log-${lost!.id}`, { recursive: true });
+    Deno.removeSync(`${fixture.folder}/log-${lost!.id}`, { recursive: true });
     const back = cluster.start(lost!.id);
     await back.process.line(/done: this node starts empty as incarnation/);
     await back.process.line(/cluster members: a, b, c$/);
     await holds(back, 50);
 
     await damaged!.process.kill();
-    flipBit(`${world.folder}/log-${damaged!.id}/test-cluster/log/00000001.wal`, 400);
+    flipBit(`${fixture.folder}/log-${damaged!.id}/test-cluster/log/00000001.wal`, 400);
     const repaired = cluster.start(damaged!.id);
     await repaired.process.line(/disagreed: cluster log .*00000001\.wal is damaged at offset \d+/);
     await repaired.process.line(/cluster members: a, b, c$/);
@@ -45,13 +45,13 @@ scenario(
 
 scenario(
   "without its cluster a node that lost its log ends with the reference's text and a remedy",
-  async (world) => {
-    const cluster = await Cluster.over(world, "embedded");
+  async (fixture) => {
+    const cluster = await Cluster.over(fixture, "embedded");
     const node = cluster.start("a", "-cluster_bootstrap", "-cluster_node_id", "a");
     await cluster.leader();
-    await (await world.client(cluster.url, "me")).publish("foo", "1");
+    await (await fixture.client(cluster.url, "me")).publish("foo", "1");
     await node.process.kill();
-    Deno.removeSync(`${world.folder}/log-a`, { recursive: true });
+    Deno.removeSync(`${fixture.folder}/log-a`, { recursive: true });
     const again = cluster.start("a");
     assert.equal(await again.process.exit(), 1);
     const text = again.process.lines.join("\n");
@@ -64,25 +64,25 @@ scenario(
 
 scenario(
   "a bit turns in the log of a cluster's only node: the refusal says how to go on with what its store has, and that works",
-  async (world) => {
-    const cluster = await Cluster.over(world, "embedded");
+  async (fixture) => {
+    const cluster = await Cluster.over(fixture, "embedded");
     const only = cluster.start("a", "-cluster_bootstrap", "-cluster_node_id", "a");
     await cluster.leader();
-    const client = await world.client(cluster.url, "me");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 12);
     await client.close();
     await only.process.terminate("SIGTERM");
-    flipBit(`${world.folder}/log-a/test-cluster/log/00000001.wal`, 400);
+    flipBit(`${fixture.folder}/log-a/test-cluster/log/00000001.wal`, 400);
     const refused = cluster.start("a");
     assert.equal(await refused.process.exit(), 1);
     assert.match(
       refused.process.lines.join("\n"),
       /00000001\.wal is damaged at offset \d+: .*; no other node .*keep both: started without -clustered, and with server\.dat removed/,
     );
-    Deno.removeSync(`${world.folder}/store-a/server.dat`);
-    const alone = world.launch(["-store", "file", "-dir", "store-a", "-nats_server", cluster.url]);
+    Deno.removeSync(`${fixture.folder}/store-a/server.dat`);
+    const alone = fixture.launch(["-store", "file", "-dir", "store-a", "-nats_server", cluster.url]);
     await alone.line(/Streaming Server is ready/);
-    const again = await world.client(cluster.url, "me");
+    const again = await fixture.client(cluster.url, "me");
     assert.equal((await (await again.subscribe("foo", { start: "first" })).take(12)).at(-1)!.sequence, 12);
   },
 );

@@ -6,9 +6,9 @@ import { scenario } from "../support/scenario.ts";
 
 scenario(
   "a majority that lost its disks: log and page name what is left and the command that brings it back",
-  async (world) => {
-    const cluster = await Cluster.ofThree(world, "embedded");
-    const client = await world.client(cluster.url, "me");
+  async (fixture) => {
+    const cluster = await Cluster.ofThree(fixture, "embedded");
+    const client = await fixture.client(cluster.url, "me");
     await client.publishMany("foo", 20);
     client.abandon();
     const holds = (id: string, count: number) =>
@@ -24,7 +24,7 @@ scenario(
       "no leader on b",
     );
     for (const id of ["a", "c"]) {
-      for (const folder of ["store", "log"]) Deno.removeSync(`${world.folder}/${folder}-${id}`, { recursive: true });
+      for (const folder of ["store", "log"]) Deno.removeSync(`${fixture.folder}/${folder}-${id}`, { recursive: true });
       cluster.start(id);
     }
     const said =
@@ -40,10 +40,10 @@ scenario(
       left.process.lines.join("\n"),
     )!;
     await left.process.terminate();
-    const forced = world.launch([flag!, members!, ...left.process.args]);
+    const forced = fixture.launch([flag!, members!, ...left.process.args]);
     assert.equal(await forced.exit(), 0, forced.tail());
     cluster.start("b");
     for (const id of ["a", "b", "c"]) await holds(id, 20);
-    await (await world.client(cluster.url, "me")).publish("foo", "21");
+    await (await fixture.client(cluster.url, "me")).publish("foo", "21");
   },
 );

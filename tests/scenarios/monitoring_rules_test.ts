@@ -6,10 +6,10 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 import { freePorts } from "../support/ports.ts";
 
 /** Starts a standalone server with monitoring, and returns the base URL of its pages. */
-async function start(world: Scenario, config: string, ...args: string[]): Promise<string> {
+async function start(fixture: Scenario, config: string, ...args: string[]): Promise<string> {
   const [port, monitorPort] = freePorts(2) as [number, number];
-  Deno.writeTextFileSync(`${world.folder}/server.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
-  await world.launch(["-c", "server.conf", "-m", `${monitorPort}`, ...args]).ready();
+  Deno.writeTextFileSync(`${fixture.folder}/server.conf`, `listen: "127.0.0.1:${port}"\n${config}`);
+  await fixture.launch(["-c", "server.conf", "-m", `${monitorPort}`, ...args]).ready();
   return `http://127.0.0.1:${monitorPort}`;
 }
 
@@ -25,8 +25,8 @@ async function text(response: Promise<Response>): Promise<string> {
   return await (await response).text();
 }
 
-scenario("monitoring pages: headers, callback, methods, paths", async (world) => {
-  const base = await start(world, "");
+scenario("monitoring pages: headers, callback, methods, paths", async (fixture) => {
+  const base = await start(fixture, "");
   const page = await fetch(`${base}/streaming/serverz`);
   const body = await page.text();
   assert.equal(page.headers.get("Access-Control-Allow-Origin"), "*");
@@ -71,8 +71,8 @@ scenario("monitoring pages: headers, callback, methods, paths", async (world) =>
 
 scenario(
   "monitoring pages: the status page has the links of the NATS server, and gets what it loads",
-  async (world) => {
-    const base = await start(world, "");
+  async (fixture) => {
+    const base = await start(fixture, "");
     const page = await text(fetch(`${base}/`));
     for (const name of ["varz", "connz", "subsz", "routez", "healthz"]) {
       assert.ok(
@@ -88,8 +88,8 @@ scenario(
   },
 );
 
-scenario("monitoring pages: paths that are not clean are redirected with their query", async (world) => {
-  const base = await start(world, "");
+scenario("monitoring pages: paths that are not clean are redirected with their query", async (fixture) => {
+  const base = await start(fixture, "");
   const cases = [
     ["//streaming/serverz", "/streaming/serverz"],
     ["/streaming/./channelsz?subs=1", "/streaming/channelsz?subs=1"],
@@ -103,16 +103,16 @@ scenario("monitoring pages: paths that are not clean are redirected with their q
   }
 });
 
-scenario("monitoring pages: the base path is for NATS pages only", async (world) => {
-  const base = await start(world, "http_base_path: nats\n");
+scenario("monitoring pages: the base path is for NATS pages only", async (fixture) => {
+  const base = await start(fixture, "http_base_path: nats\n");
   assert.equal(JSON.parse(await text(fetch(`${base}/nats/varz`))).http_base_path, "/nats");
   for (const path of ["/varz", "/nats/", "/natsvarz"]) assert.equal((await fetch(base + path)).status, 404, path);
   assert.equal((await fetch(`${base}/streaming/serverz`)).status, 200);
   assert.equal((await fetch(`${base}/nats/streaming/serverz`)).status, 404);
 });
 
-scenario("monitoring pages: links stay where a proxy has put the pages", async (world) => {
-  const base = await start(world, "http_base_path: a/nats\n");
+scenario("monitoring pages: links stay where a proxy has put the pages", async (fixture) => {
+  const base = await start(fixture, "http_base_path: a/nats\n");
   for (const path of ["/", "/streaming", "/a/nats"]) {
     const page = await text(fetch(base + path));
     const links = [...page.matchAll(/(?:href|src)="?([^" >]+)/g)].map(([, link]) => link!)
@@ -128,16 +128,16 @@ scenario("monitoring pages: links stay where a proxy has put the pages", async (
   }
 });
 
-scenario("monitoring pages over HTTPS", async (world) => {
+scenario("monitoring pages over HTTPS", async (fixture) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
-  Deno.writeTextFileSync(`${world.folder}/cert.pem`, serverIdentity.certificate);
-  Deno.writeTextFileSync(`${world.folder}/key.pem`, serverIdentity.key);
+  Deno.writeTextFileSync(`${fixture.folder}/cert.pem`, serverIdentity.certificate);
+  Deno.writeTextFileSync(`${fixture.folder}/key.pem`, serverIdentity.key);
   const config = `listen: "127.0.0.1:${port}"\ntls { cert_file: "cert.pem", key_file: "key.pem" }\n`;
-  Deno.writeTextFileSync(`${world.folder}/server.conf`, config);
-  const server = world.launch(["-c", "server.conf", "-ms", `${monitorPort}`]);
+  Deno.writeTextFileSync(`${fixture.folder}/server.conf`, config);
+  const server = fixture.launch(["-c", "server.conf", "-ms", `${monitorPort}`]);
   await server.ready();
   const client = Deno.createHttpClient({ caCerts: [authority] });
-  world.finally(() => client.close());
+  fixture.finally(() => client.close());
   const pages = `https://localhost:${monitorPort}`;
   assert.equal(JSON.parse(await text(fetch(`${pages}/streaming/serverz`, { client }))).state, "STANDALONE");
   assert.equal(JSON.parse(await text(fetch(`${pages}/varz`, { client }))).https_port, monitorPort);
@@ -150,28 +150,28 @@ scenario("monitoring pages over HTTPS", async (world) => {
       }).on("error", reject);
     });
   assert.equal(await named(), "server");
-  Deno.writeTextFileSync(`${world.folder}/cert.pem`, strangerIdentity.certificate);
-  Deno.writeTextFileSync(`${world.folder}/key.pem`, strangerIdentity.key);
+  Deno.writeTextFileSync(`${fixture.folder}/cert.pem`, strangerIdentity.certificate);
+  Deno.writeTextFileSync(`${fixture.folder}/key.pem`, strangerIdentity.key);
   server.signal("SIGHUP");
   await server.line(/Reloaded server configuration/);
   assert.equal(await named(), "stranger");
 });
 
-scenario("monitoring pages: HTTPS without a certificate, or two listeners, fail start-up", async (world) => {
-  const bare = world.launch(["-p", "-1", "-a", "127.0.0.1", "-ms", "18443"]);
+scenario("monitoring pages: HTTPS without a certificate, or two listeners, fail start-up", async (fixture) => {
+  const bare = fixture.launch(["-p", "-1", "-a", "127.0.0.1", "-ms", "18443"]);
   assert.equal(await bare.exit(), 1);
   assert.match(bare.tail(), /\[FTL\] Can't start monitoring: TLS cert and key required for HTTPS/);
-  const both = world.launch(["-p", "-1", "-a", "127.0.0.1", "-m", "18222", "-ms", "18443"]);
+  const both = fixture.launch(["-p", "-1", "-a", "127.0.0.1", "-m", "18222", "-ms", "18443"]);
   assert.equal(await both.exit(), 1);
   assert.match(both.tail(), /can't specify both HTTP \(18222\) and HTTPs \(18443\) ports/);
 });
 
 scenario(
   "monitoring pages beside an external NATS server: its own are those of an unused server",
-  async (world) => {
-    const { url } = await world.server(["-cid", "carrier"]);
+  async (fixture) => {
+    const { url } = await fixture.server(["-cid", "carrier"]);
     const [monitorPort] = freePorts(1);
-    await world.launch(["-nats_server", url, "-a", "127.0.0.1", "-m", `${monitorPort}`]).ready();
+    await fixture.launch(["-nats_server", url, "-a", "127.0.0.1", "-m", `${monitorPort}`]).ready();
     const base = `http://127.0.0.1:${monitorPort}`;
     assert.equal(JSON.parse(await text(fetch(`${base}/streaming/serverz`))).state, "STANDALONE");
     const health = await fetch(`${base}/healthz`);
@@ -186,8 +186,8 @@ scenario(
   },
 );
 
-scenario("NATS pages: parameters of the wrong form are refused by name", async (world) => {
-  const base = await start(world, "");
+scenario("NATS pages: parameters of the wrong form are refused by name", async (fixture) => {
+  const base = await start(fixture, "");
   const cases = [
     [
       "/healthz?js-enabled=x",

@@ -205,28 +205,28 @@ async function lint(text: string): Promise<string> {
   return success ? "" : new TextDecoder().decode(stderr) || "promtool failed";
 }
 
-scenario("the pages of a standalone server", async (world) => {
+scenario("the pages of a standalone server", async (fixture) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
   const base = `http://127.0.0.1:${monitorPort}`;
-  Deno.writeTextFileSync(`${world.folder}/server.conf`, natsConfig(port, monitorPort) + limitsConfig);
-  await world.launch(["-c", "server.conf"]).ready();
+  Deno.writeTextFileSync(`${fixture.folder}/server.conf`, natsConfig(port, monitorPort) + limitsConfig);
+  await fixture.launch(["-c", "server.conf"]).ready();
   const found = await compareAll("standalone-fresh_", base);
   const scene = await playScene(`nats://127.0.0.1:${port}`, "capture-cluster");
-  world.finally(() => scene.end());
+  fixture.finally(() => scene.end());
   found.push(...await compareAll("standalone_", base));
   assertTwins(found);
   if (captures.has(exported)) await compareExported(base);
 });
 
-scenario("the pages of a restarted server", async (world) => {
+scenario("the pages of a restarted server", async (fixture) => {
   const [port, monitorPort] = freePorts(2) as [number, number];
   const args = ["-c", "server.conf", "-store", "file", "-dir", "store", "-cid", "capture-cluster"];
-  Deno.writeTextFileSync(`${world.folder}/server.conf`, natsConfig(port, monitorPort));
-  const first = await world.launch(args).ready();
+  Deno.writeTextFileSync(`${fixture.folder}/server.conf`, natsConfig(port, monitorPort));
+  const first = await fixture.launch(args).ready();
   const scene = await playScene(`nats://127.0.0.1:${port}`, "capture-cluster");
   await scene.end();
   await first.terminate();
-  await world.launch(args).ready();
+  await fixture.launch(args).ready();
   assertTwins(await compareAll("restarted_", `http://127.0.0.1:${monitorPort}`));
 });
 
@@ -278,21 +278,21 @@ async function clusterMetrics(base: string): Promise<{ shared: string; own: stri
   };
 }
 
-scenario("the pages of a leader and of a follower", async (world) => {
+scenario("the pages of a leader and of a follower", async (fixture) => {
   const ids = ["a", "b", "c"];
   const ports = freePorts(9);
   const nodes = ids.map((id, i) => {
     const [client, monitor] = [ports[i]!, ports[i + 3]!];
     const routes = ports.slice(6).filter((_, j) => j !== i);
     const config = nodeConfig(id, { client, monitor, route: ports[i + 6]! }, routes);
-    Deno.writeTextFileSync(`${world.folder}/${id}.conf`, config);
-    const process = world.launch(["-c", `${id}.conf`]);
+    Deno.writeTextFileSync(`${fixture.folder}/${id}.conf`, config);
+    const process = fixture.launch(["-c", `${id}.conf`]);
     return { id, process, base: `http://127.0.0.1:${monitor}`, url: `nats://127.0.0.1:${client}` };
   });
   const leader = await Promise.any(nodes.map((node) => node.process.leads().then(() => node)));
   const follower = nodes.find((node) => node !== leader)!;
   const scene = await playScene(follower.url, "mycluster");
-  world.finally(() => scene.end());
+  fixture.finally(() => scene.end());
   await eventually(async () => await agree(leader.base, follower.base) || undefined, "the follower to know all");
   assertTwins([
     ...await compareAll("cluster-leader_", leader.base),
@@ -320,10 +320,10 @@ scenario("the pages of a leader and of a follower", async (world) => {
   assert.equal(await lint(text), "");
 });
 
-scenario("the pages of an active server and of a standby", async (world) => {
-  const { url } = await world.server(["-cid", "carrier"]);
+scenario("the pages of an active server and of a standby", async (fixture) => {
+  const { url } = await fixture.server(["-cid", "carrier"]);
   const start = (port: number) =>
-    world.launch([
+    fixture.launch([
       ...["-cid", "ftcluster", "-store", "file", "-dir", "store", "-ft_group", "ft", "-nats_server", url],
       ...["-m", `${port}`, "-a", "127.0.0.1"],
     ]);

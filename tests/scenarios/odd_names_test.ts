@@ -9,26 +9,26 @@ import { scenario } from "../support/scenario.ts";
 
 const MEMBERS = ["__proto__", "constructor", "valueOf", "toString", "hasOwnProperty"];
 
-scenario("names of Object.prototype members are ordinary channel, client and durable names", async (world) => {
+scenario("names of Object.prototype members are ordinary channel, client and durable names", async (fixture) => {
   const port = freePort();
   const args = ["-store", "file", "-dir", "data", "-m", String(port)];
-  const first = await world.server(args);
+  const first = await fixture.server(args);
   for (const name of MEMBERS) {
-    const client = await world.client(first.url, name);
+    const client = await fixture.client(first.url, name);
     await client.publish(name, name);
     await (await client.subscribe(name, { start: "first", durable: name })).take(1);
     await client.close();
   }
-  await adminClientOf(first.url)("backup", `${world.folder}/backup`);
+  await adminClientOf(first.url)("backup", `${fixture.folder}/backup`);
   await first.server.terminate();
 
-  const { url } = await world.server(args);
+  const { url } = await fixture.server(args);
   const run = adminClientOf(url);
-  const restored = (await run("restore", `${world.folder}/backup`, "--as", "copy.*", "--json")).json;
+  const restored = (await run("restore", `${fixture.folder}/backup`, "--as", "copy.*", "--json")).json;
   assert.deepEqual([restored.channels, restored.durables], [MEMBERS.length, MEMBERS.length]);
   const page = async (path: string) => await (await fetch(`http://127.0.0.1:${port}${path}`)).json();
   for (const name of MEMBERS) {
-    const client = await world.client(url, name);
+    const client = await fixture.client(url, name);
     await client.subscribe(name, { durable: name });
     const { subscriptions } = await page(`/streaming/clientsz?client=${name}&subs=1`);
     assert.deepEqual(Object.entries(subscriptions).map(([channel, list]) => [channel, (list as unknown[]).length]), [[
@@ -66,11 +66,11 @@ const KEYS = [
   ...["node", "from", "to", "channels", "after", "durable_name", "queue_name", "max_inflight", "ack_wait", "last_sent"],
   ...["pending", "client_id", "stream", "consumer", "hb_inbox"],
 ];
-const wishes = fc.dictionary(fc.constantFrom(...KEYS, ...MEMBERS), value, { maxKeys: 8 });
+const options = fc.dictionary(fc.constantFrom(...KEYS, ...MEMBERS), value, { maxKeys: 8 });
 
-scenario("no admin command crashes the server, whatever its content", async (world) => {
-  const { server, url } = await world.server(["-store", "file", "-dir", "data"]);
-  const client = await world.client(url, "me");
+scenario("no admin command crashes the server, whatever its content", async (fixture) => {
+  const { server, url } = await fixture.server(["-store", "file", "-dir", "data"]);
+  const client = await fixture.client(url, "me");
   const connection = await connect({ servers: url, reconnect: false });
   const ask = async (order: string, request: string) => {
     const answer = await connection.request(`_STAN.admin.test-cluster.${order}`, request, { timeout: 10_000 });
@@ -78,7 +78,7 @@ scenario("no admin command crashes the server, whatever its content", async (wor
     assert.doesNotMatch(error, /failed in server/, `${order} ${request}`);
   };
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...ADMIN_COMMANDS), wishes, fc.string(), async (order, asked, behind) => {
+    fc.asyncProperty(fc.constantFrom(...ADMIN_COMMANDS), options, fc.string(), async (order, asked, behind) => {
       await client.publish("c", "x");
       await ask(
         order,

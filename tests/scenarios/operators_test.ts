@@ -14,12 +14,12 @@ import { TRIED_OPERATOR, tryUsers } from "../support/user_trials.ts";
 import { RecordingLog } from "../support/recording_log.ts";
 import { scenario } from "../support/scenario.ts";
 
-scenario("streaming and its clients log in with credentials in operator mode", async (world) => {
+scenario("streaming and its clients log in with credentials in operator mode", async (fixture) => {
   const { config, credentials } = makeCredentials();
-  await Deno.writeTextFile(`${world.folder}/user.creds`, credentials);
-  await Deno.writeTextFile(`${world.folder}/x.conf`, `${config}\nstreaming { credentials: "user.creds" }\n`);
-  const { server, url } = await world.server(["-c", "x.conf"]);
-  const client = await world.client(url, "me", { userCreds: `${world.folder}/user.creds` });
+  await Deno.writeTextFile(`${fixture.folder}/user.creds`, credentials);
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, `${config}\nstreaming { credentials: "user.creds" }\n`);
+  const { server, url } = await fixture.server(["-c", "x.conf"]);
+  const client = await fixture.client(url, "me", { userCreds: `${fixture.folder}/user.creds` });
   const subscription = await client.subscribe("orders");
   await client.publishMany("orders", 3);
   assert.equal((await subscription.take(3)).length, 3);

@@ -12,9 +12,9 @@ const MARKUP = `<img src=x onerror=alert(1)>`;
 const CHANNEL = `<b"onclick=alert(2)`;
 
 /** Writes a users file with an operator, whose password is hashed, and a user who may only be a client. */
-function usersFile(world: Scenario): string {
+function usersFile(fixture: Scenario): string {
   Deno.writeTextFileSync(
-    `${world.folder}/users.conf`,
+    `${fixture.folder}/users.conf`,
     `streaming { page_login: true, username: "server", password: "s" }
     authorization { users: [
       { user: server, password: s }
@@ -25,10 +25,10 @@ function usersFile(world: Scenario): string {
   return "users.conf";
 }
 
-async function guarded(world: Scenario) {
+async function guarded(fixture: Scenario) {
   const port = freePort();
-  const { url } = await world.server(["-c", usersFile(world), "-m", String(port)]);
-  const client = await world.client(url.replace("//", "//op:secret@"), "me");
+  const { url } = await fixture.server(["-c", usersFile(fixture), "-m", String(port)]);
+  const client = await fixture.client(url.replace("//", "//op:secret@"), "me");
   return { client, base: `http://127.0.0.1:${port}` };
 }
 
@@ -49,8 +49,8 @@ async function post(base: string, path: string, { body = {}, headers = {} }: Ask
   return { status: response.status, cookie, json: await response.json() };
 }
 
-scenario("only users can sign in, other sites cannot, and NATS permissions apply", async (world) => {
-  const { client, base } = await guarded(world);
+scenario("only users can sign in, other sites cannot, and NATS permissions apply", async (fixture) => {
+  const { client, base } = await guarded(fixture);
   await client.publishMany("orders", 5);
   const login = (user: string, password: string, headers = {}) =>
     post(base, "login", { body: { user, password }, headers });
@@ -84,9 +84,9 @@ scenario("only users can sign in, other sites cannot, and NATS permissions apply
   assert.equal((await order("channel.info", { channel: "orders" })).status, 401);
 });
 
-scenario("without users nobody signs in", async (world) => {
+scenario("without users nobody signs in", async (fixture) => {
   const port = freePort();
-  await world.server(["-page_login", "-m", String(port)]);
+  await fixture.server(["-page_login", "-m", String(port)]);
   const { status, json } = await post(`http://127.0.0.1:${port}`, "login", { body: { user: "a", password: "b" } });
   assert.deepEqual([status, json.error], [403, "NATS asks nobody for a password: it has no users"]);
 });
@@ -121,8 +121,8 @@ function handsOn(page: BrowserPage) {
   };
 }
 
-scenario("a user signs in, sees messages as text, JSON and bytes, purges, and evicts a client", async (world) => {
-  const { client, base } = await guarded(world);
+scenario("a user signs in, sees messages as text, JSON and bytes, purges, and evicts a client", async (fixture) => {
+  const { client, base } = await guarded(fixture);
   for (const text of [MARKUP, `{"a":["${MARKUP}"]}`]) await client.publish(CHANNEL, text);
   const page = await BrowserPage.open(`${base}/#subscriptions?${new URLSearchParams({ channel: CHANNEL })}`, {
     ...{ width: 1100, height: 900 },
@@ -157,10 +157,10 @@ scenario("a user signs in, sees messages as text, JSON and bytes, purges, and ev
   }
 }, { ignore: !hasBrowser });
 
-scenario("headers and names with markup stay text, and a subscription can be repositioned", async (world) => {
+scenario("headers and names with markup stay text, and a subscription can be repositioned", async (fixture) => {
   const port = freePort();
-  const { url } = await world.server(["-c", usersFile(world), "-js", "-m", String(port)]);
-  const client = await world.client(url.replace("//", "//op:secret@"), "me");
+  const { url } = await fixture.server(["-c", usersFile(fixture), "-js", "-m", String(port)]);
+  const client = await fixture.client(url.replace("//", "//op:secret@"), "me");
   await client.publishMany("orders", 5);
   const durable = await client.subscribe("orders", { start: "first", durable: MARKUP });
   await durable.take(5);
@@ -168,7 +168,7 @@ scenario("headers and names with markup stay text, and a subscription can be rep
   await client.subscribe("other", { start: "first", manualAcks: true, maxInFlight: 1 });
 
   const nats = await connect({ servers: url, user: "op", pass: "secret" });
-  world.finally(() => nats.close());
+  fixture.finally(() => nats.close());
   await (await jetstreamManager(nats)).streams.add({ name: "orders", subjects: ["orders"] });
   const marked = headers();
   marked.set("X-<img", MARKUP);
@@ -198,10 +198,10 @@ scenario("headers and names with markup stay text, and a subscription can be rep
   }
 }, { ignore: !hasBrowser });
 
-scenario("a page without users offers no sign-in", async (world) => {
+scenario("a page without users offers no sign-in", async (fixture) => {
   const port = freePort();
-  const { url } = await world.server(["-m", String(port)]);
-  await (await world.client(url, "me")).publish("orders", MARKUP);
+  const { url } = await fixture.server(["-m", String(port)]);
+  await (await fixture.client(url, "me")).publish("orders", MARKUP);
   const base = `http://127.0.0.1:${port}`;
   const page = await BrowserPage.open(`${base}/#subscriptions?channel=orders`, { width: 1100, height: 900 });
   try {

@@ -8,11 +8,11 @@ const shared = sharedServer(["-store", "memory"]);
 const bytes = (text: string) => new TextEncoder().encode(text);
 const textOf = (written: readonly Uint8Array[]) => written.map((each) => new TextDecoder().decode(each)).join("");
 
-scenario("clients get what pub sends, and read prints what clients send", async (world) => {
+scenario("clients get what pub sends, and read prints what clients send", async (fixture) => {
   const url = await shared();
   const sent = await order(["pub", "both", "one", "two", "-nats_server", url]);
   assert.deepEqual([sent.code, sent.output], [0, "2 messages are stored in channel both\n"]);
-  const client = await world.client(url, "both");
+  const client = await fixture.client(url, "both");
   const subscription = await client.subscribe("both", { start: "first" });
   assert.deepEqual((await subscription.take(2)).map(({ data }) => new TextDecoder().decode(data)), ["one", "two"]);
   await client.publish("both", "three");
@@ -30,10 +30,10 @@ scenario("standard input is one message, or each of its lines is", async () => {
   assert.deepEqual(data, ["a\r\nbbb\n\nc", "a", "bbb", "", "c"]);
 });
 
-scenario("a durable read resumes where the last one ended, also with JSON output", async (world) => {
+scenario("a durable read resumes where the last one ended, also with JSON output", async (fixture) => {
   const url = await shared();
-  Deno.writeFileSync(`${world.folder}/image`, new Uint8Array([0xff, 0x00]));
-  const files = ["text", "image"].map((name) => `${world.folder}/${name}`);
+  Deno.writeFileSync(`${fixture.folder}/image`, new Uint8Array([0xff, 0x00]));
+  const files = ["text", "image"].map((name) => `${fixture.folder}/${name}`);
   Deno.writeTextFileSync(files[0]!, "text");
   await order(["pub", "kept", "--files", ...files, "-nats_server", url]);
   const read = () => order(["read", "kept", "--durable", "d", "--all", "--count", "1", "--json", "-nats_server", url]);
@@ -51,12 +51,12 @@ scenario("a read that gets too few messages fails, and so does a refused publish
   assert.match(both.errors, /^read: --all and --last: say one place to begin\nUsage: /);
 });
 
-scenario("an interrupted read releases its durable at once", async (world) => {
+scenario("an interrupted read releases its durable at once", async (fixture) => {
   const url = await shared();
   await order(["pub", "followed", "one", "-nats_server", url]);
   const args = ["read", "followed", "--durable", "f", "--all", "-nats_server", url];
   const onStandardError = ["sh", "-c", 'exec "$@" >&2', "sh", ...serverCommand()];
-  const reading = world.launch(args, { command: onStandardError });
+  const reading = fixture.launch(args, { command: onStandardError });
   await reading.line(/^one$/);
   reading.signal("SIGINT");
   assert.equal(await reading.exit(), 0);
@@ -84,9 +84,9 @@ scenario("a typo changes nothing, and is reported with its remedy", async () => 
   assert.match(named.errors, /^read: client a b cannot connect: stan: invalid clientID/);
 });
 
-scenario("a missing permission is reported at once, by name", async (world) => {
+scenario("a missing permission is reported at once, by name", async (fixture) => {
   Deno.writeTextFileSync(
-    `${world.folder}/users.conf`,
+    `${fixture.folder}/users.conf`,
     `authorization { users: [
       { user: server, password: s }
       { user: deaf, password: d, permissions: { publish: ">", subscribe: "none" } }
@@ -96,7 +96,7 @@ scenario("a missing permission is reported at once, by name", async (world) => {
     ] }
     streaming { username: server, password: s }`,
   );
-  const { url } = await world.server(["-c", "users.conf"]);
+  const { url } = await fixture.server(["-c", "users.conf"]);
   const as = (user: string, pass: string, ...typed: string[]) =>
     order([...typed, "-nats_server", url, "-user", user, "-pass", pass]);
   assert.equal((await as("shop", "p", "pub", "orders", "x")).code, 0);

@@ -11,18 +11,18 @@ const releases = [{ version: 1, hasLogFolder: true, hasBackup: false }, {
   hasBackup: true,
 }];
 
-async function unpack(world: Scenario, version: number): Promise<void> {
+async function unpack(fixture: Scenario, version: number): Promise<void> {
   const archive = decodeURIComponent(new URL(`../golden/released/log-${version}.tgz`, import.meta.url).pathname);
-  const { success } = await new Deno.Command("tar", { args: ["xzf", archive, "-C", world.folder] }).output();
+  const { success } = await new Deno.Command("tar", { args: ["xzf", archive, "-C", fixture.folder] }).output();
   assert.ok(success);
 }
 
 /**
  * Reads both channels in full, and the unacknowledged messages of the durable `worker` and the group `shared:group`.
  */
-async function checkContents(world: Scenario, url: string, clusterId: string, orders: number): Promise<void> {
+async function checkContents(fixture: Scenario, url: string, clusterId: string, orders: number): Promise<void> {
   const upTo = (last: number) => Array.from({ length: last }, (_, i) => i + 1);
-  const reader = await world.client(url, "reader", { clusterId });
+  const reader = await fixture.client(url, "reader", { clusterId });
   for (const [channel, word, last] of [["shop.orders", "order", orders], ["shop-log", "line", 20]] as const) {
     const messages = await (await reader.subscribe(channel, { start: "first" })).take(last);
     assert.deepEqual(
@@ -30,33 +30,33 @@ async function checkContents(world: Scenario, url: string, clusterId: string, or
       upTo(last).map((n) => [n, `${word} ${n}`]),
     );
   }
-  const owner = await world.client(url, "shop-app", { clusterId });
+  const owner = await fixture.client(url, "shop-app", { clusterId });
   const kinds = [
-    { wish: { durable: "worker" }, isAcked: (n: number) => n <= 50 && n !== 7 },
-    { wish: { durable: "shared", queue: "group" }, isAcked: (n: number) => n <= 20 && n % 2 === 0 },
+    { options: { durable: "worker" }, isAcked: (n: number) => n <= 50 && n !== 7 },
+    { options: { durable: "shared", queue: "group" }, isAcked: (n: number) => n <= 20 && n % 2 === 0 },
   ];
-  for (const { wish, isAcked } of kinds) {
+  for (const { options, isAcked } of kinds) {
     const left = upTo(orders).filter((n) => !isAcked(n));
-    const messages = await (await owner.subscribe("shop.orders", wish)).takeDistinct(left.length);
+    const messages = await (await owner.subscribe("shop.orders", options)).takeDistinct(left.length);
     assert.deepEqual(messages.map(({ sequence }) => sequence).sort((a, b) => a - b), left);
   }
   assert.equal((await (await reader.subscribe("shop.orders", { start: "last" })).take(1))[0]!.sequence, orders);
 }
 
 for (const { version, hasLogFolder, hasBackup } of releases) {
-  scenario(`a released build's store is taken over by a standalone server, log ${version}`, async (world) => {
-    await unpack(world, version);
-    const { url } = await world.server(["-cid", "shop-one", "-store", "file", "-dir", "one"]);
-    await checkContents(world, url, "shop-one", 120);
+  scenario(`a released build's store is taken over by a standalone server, log ${version}`, async (fixture) => {
+    await unpack(fixture, version);
+    const { url } = await fixture.server(["-cid", "shop-one", "-store", "file", "-dir", "one"]);
+    await checkContents(fixture, url, "shop-one", 120);
   });
 
-  scenario(`a released build's cluster is taken over by three nodes, log ${version}`, async (world) => {
-    await unpack(world, version);
-    const { url } = await world.server(["-cid", "carrier"]);
+  scenario(`a released build's cluster is taken over by three nodes, log ${version}`, async (fixture) => {
+    await unpack(fixture, version);
+    const { url } = await fixture.server(["-cid", "carrier"]);
     const nodes = Object.entries({ a: "b,c", b: "a,c", c: "a,b" }).map(([id, peers]) => {
       const log = hasLogFolder ? ["-cluster_log_path", `${id}/log`] : [];
       const node = ["-clustered", "-cluster_node_id", id, "-cluster_peers", peers, ...log];
-      return world.launch([
+      return fixture.launch([
         "-cid",
         "shop-three",
         "-store",
@@ -70,14 +70,14 @@ for (const { version, hasLogFolder, hasBackup } of releases) {
     });
     const isReady = () => nodes.some(({ lines }) => lines.some((line) => line.includes("Streaming Server is ready")));
     await eventually(() => isReady() || undefined, "a leader");
-    await checkContents(world, url, "shop-three", 300);
+    await checkContents(fixture, url, "shop-three", 300);
   });
 
   if (!hasBackup) continue;
-  scenario("a released build's backup is restored", async (world) => {
-    await unpack(world, version);
-    const { url } = await world.server(["-cid", "shop-one", "-store", "file", "-dir", "new"]);
-    await adminClientOf(url)("restore", `${world.folder}/one.backup`, "-cid", "shop-one", "--yes");
-    await checkContents(world, url, "shop-one", 120);
+  scenario("a released build's backup is restored", async (fixture) => {
+    await unpack(fixture, version);
+    const { url } = await fixture.server(["-cid", "shop-one", "-store", "file", "-dir", "new"]);
+    await adminClientOf(url)("restore", `${fixture.folder}/one.backup`, "-cid", "shop-one", "--yes");
+    await checkContents(fixture, url, "shop-one", 120);
   });
 }

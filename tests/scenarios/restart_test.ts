@@ -5,9 +5,9 @@ import { scenario } from "../support/scenario.ts";
 
 const file = ["-store", "file", "-dir", "data"];
 
-scenario("after kill -9 every acknowledged message, durable and pending delivery is there", async (world) => {
-  const first = await world.server(file);
-  const client = await world.client(first.url, "me");
+scenario("after kill -9 every acknowledged message, durable and pending delivery is there", async (fixture) => {
+  const first = await fixture.server(file);
+  const client = await fixture.client(first.url, "me");
   await client.publishMany("foo", 5);
   const durable = await client.subscribe("foo", { durable: "d", start: "first", manualAcks: true, maxInFlight: 4 });
   const messages = await durable.take(4);
@@ -18,8 +18,8 @@ scenario("after kill -9 every acknowledged message, durable and pending delivery
   await first.server.kill();
   client.abandon();
 
-  const second = await world.server(file);
-  const next = await world.client(second.url, "me");
+  const second = await fixture.server(file);
+  const next = await fixture.client(second.url, "me");
   await next.publish("foo", "6");
   const resumed = await next.subscribe("foo", { durable: "d", start: "first", manualAcks: true });
   const rest: number[] = [];
@@ -31,11 +31,11 @@ scenario("after kill -9 every acknowledged message, durable and pending delivery
   assert.deepEqual(all.map(({ text }) => text), ["1", "2", "3", "4", "5", "6"]);
 });
 
-scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap", async (world) => {
+scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap", async (fixture) => {
   const acked: number[] = [];
   for (let round = 1; round <= 3; round++) {
-    const { server, url } = await world.server(file);
-    const client = await world.client(url, `publisher-${round}`);
+    const { server, url } = await fixture.server(file);
+    const client = await fixture.client(url, `publisher-${round}`);
     const enough = new Promise<void>((resolve) => {
       const pump = async (writer: number) => {
         for (let i = 0;; i++) {
@@ -52,8 +52,8 @@ scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap"
     await server.kill();
     client.abandon();
   }
-  const { url } = await world.server(file);
-  const client = await world.client(url, "reader");
+  const { url } = await fixture.server(file);
+  const client = await fixture.client(url, "reader");
   const subscription = await client.subscribe("foo", { start: "first", maxInFlight: 5000 });
   await client.publish("foo", "end");
   const texts = new Set<string>();
@@ -67,15 +67,15 @@ scenario("kill -9 under publishing loses nothing acknowledged and leaves no gap"
   assert.deepEqual(acked.filter((number) => !texts.has(String(number))), []);
 });
 
-scenario("a client that was connected before a kill continues after the restart", async (world) => {
+scenario("a client that was connected before a kill continues after the restart", async (fixture) => {
   const port = `${freePort()}`;
-  const first = await world.server([...file, "-p", port]);
-  const client = await world.client(first.url, "me", { reconnectTimeWait: 50, maxReconnectAttempts: -1 });
+  const first = await fixture.server([...file, "-p", port]);
+  const client = await fixture.client(first.url, "me", { reconnectTimeWait: 50, maxReconnectAttempts: -1 });
   const subscription = await client.subscribe("foo");
   await client.publish("foo", "before");
   assert.equal((await subscription.next()).text, "before");
   await first.server.kill();
-  const second = await world.launch(["-a", "127.0.0.1", "-p", port, ...file]).ready();
+  const second = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...file]).ready();
   await client.publish("foo", "after");
   const after = await subscription.next();
   assert.deepEqual([after.text, after.sequence], ["after", 2]);
@@ -84,14 +84,14 @@ scenario("a client that was connected before a kill continues after the restart"
 
 const ends: readonly [signal: Deno.Signal, code: number][] = [["SIGINT", 0], ["SIGTERM", 143]];
 for (const [signal, code] of ends) {
-  scenario(`${signal} shuts the server down cleanly, with exit code ${code}`, async (world) => {
-    const { server, url } = await world.server(file);
-    const client = await world.client(url, "me");
+  scenario(`${signal} shuts the server down cleanly, with exit code ${code}`, async (fixture) => {
+    const { server, url } = await fixture.server(file);
+    const client = await fixture.client(url, "me");
     await client.publishMany("foo", 3);
     assert.equal(await server.terminate(signal), code);
     assert.ok(server.lines.some((line) => line.endsWith("STREAM: Shutting down.")));
-    const again = await world.server(file);
-    const reader = await world.client(again.url, "reader");
+    const again = await fixture.server(file);
+    const reader = await fixture.client(again.url, "reader");
     assert.equal((await (await reader.subscribe("foo", { start: "last" })).next()).sequence, 3);
   });
 }

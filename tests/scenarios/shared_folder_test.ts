@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { scenario } from "../support/scenario.ts";
 
 for (const mode of ["alone", "clustered"]) {
-  scenario(`${mode}: idle channels are deleted, and the user's files stay`, async (world) => {
+  scenario(`${mode}: idle channels are deleted, and the user's files stay`, async (fixture) => {
     const own = ["photos/one.jpg", "orders/notes.txt", "README.md"];
     for (const path of own) {
-      Deno.mkdirSync(`${world.folder}/${path}`.replace(/\/[^/]*$/, ""), { recursive: true });
-      Deno.writeTextFileSync(`${world.folder}/${path}`, path);
+      Deno.mkdirSync(`${fixture.folder}/${path}`.replace(/\/[^/]*$/, ""), { recursive: true });
+      Deno.writeTextFileSync(`${fixture.folder}/${path}`, path);
     }
     const clustered = ["-clustered", "-cluster_bootstrap", "-cluster_node_id", "a"];
     const args = ["-store", "file", "-dir", ".", "-max_inactivity", "1s", ...(mode === "alone" ? [] : clustered)];
-    const { server, url } = await world.server(args);
-    const client = await world.client(url, "me");
+    const { server, url } = await fixture.server(args);
+    const client = await fixture.client(url, "me");
     await client.publishMany("orders", 3);
     // A name that is already taken fails the publish, but does not crash the server.
     for (const name of ["README.md", "server.dat", "x".repeat(256)]) {
@@ -25,6 +25,6 @@ for (const mode of ["alone", "clustered"]) {
     assert.equal(message!.sequence, 1);
     await client.close();
     await server.terminate();
-    for (const path of own) assert.equal(Deno.readTextFileSync(`${world.folder}/${path}`), path);
+    for (const path of own) assert.equal(Deno.readTextFileSync(`${fixture.folder}/${path}`), path);
   });
 }

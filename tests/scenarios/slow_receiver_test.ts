@@ -6,13 +6,13 @@ import { scenario } from "../support/scenario.ts";
 
 const COUNT = 60;
 
-scenario("a pull of six times max_pending arrives whole and in order, under backpressure", async (world) => {
+scenario("a pull of six times max_pending arrives whole and in order, under backpressure", async (fixture) => {
   const config = Deno.makeTempFileSync();
-  world.finally(() => Deno.removeSync(config));
+  fixture.finally(() => Deno.removeSync(config));
   Deno.writeTextFileSync(config, "max_pending: 10MB");
-  const { url } = await world.server(["-js", "-sd", "store", "-c", config]);
+  const { url } = await fixture.server(["-js", "-sd", "store", "-c", config]);
   const nc = await connect({ servers: url, reconnect: false });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc, { timeout: 30_000 });
   await manager.streams.add({ name: "S", subjects: ["s.>"] });
   await manager.consumers.add("S", { durable_name: "c", ack_policy: AckPolicy.All });

@@ -12,9 +12,9 @@ const stores: readonly [name: string, args: readonly string[]][] = [
 for (const [store, args] of stores) {
   const server = sharedServer(args);
 
-  scenario(`${store}: what is published is delivered, in order, with sequences from 1`, async (world) => {
+  scenario(`${store}: what is published is delivered, in order, with sequences from 1`, async (fixture) => {
     const url = await server();
-    const client = await world.client(url, "order");
+    const client = await fixture.client(url, "order");
     const live = await client.subscribe("order");
     await client.publishMany("order", 20);
     const late = await client.subscribe("order", { start: "first" });
@@ -27,9 +27,9 @@ for (const [store, args] of stores) {
     await client.close();
   });
 
-  scenario(`${store}: each start position begins where it says`, async (world) => {
+  scenario(`${store}: each start position begins where it says`, async (fixture) => {
     const url = await server();
-    const client = await world.client(url, "positions");
+    const client = await fixture.client(url, "positions");
     await client.publishMany("positions", 3);
     const middle = new Date(
       (await (await client.subscribe("positions", { start: "last" })).next()).timestamp.getTime() + 10,
@@ -50,9 +50,9 @@ for (const [store, args] of stores) {
     assert.deepEqual([(await beyond.next()).sequence, (await live.next()).sequence], [7, 7]);
   });
 
-  scenario(`${store}: unacknowledged messages are redelivered, and max in flight is respected`, async (world) => {
+  scenario(`${store}: unacknowledged messages are redelivered, and max in flight is respected`, async (fixture) => {
     const url = await server();
-    const client = await world.client(url, "redelivery");
+    const client = await fixture.client(url, "redelivery");
     await client.publishMany("redelivery", 5);
     const subscription = await client.subscribe("redelivery", {
       start: "first",
@@ -79,10 +79,10 @@ for (const [store, args] of stores) {
     assert.equal((await nextNew()).sequence, 5);
   });
 
-  scenario(`${store}: a durable resumes where it was closed, and is deleted when unsubscribed`, async (world) => {
+  scenario(`${store}: a durable resumes where it was closed, and is deleted when unsubscribed`, async (fixture) => {
     const url = await server();
     const options = { durable: "d", start: "first", manualAcks: true } as const;
-    const client = await world.client(url, "durable");
+    const client = await fixture.client(url, "durable");
     await client.publishMany("durable", 4);
     const subscription = await client.subscribe("durable", options);
     const messages = await subscription.take(4);
@@ -91,7 +91,7 @@ for (const [store, args] of stores) {
     await assert.rejects(client.subscribe("durable", options), { message: "stan: duplicate durable registration" });
     await client.close();
 
-    const next = await world.client(url, "durable");
+    const next = await fixture.client(url, "durable");
     await next.publish("durable", "5");
     const resumed = await next.subscribe("durable", options);
     const rest = await resumed.take(3);
@@ -105,9 +105,9 @@ for (const [store, args] of stores) {
     assert.equal((await recreated.next()).sequence, 1);
   });
 
-  scenario(`${store}: each message goes to one member of a queue group`, async (world) => {
+  scenario(`${store}: each message goes to one member of a queue group`, async (fixture) => {
     const url = await server();
-    const client = await world.client(url, "group");
+    const client = await fixture.client(url, "group");
     const members = await Promise.all([1, 2, 3].map(() => client.subscribe("group", { queue: "workers" })));
     await client.publishMany("group", 30);
     const seen = await eventually(() => {
@@ -119,26 +119,26 @@ for (const [store, args] of stores) {
 
   scenario(
     `${store}: a client id in use is refused while its holder answers, and free after it closed`,
-    async (world) => {
+    async (fixture) => {
       const url = await server();
-      const holder = await world.client(url, "holder");
-      await assert.rejects(world.client(url, "holder"), { message: "stan: clientID already registered" });
+      const holder = await fixture.client(url, "holder");
+      await assert.rejects(fixture.client(url, "holder"), { message: "stan: clientID already registered" });
       await holder.close();
-      await (await world.client(url, "holder")).close();
+      await (await fixture.client(url, "holder")).close();
     },
   );
 }
 
-scenario("invalid requests get the Go server's error texts", async (world) => {
-  const { url } = await world.server();
-  await assert.rejects(world.client(url, "not.valid"), /invalid clientID/);
-  const client = await world.client(url, "me");
+scenario("invalid requests get the Go server's error texts", async (fixture) => {
+  const { url } = await fixture.server();
+  await assert.rejects(fixture.client(url, "not.valid"), /invalid clientID/);
+  const client = await fixture.client(url, "me");
   await assert.rejects(client.publish("foo.>", "x"), { message: "stan: invalid publish request" });
   await assert.rejects(client.subscribe("foo.*"), { message: "stan: invalid subject" });
   await client.publish("foo", "still served");
 });
 
-scenario("a client of another cluster gets no reply", async (world) => {
-  const { url } = await world.server();
-  await assert.rejects(world.client(url, "me", { clusterId: "other", connectTimeout: 300 }), /timeout|timed out/);
+scenario("a client of another cluster gets no reply", async (fixture) => {
+  const { url } = await fixture.server();
+  await assert.rejects(fixture.client(url, "me", { clusterId: "other", connectTimeout: 300 }), /timeout|timed out/);
 }, { ignore: !isOwnServer });

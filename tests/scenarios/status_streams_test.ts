@@ -9,17 +9,17 @@ import { jsonPage } from "../../src/protocol/json_page.ts";
 import { eventually } from "../support/deadline.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
 
-async function started(world: Scenario) {
-  const { url, server } = await world.server(["-js", "-m", "-1"]);
+async function started(fixture: Scenario) {
+  const { url, server } = await fixture.server(["-js", "-m", "-1"]);
   const base = await server.monitorUrl();
   const nats = await connect({ servers: url });
-  world.finally(() => nats.close());
+  fixture.finally(() => nats.close());
   const get = async (path: string) => await (await fetch(base + path)).json();
   return { base, nats, get, manager: await jetstreamManager(nats), client: jetstream(nats) };
 }
 
-scenario("monitoring agrees with the API on sizes, and reports mirror lag and missed messages", async (world) => {
-  const { base, nats, get, manager, client } = await started(world);
+scenario("monitoring agrees with the API on sizes, and reports mirror lag and missed messages", async (fixture) => {
+  const { base, nats, get, manager, client } = await started(fixture);
   await manager.streams.add({ name: "indexed", subjects: ["a.*"], max_msgs: 20 });
   await manager.streams.add({ name: "literal", subjects: ["b"], max_msgs: 20 });
   const consumer = (durable_name: string) => ({ durable_name, ack_policy: AckPolicy.Explicit });
@@ -67,8 +67,8 @@ scenario("monitoring agrees with the API on sizes, and reports mirror lag and mi
   }
 });
 
-scenario("the views of channel.messages page through messages and subjects without gaps", async (world) => {
-  const { nats, manager, client } = await started(world);
+scenario("the views of channel.messages page through messages and subjects without gaps", async (fixture) => {
+  const { nats, manager, client } = await started(fixture);
   const view = async (request: object) => {
     const { data } = await nats.request("_STAN.admin.test-cluster.channel.messages", JSON.stringify(request));
     const mark = data.indexOf(0x0a);
@@ -113,8 +113,8 @@ scenario("the views of channel.messages page through messages and subjects witho
   assert.match((await view({ channel: "$JS.s", view: "constructor" })).error, /has no view "constructor"/);
 });
 
-scenario("/jsz serializes many streams in slices without changing the page", async (world) => {
-  const { base, manager } = await started(world);
+scenario("/jsz serializes many streams in slices without changing the page", async (fixture) => {
+  const { base, manager } = await started(fixture);
   const names = Array.from({ length: 201 }, (_, i) => `s${i}`);
   await Promise.all(names.map((name) => manager.streams.add({ name, description: `"stream_detail": []\n<` })));
   const text = await (await fetch(`${base}/jsz?streams=1&config=1`)).text();

@@ -10,8 +10,8 @@ const account = (name: string) => `${name}: { jetstream: enabled, users: [{ user
 const accounts = (...names: string[]) => `accounts {\n${names.map(account).join("\n")}\n}\n`;
 
 /** Starts a server in this process, on the scenario's one store. */
-async function start(world: Scenario, text: string, store = "data") {
-  const started = await serverInProcess(world, text, store);
+async function start(fixture: Scenario, text: string, store = "data") {
+  const started = await serverInProcess(fixture, text, store);
   const { server } = started;
   const asUser = async <T>(
     user: string,
@@ -31,8 +31,8 @@ async function start(world: Scenario, text: string, store = "data") {
   };
 }
 
-scenario("streams stay with their account across restarts and reloads until it is released", async (world) => {
-  const first = await start(world, accounts("A", "B"));
+scenario("streams stay with their account across restarts and reloads until it is released", async (fixture) => {
+  const first = await start(fixture, accounts("A", "B"));
   await first.addStream("A");
   await first.reload(accounts("B", "A"));
   assert.deepEqual(await first.whoSees("A", "B"), ["A"]);
@@ -44,65 +44,65 @@ scenario("streams stay with their account across restarts and reloads until it i
   assert.deepEqual(await first.whoSees("A", "B"), ["A"]);
   await first.server.stop();
 
-  const swapped = await start(world, `${accounts("B", "A")}no_auth_user: B`);
+  const swapped = await start(fixture, `${accounts("B", "A")}no_auth_user: B`);
   assert.deepEqual(await swapped.whoSees("A", "B"), ["A"]);
   await swapped.server.stop();
 
   const asB = "streaming { username: B, password: p }";
   for (const text of [accounts("B"), "port: -1", accounts("A", "B") + asB]) {
-    await assert.rejects(start(world, text), /the store belongs to account "A".*previous_account/);
+    await assert.rejects(start(fixture, text), /the store belongs to account "A".*previous_account/);
   }
 
-  const released = await start(world, accounts("A", "B") + asB.replace("}", ", previous_account: A }"));
+  const released = await start(fixture, accounts("A", "B") + asB.replace("}", ", previous_account: A }"));
   assert.deepEqual(await released.whoSees("A", "B"), ["B"]);
   await released.server.stop();
-  assert.deepEqual(await (await start(world, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
+  assert.deepEqual(await (await start(fixture, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
 });
 
-scenario("a server that gets its first accounts takes its streams along, if their owner is clear", async (world) => {
-  const open = await start(world, "port: -1");
+scenario("a server that gets its first accounts takes its streams along, if their owner is clear", async (fixture) => {
+  const open = await start(fixture, "port: -1");
   await open.addStream("anyone");
   await open.server.stop();
-  await assert.rejects(start(world, accounts("A", "B")), /the store belongs to account "\$G"/);
-  const secured = await start(world, accounts("B"));
+  await assert.rejects(start(fixture, accounts("A", "B")), /the store belongs to account "\$G"/);
+  const secured = await start(fixture, accounts("B"));
   assert.deepEqual(await secured.whoSees("B"), ["B"]);
   await secured.server.stop();
-  assert.deepEqual(await (await start(world, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
+  assert.deepEqual(await (await start(fixture, accounts("A", "B"))).whoSees("A", "B"), ["B"]);
 });
 
-scenario("the log, the status page and inspect name a nats-server's streams in the store_dir", async (world) => {
-  Deno.mkdirSync(`${world.folder}/data/jetstream/$G/streams/ORDERS`, { recursive: true });
+scenario("the log, the status page and inspect name a nats-server's streams in the store_dir", async (fixture) => {
+  Deno.mkdirSync(`${fixture.folder}/data/jetstream/$G/streams/ORDERS`, { recursive: true });
   const named = /data\/jetstream holds 1 stream of a nats-server \(ORDERS\)/;
-  const { server, log, problems } = await start(world, "authorisation { token: t }");
+  const { server, log, problems } = await start(fixture, "authorisation { token: t }");
   assert.match(log.lines.join("\n"), named);
   assert.match(await problems(), named);
   assert.match(await problems(), /"level":"error","text":"[^}]*did you mean/);
   await server.stop();
-  const inspect = world.launch(["inspect", "data"]);
+  const inspect = fixture.launch(["inspect", "data"]);
   assert.equal(await inspect.exit(), 0);
   assert.match(await inspect.output, named);
 });
 
-scenario("standalone servers that both serve JetStream across a route say so", async (world) => {
-  const first = await start(world, 'streaming { id: a }\ncluster { name: c, listen: "127.0.0.1:-1" }');
+scenario("standalone servers that both serve JetStream across a route say so", async (fixture) => {
+  const first = await start(fixture, 'streaming { id: a }\ncluster { name: c, listen: "127.0.0.1:-1" }');
   const cluster = `cluster { name: c, listen: "127.0.0.1:-1", routes: ["${first.server.routeUrl}"] }`;
-  const second = await start(world, `streaming { id: b }\n${cluster}`, "other");
+  const second = await start(fixture, `streaming { id: b }\n${cluster}`, "other");
   await first.log.untilLines(/also served by another server/);
   assert.match(await first.problems(), /also served by another server/);
   await second.server.stop();
 });
 
-scenario("the log describes JetStream, -v has its version, and a system request reloads the file", async (world) => {
+scenario("the log describes JetStream, -v has its version, and a system request reloads the file", async (fixture) => {
   const write = (more: string) =>
     Deno.writeTextFileSync(
-      `${world.folder}/x.conf`,
+      `${fixture.folder}/x.conf`,
       `jetstream { store_dir: data, max_file: 1GB }\naccounts { $SYS { users: [{ user: s, password: p }] } }\n${more}`,
     );
   write("");
-  const { server, url } = await world.server(["-c", "x.conf"]);
+  const { server, url } = await fixture.server(["-c", "x.conf"]);
   assert.match(server.lines.join("\n"), /JetStream is enabled[^]*Store: +data\/streaming[^]*Max file store: +1.00 GB/);
   const connection = await connect({ servers: url, user: "s", pass: "p" });
-  world.finally(() => connection.close());
+  fixture.finally(() => connection.close());
   assert.equal(connection.info!.version, JETSTREAM_NATS_VERSION);
   const reload = async () =>
     (await connection.request(`$SYS.REQ.SERVER.${server_id}.RELOAD`, "", { timeout: 30_000 })).string();

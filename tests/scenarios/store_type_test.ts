@@ -30,41 +30,41 @@ function copySources(from: URL, to: string): void {
   }
 }
 
-scenario("a new type of store is one file and one row", async (world) => {
-  const copy = `${world.folder}/project`;
+scenario("a new type of store is one file and one row", async (fixture) => {
+  const copy = `${fixture.folder}/project`;
   copySources(new URL("src/", root), `${copy}/src`);
   for (const name of ["cli.ts", "mod.ts", "deno.json", "deno.lock"]) {
     Deno.copyFileSync(new URL(name, root), `${copy}/${name}`);
   }
   Deno.writeTextFileSync(`${copy}/src/compose/plugins/tape_store.ts`, FILE);
-  const table = Deno.readTextFileSync(`${copy}/src/compose/parts.ts`);
+  const table = Deno.readTextFileSync(`${copy}/src/compose/plugin_list.ts`);
   assert.ok(table.includes(TABLE));
-  Deno.writeTextFileSync(`${copy}/src/compose/parts.ts`, table.replace(TABLE, TABLE + ROW));
+  Deno.writeTextFileSync(`${copy}/src/compose/plugin_list.ts`, table.replace(TABLE, TABLE + ROW));
   const command = serverCommand().map((each) => each.replace(root.pathname, `${copy}/`));
 
-  const { server, url } = await world.server(["-store", "tape"], { command });
+  const { server, url } = await fixture.server(["-store", "tape"], { command });
   await server.line(/STREAM: Message store is TAPE$/);
-  const client = await world.client(url, "me");
+  const client = await fixture.client(url, "me");
   await client.publish("foo", "stored");
   await server.kill();
 
   const run = async (...args: string[]) => {
-    const process = world.launch(args, { command });
+    const process = fixture.launch(args, { command });
     const code = await process.exit();
     return `${code}: ${process.lines.join("\n")}${await process.output}`;
   };
-  Deno.writeTextFileSync(`${world.folder}/tape.conf`, 'streaming { store: "tape" }\n');
+  Deno.writeTextFileSync(`${fixture.folder}/tape.conf`, 'streaming { store: "tape" }\n');
   assert.match(await run("-c", "tape.conf", "-clustered"), /clustering mode not supported with TAPE store type/);
   assert.match(await run("-help"), /Store type: TAPE, MEMORY, FILE or SQL/);
   Deno.writeTextFileSync(
-    `${world.folder}/program.ts`,
+    `${fixture.folder}/program.ts`,
     `import { startServer } from "./project/mod.ts";
 await using server = await startServer({ store: "tape", port: 0 });
 console.log(server.url.startsWith("nats://"));
 `,
   );
-  const program = [...command.slice(0, -1), `${world.folder}/program.ts`];
-  const process = world.launch([], { command: program });
+  const program = [...command.slice(0, -1), `${fixture.folder}/program.ts`];
+  const process = fixture.launch([], { command: program });
   assert.equal(await process.exit(), 0, process.lines.join("\n"));
   assert.equal(await process.output, "true\n");
 }, { ignore: serverCommand().length === 1 });

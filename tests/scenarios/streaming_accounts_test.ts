@@ -21,7 +21,7 @@ function optionsFrom(text: string): Options {
   return effectiveOptions((parsed as { options: Options }).options, () => undefined);
 }
 
-interface World {
+interface Fixture {
   readonly nats: Nats;
   /** The streaming server's log. */
   readonly log: RecordingLog;
@@ -30,7 +30,7 @@ interface World {
 }
 
 /** Starts NATS from this configuration, with a bus that replies to streaming discovery requests. */
-async function withNats(text: string, test: (world: World) => Promise<void>): Promise<void> {
+async function withNats(text: string, test: (fixture: Fixture) => Promise<void>): Promise<void> {
   const log = new RecordingLog();
   const system = {
     clock: systemClock(),

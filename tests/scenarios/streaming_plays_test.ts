@@ -79,10 +79,10 @@ Deno.test("options have the same effect on three nodes as on the standalone Go s
   assert.deepEqual(await servers.pass(stageOptionPlays(player(servers))), expectedOptionPlays());
 });
 
-scenario("over real connections, too, the order matches the Go server's", async (world) => {
-  const { url } = await world.server(["-store", "file", "-dir", "data"]);
+scenario("over real connections, too, the order matches the Go server's", async (fixture) => {
+  const { url } = await fixture.server(["-store", "file", "-dir", "data"]);
   const stan = await RawStan.open(url);
-  world.finally(() => stan.end());
+  fixture.finally(() => stan.end());
   const seen = await stagePlays(stan, playsOfOrder);
   const expected = expectedPlays();
   assert.deepEqual(seen, Object.fromEntries(playsOfOrder.map((title) => [title, expected[title]])));

@@ -161,10 +161,10 @@ Deno.test("an account's connection limit applies to the whole cluster, and its u
   await closeAll(one, two);
 });
 
-scenario("where only the system account has users, everybody else needs no credentials", async (world) => {
-  await Deno.writeTextFile(`${world.folder}/x.conf`, "accounts { $SYS { users: [{ user: admin, password: s }] } }\n");
-  const { server, url } = await world.server(["-c", "x.conf"]);
-  const anybody = await world.client(url, "anybody");
+scenario("where only the system account has users, everybody else needs no credentials", async (fixture) => {
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, "accounts { $SYS { users: [{ user: admin, password: s }] } }\n");
+  const { server, url } = await fixture.server(["-c", "x.conf"]);
+  const anybody = await fixture.client(url, "anybody");
   await anybody.publishMany("orders", 2);
   const admin = await RawNatsClient.connect(Number(new URL(url).port));
   await admin.ask(quietConnect({ user: "admin", pass: "s" }) + "SUB in 1\r\n");
@@ -174,12 +174,12 @@ scenario("where only the system account has users, everybody else needs no crede
   assert.deepEqual(server.lines.filter((line) => /\[ERR\]/.test(line)), []);
 });
 
-scenario("replies in the system account include JetStream", async (world) => {
+scenario("replies in the system account include JetStream", async (fixture) => {
   const config = `jetstream: enabled, system_account: SYS
     accounts { SYS { users: [{ user: s, password: s }] }, A { jetstream: enabled, users: [{ user: a, password: a }] } }
     streaming { username: a, password: a }`;
-  await Deno.writeTextFile(`${world.folder}/x.conf`, config);
-  const { url } = await world.server(["-c", "x.conf"]);
+  await Deno.writeTextFile(`${fixture.folder}/x.conf`, config);
+  const { url } = await fixture.server(["-c", "x.conf"]);
   const login = async (user: string) => {
     const connected = await RawNatsClient.connect(Number(new URL(url).port));
     await connected.ask(quietConnect({ user, pass: user }) + "SUB in 1\r\n");

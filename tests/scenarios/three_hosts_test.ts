@@ -20,23 +20,23 @@ interface Host {
 
 scenario(
   "each of three hosts is killed in turn: clients of the others go on, and nothing acknowledged is lost",
-  async (world) => {
-    const hosts = startHosts(world);
+  async (fixture) => {
+    const hosts = startHosts(fixture);
     const published: string[] = [];
     for (const [i, host] of hosts.entries()) {
       const other = hosts[(i + 1) % hosts.length]!;
-      const client = await connect(world, other, `publisher-${i}`);
+      const client = await connect(fixture, other, `publisher-${i}`);
       await publish(client, published, 20);
       await host.process.kill();
       await publish(client, published, 20);
-      host.process = world.launch(["-c", host.file]);
-      const back = await connect(world, host, `back-${i}`);
+      host.process = fixture.launch(["-c", host.file]);
+      const back = await connect(fixture, host, `back-${i}`);
       await publish(back, published, 10);
       await back.close();
       await client.close();
     }
     for (const [i, host] of hosts.entries()) {
-      const client = await connect(world, host, `reader-${i}`);
+      const client = await connect(fixture, host, `reader-${i}`);
       const subscription = await client.subscribe("foo", { start: "first" });
       const got = distinct(await readTo(subscription, published.at(-1)!));
       assert.deepEqual(got.map(({ sequence }) => sequence), got.map((_, at) => at + 1));
@@ -60,22 +60,22 @@ function distinct(got: readonly Received[]): Received[] {
   return got.filter(({ sequence }) => !sequences.has(sequence) && sequences.add(sequence));
 }
 
-function startHosts(world: Scenario): Host[] {
+function startHosts(fixture: Scenario): Host[] {
   const free = freePorts(9);
   const ports = names.map((_, i) => ({ client: free[i]!, monitor: free[3 + i]!, route: free[6 + i]! }));
   return names.map((name, i) => {
-    const file = `${world.folder}/${name}.conf`;
-    Deno.writeTextFileSync(file, configuration(i, ports, world.folder));
-    return { url: `nats://127.0.0.1:${ports[i]!.client}`, file, process: world.launch(["-c", file]) };
+    const file = `${fixture.folder}/${name}.conf`;
+    Deno.writeTextFileSync(file, configuration(i, ports, fixture.folder));
+    return { url: `nats://127.0.0.1:${ports[i]!.client}`, file, process: fixture.launch(["-c", file]) };
   });
 }
 
 /** A client of one host, once there is a leader that this host reaches. */
-function connect(world: Scenario, host: Host, clientId: string): Promise<StanClient> {
+function connect(fixture: Scenario, host: Host, clientId: string): Promise<StanClient> {
   let tries = 0;
   return eventually(
     () =>
-      world.client(host.url, `${clientId}-${++tries}`, { connectTimeout: 3_000, ackTimeout: 3_000 }).catch(() =>
+      fixture.client(host.url, `${clientId}-${++tries}`, { connectTimeout: 3_000, ackTimeout: 3_000 }).catch(() =>
         undefined
       ),
     `a client of ${host.url}`,

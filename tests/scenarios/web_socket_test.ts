@@ -184,19 +184,19 @@ Deno.test("WebSocket: clients learn the URLs of the cluster's other servers", as
   }
 });
 
-scenario("WebSocket: a server with TLS says where it listens, and takes clients that trust it", async (world) => {
+scenario("WebSocket: a server with TLS says where it listens, and takes clients that trust it", async (fixture) => {
   const certificate = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"`;
-  Deno.writeTextFileSync(`${world.folder}/a.conf`, `websocket { listen: "127.0.0.1:-1", tls { ${certificate} } }`);
-  const { server } = await world.server(["-c", "a.conf"]);
+  Deno.writeTextFileSync(`${fixture.folder}/a.conf`, `websocket { listen: "127.0.0.1:-1", tls { ${certificate} } }`);
+  const { server } = await fixture.server(["-c", "a.conf"]);
   const [, port] = /Listening for websocket clients on wss:\/\/127\.0\.0\.1:(\d+)/.exec(server.tail())!;
-  Deno.writeTextFileSync(`${world.folder}/authority.pem`, authority);
+  Deno.writeTextFileSync(`${fixture.folder}/authority.pem`, authority);
   const script = `
     import { wsconnect } from "@nats-io/transport-node";
     const client = await wsconnect({ servers: "wss://localhost:${port}" });
     client.subscribe("a", { callback: (_error, message) => message.respond("b") });
     console.log((await client.request("a", "")).string());
     await client.close();`;
-  Deno.writeTextFileSync(`${world.folder}/client.ts`, script);
+  Deno.writeTextFileSync(`${fixture.folder}/client.ts`, script);
   const config = decodeURIComponent(new URL("../../deno.json", import.meta.url).pathname);
   const { stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [
@@ -211,7 +211,7 @@ scenario("WebSocket: a server with TLS says where it listens, and takes clients 
       "authority.pem",
       "client.ts",
     ],
-    cwd: world.folder,
+    cwd: fixture.folder,
   }).output();
   assert.equal(new TextDecoder().decode(stdout), "b\n", new TextDecoder().decode(stderr));
 });

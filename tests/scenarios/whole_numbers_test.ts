@@ -31,8 +31,8 @@ async function spoiltFields(server: ServerProcess): Promise<string[]> {
 }
 
 /** Three messages to a new subscriber, and some more to one that reads them from the store. */
-async function talk(world: Scenario, url: string, name: string): Promise<void> {
-  const client = await world.client(url, name);
+async function talk(fixture: Scenario, url: string, name: string): Promise<void> {
+  const client = await fixture.client(url, name);
   const live = await client.subscribe("orders", { manualAcks: false });
   await client.publishMany("orders", 3);
   await live.take(3);
@@ -45,16 +45,16 @@ async function talk(world: Scenario, url: string, name: string): Promise<void> {
 
 const options = { ignore: !isOwnServer || serverCommand().length === 1 };
 
-scenario("a standalone server keeps hot-path fields as small integers, after a restart too", async (world) => {
+scenario("a standalone server keeps hot-path fields as small integers, after a restart too", async (fixture) => {
   for (const name of ["first", "second"]) {
-    const { server, url } = await world.server(["-store", "file", "-dir", "data"], { command: TRACING });
-    await talk(world, url, name);
+    const { server, url } = await fixture.server(["-store", "file", "-dir", "data"], { command: TRACING });
+    await talk(fixture, url, name);
     assert.deepEqual(await spoiltFields(server), []);
   }
 }, options);
 
-scenario("cluster nodes keep hot-path fields as small integers", async (world) => {
-  const cluster = await Cluster.ofThree(world, "embedded", { command: TRACING });
-  await talk(world, cluster.url, "client");
+scenario("cluster nodes keep hot-path fields as small integers", async (fixture) => {
+  const cluster = await Cluster.ofThree(fixture, "embedded", { command: TRACING });
+  await talk(fixture, cluster.url, "client");
   for (const { process } of cluster.nodes.values()) assert.deepEqual(await spoiltFields(process), []);
 }, options);

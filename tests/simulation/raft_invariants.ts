@@ -12,7 +12,7 @@ import {
 } from "../../src/raft/core/mod.ts";
 import { majorityOf, voterChanges } from "./raft_memberships.ts";
 import { LARGEST_ENTRY, LARGEST_PROPOSAL, LIMITS, type RaftNode } from "./raft_node.ts";
-import type { RaftWorld } from "./raft_world.ts";
+import type { RaftSimulation } from "./raft_simulation.ts";
 import { type InvariantName, Violation } from "./simulation.ts";
 
 /** Slack for what admission does not count: the entry overhead of one more proposal, and the leader's own entries. */
@@ -21,13 +21,13 @@ const UNCOUNTED = 16 * ENTRY_OVERHEAD_BYTES;
 export interface Invariant {
   readonly name: InvariantName;
   /** `node` took `ready`; its entries are already in `node.disk.written`. */
-  observe?(world: RaftWorld, node: RaftNode, ready: Ready): void;
+  observe?(sim: RaftSimulation, node: RaftNode, ready: Ready): void;
   /** `node` is about to apply `entry`. */
-  applying?(world: RaftWorld, node: RaftNode, entry: Entry): void;
+  applying?(sim: RaftSimulation, node: RaftNode, entry: Entry): void;
   /** `node` sends a message. */
-  sent?(world: RaftWorld, node: RaftNode, message: Message): void;
+  sent?(sim: RaftSimulation, node: RaftNode, message: Message): void;
   /** Called after every event on `node`. */
-  happened?(world: RaftWorld, node: RaftNode): void;
+  happened?(sim: RaftSimulation, node: RaftNode): void;
   /** `node` completed a read that began when `acknowledged` was the last index known to clients. */
   answered?(node: RaftNode, index: number, acknowledged: number): void;
 }
@@ -37,7 +37,7 @@ class OneLeaderATerm implements Invariant {
   readonly name = "one leader a term";
   readonly #leaders = new Map<number, string>();
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     if (ready.roleChange?.role !== "leader") return;
     const { term } = ready.roleChange;
     const self = `${node.id} (boot ${node.boot})`;
@@ -52,7 +52,7 @@ class LogsMatch implements Invariant {
   readonly name = "log matching";
   readonly #entries = new Map<string, { readonly entry: Entry; readonly previousTerm: number | undefined }>();
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     for (const entry of ready.entries) {
       const key = `${entry.index}/${entry.term}`;
       const previousTerm = node.disk.written.termAt(entry.index - 1);
@@ -69,11 +69,11 @@ class LogsMatch implements Invariant {
 class LeadersAreComplete implements Invariant {
   readonly name = "leader completeness";
 
-  observe(world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     if (ready.roleChange?.role !== "leader") return;
-    const last = world.committed.length - 1;
+    const last = sim.committed.length - 1;
     const { written } = node.disk;
-    const entry = world.committed[last];
+    const entry = sim.committed[last];
     if (entry === undefined || last <= written.baseIndex || entry.term >= ready.roleChange.term) return;
     if (written.at(last) !== entry) {
       throw new Violation(
@@ -89,26 +89,26 @@ class StatesAgree implements Invariant {
   readonly name = "state machine safety";
   readonly #digests: number[] = [];
 
-  observe(world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     for (let i = node.committed + 1; i <= ready.commit; i++) {
       const entry = node.disk.written.at(i);
-      const known = world.committed[i];
+      const known = sim.committed[i];
       if (entry !== undefined && known !== undefined && entry !== known) {
         throw new Violation(this.name, `${node.id} commits another entry at ${i} than others did`);
       }
     }
   }
 
-  applying(world: RaftWorld, node: RaftNode, entry: Entry): void {
+  applying(sim: RaftSimulation, node: RaftNode, entry: Entry): void {
     if (entry.index !== node.machine.index + 1) {
       throw new Violation(this.name, `${node.id} applies ${entry.index} after ${node.machine.index}`);
     }
-    if (world.committed[entry.index] !== entry) {
+    if (sim.committed[entry.index] !== entry) {
       throw new Violation(this.name, `${node.id} applies another entry at ${entry.index} than was committed`);
     }
   }
 
-  happened(_world: RaftWorld, node: RaftNode): void {
+  happened(_sim: RaftSimulation, node: RaftNode): void {
     const { index, digest } = node.machine;
     const known = this.#digests[index] ??= digest;
     if (known !== digest) throw new Violation(this.name, `the state of ${node.id} at ${index} differs`);
@@ -120,13 +120,13 @@ class NothingSinks implements Invariant {
   readonly name = "nothing sinks";
   readonly #spokenTerms = new Map<string, number>();
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     if (ready.commit < node.committed) {
       throw new Violation(this.name, `${node.id} goes back from commit ${node.committed} to ${ready.commit}`);
     }
   }
 
-  sent(_world: RaftWorld, node: RaftNode, message: Message): void {
+  sent(_sim: RaftSimulation, node: RaftNode, message: Message): void {
     const self = `${node.id}/${node.disk.incarnation}/${node.disk.epoch}`;
     const spoken = this.#spokenTerms.get(self) ?? 0;
     // A message may have waited for the disk while the term advanced. Only a forgotten term is a violation.
@@ -141,7 +141,7 @@ class NothingSinks implements Invariant {
 class MarksAreOrdered implements Invariant {
   readonly name = "marks in order";
 
-  happened(_world: RaftWorld, node: RaftNode): void {
+  happened(_sim: RaftSimulation, node: RaftNode): void {
     const status = node.raft?.status();
     if (status === undefined) return;
     const { baseIndex, applied, commit, lastIndex, durableIndex } = status;
@@ -158,7 +158,7 @@ class MarksAreOrdered implements Invariant {
 class BoundsAreKept implements Invariant {
   readonly name = "bounds";
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     const { cachedBytes, durableIndex } = node.raft!.status();
     if (cachedBytes <= LIMITS.cacheBytes) return;
     const handedOut = ready.committed.at(-1)?.index ?? node.machine.index;
@@ -168,7 +168,7 @@ class BoundsAreKept implements Invariant {
     }
   }
 
-  happened(_world: RaftWorld, node: RaftNode): void {
+  happened(_sim: RaftSimulation, node: RaftNode): void {
     const status = node.raft?.status();
     if (status === undefined) return;
     for (const { id, bytesInFlight, messagesInFlight } of status.peers) {
@@ -201,11 +201,11 @@ function bytesIn(node: RaftNode, from: number, to: number): number {
 class OneVoteATerm implements Invariant {
   readonly name = "one vote a term";
 
-  sent(world: RaftWorld, node: RaftNode, message: Message): void {
+  sent(sim: RaftSimulation, node: RaftNode, message: Message): void {
     const granted = message.kind === "vote reply" && message.reason === "granted";
     if (!granted && message.kind !== "vote") return;
     const candidate = message.kind === "vote" ? node.id : message.to;
-    const earlier = world.noteVote(node, message.term, candidate);
+    const earlier = sim.recordVote(node, message.term, candidate);
     if (earlier !== candidate) {
       throw new Violation(this.name, `${node.id} votes for ${earlier} and ${candidate} in term ${message.term}`);
     }
@@ -216,11 +216,11 @@ class OneVoteATerm implements Invariant {
 class AcknowledgedIsDurable implements Invariant {
   readonly name = "acknowledged is durable";
 
-  sent(world: RaftWorld, node: RaftNode, message: Message): void {
+  sent(sim: RaftSimulation, node: RaftNode, message: Message): void {
     const { disk } = node;
     const { term, vote } = disk.hardState;
     if (message.kind === "append reply") {
-      const leader = world.nodes.get(message.to);
+      const leader = sim.nodes.get(message.to);
       const mine = disk.log.at(message.match);
       const theirs = leader?.raft?.role === "leader" && leader.raft.term === message.term
         ? leader.disk.written.at(message.match)
@@ -248,11 +248,11 @@ class MembershipsOverlap implements Invariant {
   readonly name = "one membership change";
   readonly #seen = new Set<Entry>();
 
-  observe(world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     for (const entry of ready.entries) {
       if (entry.kind !== "membership" || this.#seen.has(entry)) continue;
       this.#seen.add(entry);
-      const before = world.membershipBefore(node, entry.index);
+      const before = sim.membershipBefore(node, entry.index);
       if (before === undefined) continue;
       if (voterChanges(before.membership, entry.membership) > 1) {
         throw new Violation(this.name, `entry ${entry.index} of ${node.id} changes more than one voter`);
@@ -273,41 +273,41 @@ class OnlyVotersCount implements Invariant {
   /** Announced snapshots, as index/term. Their contents are committed whatever the current membership is. */
   readonly #announced = new Set<string>();
 
-  sent(_world: RaftWorld, _node: RaftNode, message: Message): void {
+  sent(_sim: RaftSimulation, _node: RaftNode, message: Message): void {
     if (message.kind !== "snapshot announce") return;
     this.#announced.add(`${message.snapshot.index}/${message.snapshot.term}`);
   }
 
-  observe(world: RaftWorld, node: RaftNode, ready: Ready): void {
-    if (ready.roleChange?.role === "leader") this.#elected(world, node, ready.roleChange.term);
-    if (node.raft?.role === "leader" && ready.commit > node.committed) this.#committed(world, node, ready.commit);
+  observe(sim: RaftSimulation, node: RaftNode, ready: Ready): void {
+    if (ready.roleChange?.role === "leader") this.#elected(sim, node, ready.roleChange.term);
+    if (node.raft?.role === "leader" && ready.commit > node.committed) this.#committed(sim, node, ready.commit);
   }
 
-  #elected(world: RaftWorld, node: RaftNode, term: number): void {
+  #elected(sim: RaftSimulation, node: RaftNode, term: number): void {
     const { membership } = node.raft!.status().membership;
     // The first entries of the term may already have changed the membership; the previous one elected the leader.
-    const elector = world.membershipBefore(node, node.raft!.status().termStart)?.membership ?? membership;
-    const votes = world.votesOf(term, node.id);
+    const elector = sim.membershipBefore(node, node.raft!.status().termStart)?.membership ?? membership;
+    const votes = sim.votesOf(term, node.id);
     if (!majorityOf(elector, (member) => votes.some((vote) => isVoteOf(vote, member)))) {
       throw new Violation(this.name, `${node.id} leads in term ${term} without a majority of votes`);
     }
   }
 
-  #committed(world: RaftWorld, node: RaftNode, commit: number): void {
+  #committed(sim: RaftSimulation, node: RaftNode, commit: number): void {
     const { written } = node.disk;
     const entry = written.at(commit);
     if (entry === undefined) return;
     const { membership } = node.raft!.status().membership;
     if (entry.term !== node.raft!.term && this.#announced.has(`${commit}/${entry.term}`)) return;
     const holds = (member: Member) => {
-      const other = world.nodes.get(member.id);
+      const other = sim.nodes.get(member.id);
       if (other === undefined || (member.incarnation !== "" && other.disk.incarnation !== member.incarnation)) {
         return false;
       }
       return other.disk.log.at(commit) === entry || other.disk.log.baseIndex >= commit;
     };
     // A voter whose disk was wiped or lost its tail may have held the entry when it acknowledged it.
-    const held = (member: Member) => holds(member) || world.isWiped(member) || world.lostEnds.has(member.id);
+    const held = (member: Member) => holds(member) || sim.isWiped(member) || sim.lostEnds.has(member.id);
     if (!majorityOf(membership, held)) {
       throw new Violation(this.name, `${node.id} commits ${commit}, which is not on the disks of a majority`);
     }
@@ -325,11 +325,11 @@ function isVoteOf(vote: { readonly id: string; readonly incarnation: string }, m
 class LeasesDoNotOverlap implements Invariant {
   readonly name = "one lease at a time";
 
-  happened(world: RaftWorld, node: RaftNode): void {
+  happened(sim: RaftSimulation, node: RaftNode): void {
     if (!node.serves) return;
-    for (const other of world.nodes.values()) {
+    for (const other of sim.nodes.values()) {
       if (other !== node && other.serves) {
-        throw new Violation(this.name, `${node.id} and ${other.id} may both serve at ${world.queue.now}`);
+        throw new Violation(this.name, `${node.id} and ${other.id} may both serve at ${sim.queue.now}`);
       }
     }
   }
@@ -350,7 +350,7 @@ class ReadsAreFresh implements Invariant {
 class CommittedStays implements Invariant {
   readonly name = "committed entries stay";
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     const first = ready.entries[0];
     if (first !== undefined && first.index <= node.committed) {
       throw new Violation(this.name, `${node.id} overwrites ${first.index}, but ${node.committed} is committed`);
@@ -367,7 +367,7 @@ class OneIdentity implements Invariant {
   readonly name = "one identity";
   #identity = "";
 
-  observe(_world: RaftWorld, node: RaftNode, ready: Ready): void {
+  observe(_sim: RaftSimulation, node: RaftNode, ready: Ready): void {
     if (ready.identity === undefined) return;
     this.#identity ||= ready.identity;
     if (ready.identity !== this.#identity) {

@@ -174,7 +174,7 @@ export const MUTANTS: readonly Mutant[] = [
     favourites: ["restoreBackup", "split", "healNetwork"],
   },
   {
-    rule: "a vote is for whoever asked, not for another process of the same name",
+    rule: "a vote is for the process that asked, not for another process of the same name",
     seed: 53,
     changes: [{
       file: "elections.ts",

@@ -15,7 +15,7 @@ import {
   type SnapshotMark,
 } from "../../src/raft/core/mod.ts";
 import { RaftDisk, type SnapshotFile } from "./raft_disk.ts";
-import type { RaftWorld } from "./raft_world.ts";
+import type { RaftSimulation } from "./raft_simulation.ts";
 
 /** Milliseconds per tick on a clock without drift. */
 export const TICK_MS = 10;
@@ -81,14 +81,14 @@ export class RaftNode {
   machine: Machine;
   /** Inputs that are deferred until the process resumes from a pause. */
   #backlog: (() => void)[] = [];
-  readonly #world: RaftWorld;
+  readonly #sim: RaftSimulation;
   readonly #held: { readonly message: Message; readonly after: number }[] = [];
   #storedTicket = 0;
   #bootedAt = 0;
   #appliesSlowly = false;
 
-  constructor(world: RaftWorld, id: string, incarnation: string, founders: readonly string[]) {
-    this.#world = world;
+  constructor(sim: RaftSimulation, id: string, incarnation: string, founders: readonly string[]) {
+    this.#sim = sim;
     this.id = id;
     this.founders = founders;
     this.disk = new RaftDisk(incarnation);
@@ -97,7 +97,7 @@ export class RaftNode {
 
   /** The tick that this node's clock shows. */
   get clockTick(): number {
-    return Math.floor((this.#world.queue.now - this.#bootedAt) * this.drift / TICK_MS);
+    return Math.floor((this.#sim.queue.now - this.#bootedAt) * this.drift / TICK_MS);
   }
 
   get up(): boolean {
@@ -113,10 +113,10 @@ export class RaftNode {
   /** Starts the process, unless it runs. */
   start(): void {
     if (this.up) return;
-    const { random } = this.#world;
+    const { random } = this.#sim;
     this.boot++;
     this.drift = random.between(90, 110) / 100;
-    this.#bootedAt = this.#world.queue.now;
+    this.#bootedAt = this.#sim.queue.now;
     this.#storedTicket = 0;
     this.#held.length = 0;
     this.committed = 0;
@@ -125,21 +125,21 @@ export class RaftNode {
     this.leaving = false;
     this.#appliesSlowly = random.chance(0.2);
     this.machine = this.#machineFrom(this.disk.machine ?? this.disk.snapshot);
-    this.raft = this.#world.makeCore(this.#options());
+    this.raft = this.#sim.makeCore(this.#options());
     this.#planTick(this.boot);
     this.pump();
   }
 
   #options(): CoreOptions {
     const { disk, id, founders } = this;
-    const { random } = this.#world;
+    const { random } = this.#sim;
     return {
       id,
       incarnation: disk.incarnation,
       identity: disk.identity,
       newIdentity: random.below(2 ** 32).toString(16).padStart(8, "0").repeat(4),
       founders,
-      timeouts: { ...TIMEOUTS, appendDelay: this.#world.appendDelay },
+      timeouts: { ...TIMEOUTS, appendDelay: this.#sim.appendDelay },
       limits: LIMITS,
       hardState: disk.hardState,
       log: disk.log.summary(disk.snapshot?.mark),
@@ -166,8 +166,8 @@ export class RaftNode {
   crash(): void {
     this.raft = undefined;
     this.boot++;
-    this.disk.crash(this.#world.random);
-    this.#world.crashed(this);
+    this.disk.crash(this.#sim.random);
+    this.#sim.crashed(this);
   }
 
   /** Runs `input` now or after the pause, unless the process has restarted by then. */
@@ -185,7 +185,7 @@ export class RaftNode {
   /** Runs `input` after `delay` ms, as {@link enter} does, unless the process ends before. */
   later(delay: number, input: (raft: Raft) => void): void {
     const { boot } = this;
-    this.#world.queue.after(delay, () => {
+    this.#sim.queue.after(delay, () => {
       if (this.boot === boot) this.enter(input);
     });
   }
@@ -207,11 +207,11 @@ export class RaftNode {
       this.#perform(raft.takeReady());
       if (++turns > 1_000) throw new Error(`${this.id} is never satisfied`);
     }
-    this.#world.happened(this);
+    this.#sim.happened(this);
   }
 
   #planTick(boot: number): void {
-    this.#world.queue.after(TICK_MS / this.drift, () => {
+    this.#sim.queue.after(TICK_MS / this.drift, () => {
       if (this.boot !== boot) return;
       if (!this.paused) this.enter((raft) => raft.tick(this.clockTick));
       this.#planTick(boot);
@@ -221,11 +221,11 @@ export class RaftNode {
   #perform(ready: Ready): void {
     this.#write(ready);
     for (const { message, after } of ready.messages) {
-      if (after <= this.#storedTicket || this.#world.bugs.sendsBeforeStored) this.#world.send(this, message);
+      if (after <= this.#storedTicket || this.#sim.bugs.sendsBeforeStored) this.#sim.send(this, message);
       else this.#held.push({ message, after });
     }
     if (ready.identity !== undefined) this.disk.identity = ready.identity;
-    this.#world.observe(this, ready);
+    this.#sim.observe(this, ready);
     for (const entry of ready.committed) this.#apply(entry);
     if (ready.committed.length > 0) this.#reportApplied(ready.committed.at(-1)!.index);
     if (this.disk.distrusted && !this.raft!.distrustsLog) this.disk.distrusted = false;
@@ -237,27 +237,27 @@ export class RaftNode {
   #write(ready: Ready): void {
     if (ready.ticket === 0) return;
     const { ticket, restartLogAt, entries, cutThrough, commit } = ready;
-    const hardState = this.#world.bugs.forgetsVotes ? undefined : ready.hardState;
+    const hardState = this.#sim.bugs.forgetsVotes ? undefined : ready.hardState;
     this.disk.write({ ticket, hardState, log: { restartLogAt, entries, cutThrough, commit } });
-    this.later(this.#world.diskDelay(), (raft) => {
+    this.later(this.#sim.diskDelay(), (raft) => {
       this.disk.done(ticket);
       this.#storedTicket = Math.max(this.#storedTicket, ticket);
       raft.stored(ticket);
       while (this.#held.length > 0 && this.#held[0]!.after <= ticket) {
-        this.#world.send(this, this.#held.shift()!.message);
+        this.#sim.send(this, this.#held.shift()!.message);
       }
     });
   }
 
   #apply(entry: Entry): void {
     const { machine } = this;
-    this.#world.applying(this, entry);
+    this.#sim.applying(this, entry);
     machine.index = entry.index;
     machine.term = entry.term;
     machine.digest = nextDigest(machine.digest, entry);
     if (entry.kind === "membership") machine.membership = { index: entry.index, membership: entry.membership };
     if (entry.kind === "identity") machine.identity = entry.identity;
-    if (machine.identity !== "" && this.#world.random.chance(0.2)) this.disk.machine = this.#machineFile();
+    if (machine.identity !== "" && this.#sim.random.chance(0.2)) this.disk.machine = this.#machineFile();
   }
 
   #machineFile(): SnapshotFile {
@@ -267,13 +267,13 @@ export class RaftNode {
 
   /** Reports an index as applied, either at once or after a delay. */
   #reportApplied(index: number): void {
-    const { random } = this.#world;
+    const { random } = this.#sim;
     if (random.chance(this.#appliesSlowly ? 0.05 : 0.8)) this.raft!.applied(index);
     else this.later(random.below(20), (raft) => raft.applied(index));
   }
 
   #readBack(wanted: Fetch): void {
-    this.later(this.#world.random.below(3), (raft) => {
+    this.later(this.#sim.random.below(3), (raft) => {
       const entries: Entry[] = [];
       let bytes = 0;
       for (let i = wanted.from; i <= wanted.to; i++) {
@@ -292,7 +292,7 @@ export class RaftNode {
     const { mark, digest } = this.#machineFile();
     const { index } = mark;
     if (index <= (this.disk.snapshot?.mark.index ?? 0) || mark.identity === "") return;
-    this.later(this.#world.random.below(50), (raft) => {
+    this.later(this.#sim.random.below(50), (raft) => {
       if (index <= (this.disk.snapshot?.mark.index ?? 0)) return;
       this.disk.keep({ mark, digest });
       if (index <= raft.status().applied) raft.snapshotTaken(mark);
@@ -301,9 +301,9 @@ export class RaftNode {
 
   /** Fetches a snapshot from a node that has it, and installs it. A crash may happen between any two steps. */
   #install(from: string, mark: SnapshotMark): void {
-    const { random } = this.#world;
+    const { random } = this.#sim;
     this.later(random.below(100), (raft) => {
-      const file = this.#world.findSnapshot(from, mark);
+      const file = this.#sim.findSnapshot(from, mark);
       if (file === undefined || random.chance(0.1)) return raft.snapshotFailed();
       if (!raft.mayInstall(mark)) return;
       this.#switch(file);
@@ -311,13 +311,13 @@ export class RaftNode {
   }
 
   #switch(file: SnapshotFile): void {
-    const { random } = this.#world;
+    const { random } = this.#sim;
     this.later(random.below(20), () => {
       this.disk.keep(file);
       this.disk.identity ||= file.mark.identity;
       this.later(random.below(20), (raft) => {
         this.machine = this.#machineFrom(file);
-        this.#world.switched(this, file);
+        this.#sim.switched(this, file);
         raft.snapshotInstalled(file.mark);
       });
     });
@@ -333,11 +333,11 @@ export class RaftNode {
   }
 
   #notice(notice: Notice): void {
-    const { random } = this.#world;
-    if (notice.kind === "check leader" && !this.#world.isUp(notice.leader)) {
+    const { random } = this.#sim;
+    if (notice.kind === "check leader" && !this.#sim.isUp(notice.leader)) {
       this.later(random.below(10), (raft) => raft.leaderGone(notice.leader));
     }
-    this.#world.noticed(this, notice);
+    this.#sim.noticed(this, notice);
   }
 }
 

@@ -1,19 +1,19 @@
 /**
  * Runs simulations: `deno task sim` runs many seeds, and `--seed N` runs one and prints its trace.
  *
- *     --seeds N     how many seeds of each world (1,000)
+ *     --seeds N     how many seeds of each simulation (1,000)
  *     --from N      the first of them (1)
  *     --seed N      only this one, with its trace
- *     --world NAME  only this world (all)
- *     --minutes N   begin no new seed of a world after so long (60)
+ *     --world NAME  only this simulation (all)
+ *     --minutes N   begin no new seed of a simulation after so long (60)
  *     --jobs N      how many seeds run in parallel (one per core)
- *     --ci          the seeds that CI runs; at most four minutes per world
+ *     --ci          the seeds that CI runs; at most four minutes per simulation
  *
- * The last line counts worlds and failures; the exit code is 1 when there are any. Equal digests mean equal events, so a
+ * The last line counts runs and failures; the exit code is 1 when there are any. Equal digests mean equal events, so a
  * refactoring leaves them unchanged.
  */
 import { parseArgs } from "node:util";
-import type { WorldLived, WorldWanted } from "./run_worker.ts";
+import type { SimulationRequest, SimulationResult } from "./run_worker.ts";
 import { failureText, type Simulation } from "./simulation.ts";
 import { SIMULATIONS } from "./simulations.ts";
 
@@ -21,7 +21,7 @@ const FAILURES_SHOWN = 10;
 const PROGRESS_EVERY_MS = 30_000;
 const SEEDS = 1_000;
 const MINUTES = 60;
-/** By the name of the world. */
+/** By the name of the simulation. */
 const CI_SEEDS: Readonly<Record<string, number>> = {
   raft: 10_000,
   servers: 2_500,
@@ -39,7 +39,7 @@ interface Series {
 }
 
 interface Tally {
-  worlds: number;
+  runs: number;
   events: number;
   failures: number;
   digest: number;
@@ -57,19 +57,19 @@ async function replay({ name, run }: Simulation, seed: number): Promise<Tally> {
   const { trace, events, digest, failure } = await run(seed, { trace: true });
   for (const line of trace) console.log(line);
   console.log(`${name} seed ${seed}: ${events} events, ${failure === undefined ? "sound" : failureText(failure)}`);
-  return { worlds: 1, events, failures: failure === undefined ? 0 : 1, digest };
+  return { runs: 1, events, failures: failure === undefined ? 0 : 1, digest };
 }
 
 /** Runs one seed at a time in each worker. */
 async function runMany({ name }: Simulation, { from, count, minutes, jobs }: Series): Promise<Tally> {
   const start = performance.now();
-  const tally: Tally = { worlds: 0, events: 0, failures: 0, digest: 0 };
+  const tally: Tally = { runs: 0, events: 0, failures: 0, digest: 0 };
   const seconds = () => `${((performance.now() - start) / 1_000).toFixed(0)} s`;
   const progress = setInterval(() => {
-    console.log(`${name}: ${tally.worlds} of ${count} worlds, ${tally.failures} failed, ${seconds()}`);
+    console.log(`${name}: ${tally.runs} of ${count} runs, ${tally.failures} failed, ${seconds()}`);
   }, PROGRESS_EVERY_MS);
   let next = from;
-  const wanted = (): WorldWanted | undefined => {
+  const wanted = (): SimulationRequest | undefined => {
     const isOver = next >= from + count || performance.now() - start >= minutes * 60_000;
     return isOver ? undefined : { simulation: name, seed: next++ };
   };
@@ -77,13 +77,13 @@ async function runMany({ name }: Simulation, { from, count, minutes, jobs }: Ser
   clearInterval(progress);
   const digest = tally.digest.toString(16).padStart(8, "0");
   console.log(
-    `${name}: ${tally.worlds} worlds, ${tally.events} events, digest ${digest}, ${tally.failures} failed, ${seconds()}`,
+    `${name}: ${tally.runs} runs, ${tally.events} events, digest ${digest}, ${tally.failures} failed, ${seconds()}`,
   );
   return tally;
 }
 
-function note(name: string, tally: Tally, { seed, events, digest, failure }: WorldLived): void {
-  tally.worlds++;
+function note(name: string, tally: Tally, { seed, events, digest, failure }: SimulationResult): void {
+  tally.runs++;
   tally.events += events;
   // The sum does not depend on the order in which seeds finish.
   tally.digest = (tally.digest + Math.imul(digest, 2 * seed + 1)) >>> 0;
@@ -92,21 +92,21 @@ function note(name: string, tally: Tally, { seed, events, digest, failure }: Wor
 }
 
 /** Runs seeds in a worker thread until `wanted` returns none. */
-function work(wanted: () => WorldWanted | undefined, lived: (world: WorldLived) => void): Promise<void> {
+function work(wanted: () => SimulationRequest | undefined, lived: (result: SimulationResult) => void): Promise<void> {
   const worker = new Worker(new URL("./run_worker.ts", import.meta.url), { type: "module" });
   return new Promise<void>((resolve, reject) => {
     const goOn = () => {
-      const world = wanted();
-      if (world === undefined) resolve();
-      else worker.postMessage(world);
+      const request = wanted();
+      if (request === undefined) resolve();
+      else worker.postMessage(request);
     };
-    worker.onmessage = ({ data }: MessageEvent<WorldLived>) => {
+    worker.onmessage = ({ data }: MessageEvent<SimulationResult>) => {
       lived(data);
       goOn();
     };
     worker.onerror = (event) => {
       event.preventDefault();
-      reject(new Error(`a world ended its thread: ${event.message}`));
+      reject(new Error(`a simulation ended its thread: ${event.message}`));
     };
     goOn();
   }).finally(() => worker.terminate());
@@ -129,7 +129,7 @@ async function main(): Promise<void> {
     console.error(`--world ${values.world}: there are ${SIMULATIONS.map((each) => each.name).join(", ")}`);
     Deno.exit(2);
   }
-  let worlds = 0;
+  let runs = 0;
   let failures = 0;
   for (const simulation of chosen) {
     const tally = values.seed === undefined
@@ -140,10 +140,10 @@ async function main(): Promise<void> {
         jobs: Math.max(1, numberFrom("jobs", values.jobs, navigator.hardwareConcurrency)),
       })
       : await replay(simulation, numberFrom("seed", values.seed, 1));
-    worlds += tally.worlds;
+    runs += tally.runs;
     failures += tally.failures;
   }
-  console.log(`${worlds} worlds, ${failures} failed`);
+  console.log(`${runs} runs, ${failures} failed`);
   if (failures > 0) Deno.exit(1);
 }
 

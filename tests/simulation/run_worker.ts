@@ -2,12 +2,12 @@
 import { failureText } from "./simulation.ts";
 import { SIMULATIONS } from "./simulations.ts";
 
-export interface WorldWanted {
+export interface SimulationRequest {
   readonly simulation: string;
   readonly seed: number;
 }
 
-export interface WorldLived {
+export interface SimulationResult {
   readonly seed: number;
   readonly events: number;
   readonly digest: number;
@@ -16,8 +16,8 @@ export interface WorldLived {
 }
 
 const scope = globalThis as unknown as {
-  onmessage: (event: MessageEvent<WorldWanted>) => void;
-  postMessage(lived: WorldLived): void;
+  onmessage: (event: MessageEvent<SimulationRequest>) => void;
+  postMessage(lived: SimulationResult): void;
 };
 
 scope.onmessage = async ({ data: { simulation, seed } }) => {

@@ -1,8 +1,8 @@
 /** All simulations that `deno task sim` can run. */
-import { hostSimulation } from "./hosts/host_world.ts";
-import { jetStreamSimulation } from "./servers/jetstream_world.ts";
-import { raftSimulation } from "./raft_world.ts";
-import { serverSimulation } from "./servers/server_world.ts";
+import { hostSimulation } from "./hosts/host_simulation.ts";
+import { jetStreamSimulation } from "./servers/jetstream_simulation.ts";
+import { raftSimulation } from "./raft_simulation.ts";
+import { serverSimulation } from "./servers/server_simulation.ts";
 import type { Simulation } from "./simulation.ts";
 import { streamSimulation } from "./streams/stream_simulation.ts";
 

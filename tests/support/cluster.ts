@@ -28,25 +28,25 @@ export interface NodePage {
 export class Cluster {
   readonly url: string;
   readonly nodes = new Map<string, ClusterNode>();
-  readonly #world: Scenario;
+  readonly #fixture: Scenario;
   readonly #launch: LaunchOptions;
 
-  private constructor(world: Scenario, url: string, launch: LaunchOptions) {
-    this.#world = world;
+  private constructor(fixture: Scenario, url: string, launch: LaunchOptions) {
+    this.#fixture = fixture;
     this.url = url;
     this.#launch = launch;
   }
 
   /** Starts the NATS server. {@link start} adds nodes. */
-  static async over(world: Scenario, carrier: Carrier, launch: LaunchOptions = {}): Promise<Cluster> {
+  static async over(fixture: Scenario, carrier: Carrier, launch: LaunchOptions = {}): Promise<Cluster> {
     if (carrier === "real") {
       const nats = await startNatsServer();
-      world.finally(() => nats.stop());
-      return new Cluster(world, `nats://127.0.0.1:${nats.port}`, launch);
+      fixture.finally(() => nats.stop());
+      return new Cluster(fixture, `nats://127.0.0.1:${nats.port}`, launch);
     }
     // A streaming server with another cluster id provides the embedded NATS server, which any cluster can use.
-    const { url } = await world.server(["-cid", "carrier"], launch);
-    return new Cluster(world, url, launch);
+    const { url } = await fixture.server(["-cid", "carrier"], launch);
+    return new Cluster(fixture, url, launch);
   }
 
   /** Starts a node with the documented command line, or starts it again with the same one. */
@@ -54,7 +54,7 @@ export class Cluster {
     const [monitorPort] = freePorts(1);
     const before = this.nodes.get(id);
     const own = before?.ownArguments ?? args;
-    const process = this.#world.launch([
+    const process = this.#fixture.launch([
       ...["-store", "file", "-dir", `store-${id}`, "-clustered", "-nats_server", this.url],
       ...["-cluster_log_path", `log-${id}`, "-a", "127.0.0.1", "-m", String(monitorPort)],
       ...own,
@@ -65,19 +65,19 @@ export class Cluster {
   }
 
   /** Returns the arguments that apply {@link STEADY}. */
-  static steady(world: Scenario): string[] {
-    Deno.writeTextFileSync(`${world.folder}/steady.conf`, `streaming { cluster { ${STEADY} } }`);
+  static steady(fixture: Scenario): string[] {
+    Deno.writeTextFileSync(`${fixture.folder}/steady.conf`, `streaming { cluster { ${STEADY} } }`);
     return ["-sc", "steady.conf"];
   }
 
   /** Starts three nodes that are configured as each other's peers. */
   static async ofThree(
-    world: Scenario,
+    fixture: Scenario,
     carrier: Carrier,
     launch: LaunchOptions = {},
     ...args: string[]
   ): Promise<Cluster> {
-    const cluster = await Cluster.over(world, carrier, launch);
+    const cluster = await Cluster.over(fixture, carrier, launch);
     for (const id of ["a", "b", "c"]) {
       const peers = ["a", "b", "c"].filter((other) => other !== id).join(",");
       cluster.start(id, "-cluster_node_id", id, "-cluster_peers", peers, ...args);

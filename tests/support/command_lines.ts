@@ -1,11 +1,11 @@
 /** Helpers that parse command lines, configuration files and environment variables in tests. */
 import assert from "node:assert/strict";
-import { STORES } from "../../src/compose/parts.ts";
+import { STORES } from "../../src/compose/plugin_list.ts";
 import { type CommandLineIo, type CommandLineResult, parseCommandLine } from "../../src/config/command_line.ts";
 import type { Options } from "../../src/config/options.ts";
 
 /** `files` is keyed by path, `env` by variable name. */
-export function world(files: Record<string, string> = {}, env: Record<string, string> = {}): CommandLineIo {
+export function fixture(files: Record<string, string> = {}, env: Record<string, string> = {}): CommandLineIo {
   return {
     read: (path) => {
       const text = files[path];
@@ -17,11 +17,11 @@ export function world(files: Record<string, string> = {}, env: Record<string, st
   };
 }
 
-export function parse(args: string, io: CommandLineIo = world()): CommandLineResult {
+export function parse(args: string, io: CommandLineIo = fixture()): CommandLineResult {
   return parseCommandLine(args === "" ? [] : args.split(" "), io);
 }
 
-export function optionsOf(args: string, io: CommandLineIo = world()): Options {
+export function optionsOf(args: string, io: CommandLineIo = fixture()): Options {
   const result = parse(args, io);
   assert.equal(result.kind, "run", result.kind === "exit" ? result.stderr + result.stdout : result.kind);
   return (result as { options: Options }).options;

@@ -86,7 +86,7 @@ export class Image {
   }
 
   /** Starts a container with these arguments, as `docker run` does. */
-  start(world: Scenario, starter: keyof typeof STARTERS, volume: string, args: readonly string[]): Container {
+  start(fixture: Scenario, starter: keyof typeof STARTERS, volume: string, args: readonly string[]): Container {
     const entry = JSON.parse(/^ENTRYPOINT (.*)$/m.exec(dockerfile)![1]!);
     const apart = ["unshare", "--mount", "--pid", "--fork", "--kill-child"];
     const command = [
@@ -101,7 +101,7 @@ export class Image {
       ...STARTERS[starter],
       ...entry,
     ];
-    return new Container(world.launch(args, { command }));
+    return new Container(fixture.launch(args, { command }));
   }
 }
 

@@ -58,7 +58,7 @@ export function stateOf(options: Partial<CoreOptions>): NodeState {
     follow: () => {},
     campaign: () => {},
     campaignSoon: () => {},
-    giveWay: () => {},
+    deferTo: () => {},
     lead: () => {},
   };
   return new NodeState(optionsOf({ id: "a", ...options }), transitions);

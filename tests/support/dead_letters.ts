@@ -24,8 +24,8 @@ export async function readLetters(url: string, channel: string, count: number): 
 const POISON = 300;
 
 /** Publishes poison messages while `disturb` injects faults. Each must become a dead letter exactly once. */
-export async function buryAll(world: Scenario, urlNow: () => string, disturb: () => Promise<void>): Promise<void> {
-  const client = await world.client(urlNow(), "publisher");
+export async function buryAll(fixture: Scenario, urlNow: () => string, disturb: () => Promise<void>): Promise<void> {
+  const client = await fixture.client(urlNow(), "publisher");
   await client.subscribe("orders", { durable: "d", start: "first", manualAcks: true });
   await client.subscribe("orders", { durable: "d", queue: "q", start: "first", manualAcks: true });
   await Promise.all(Array.from({ length: POISON }, (_, i) => client.publish("orders", `poison ${i + 1}`)));
@@ -43,15 +43,15 @@ export async function buryAll(world: Scenario, urlNow: () => string, disturb: ()
 }
 
 /** As {@link buryAll}, while a standalone server with this store is killed and restarted. */
-export async function killWhileBurying(world: Scenario, store: readonly string[]): Promise<void> {
+export async function killWhileBurying(fixture: Scenario, store: readonly string[]): Promise<void> {
   const args = [...store, ...LIMITS];
-  let { server, url } = await world.server(args);
+  let { server, url } = await fixture.server(args);
   const { port } = new URL(url);
-  await buryAll(world, () => url, async () => {
+  await buryAll(fixture, () => url, async () => {
     for (let kills = 0; kills < 4; kills++) {
       await server.line(/Dead letters in channel "dead" now/);
       await server.kill();
-      server = await world.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
+      server = await fixture.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
       url = await server.natsUrl();
     }
   });

@@ -1,13 +1,13 @@
 /** Bounds a wait in time, so that a test that hangs fails with a reason. */
 
 /** The timeout of every wait in tests, in milliseconds. Only a hang reaches it, even on a slow or busy machine. */
-export const PATIENCE = 300_000;
+export const TEST_TIMEOUT = 300_000;
 
 /** Returns `promise`, or rejects with the result of `problem` if it does not settle in time. */
 export async function deadline<T>(promise: Promise<T>, problem: () => Error): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const over = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(problem()), PATIENCE);
+    timer = setTimeout(() => reject(problem()), TEST_TIMEOUT);
   });
   try {
     return await Promise.race([promise, over]);
@@ -21,11 +21,11 @@ export async function eventually<T>(
   ask: () => Promise<T | undefined> | T | undefined,
   what: string,
 ): Promise<T> {
-  const end = performance.now() + PATIENCE;
+  const end = performance.now() + TEST_TIMEOUT;
   for (;;) {
     const answer = await ask();
     if (answer !== undefined) return answer;
-    if (performance.now() > end) throw new Error(`${what} did not happen within ${PATIENCE} ms`);
+    if (performance.now() > end) throw new Error(`${what} did not happen within ${TEST_TIMEOUT} ms`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }

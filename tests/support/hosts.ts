@@ -47,7 +47,7 @@ const possible = inside || isPossible();
 export function networkScenario(
   file: string,
   name: string,
-  run: (world: Scenario) => Promise<void>,
+  run: (fixture: Scenario) => Promise<void>,
   { ignore = false } = {},
 ): void {
   if (inside) return scenario(name, run);

@@ -24,13 +24,13 @@ export interface JetStreamAccess {
 export class JetStreamHosts {
   readonly all: readonly JetStreamHost[];
 
-  constructor(world: Scenario, more = "") {
+  constructor(fixture: Scenario, more = "") {
     const free = freePorts(9);
     const ports = [0, 1, 2].map((i) => ({ client: free[i]!, monitor: free[3 + i]!, route: free[6 + i]! }));
     this.all = ports.map(({ client, monitor }, i) => {
-      const file = `${world.folder}/${i}.conf`;
-      Deno.writeTextFileSync(file, `jetstream: enabled\n${more}${configuration(i, ports, world.folder)}`);
-      const start = () => world.launch(["-c", file]);
+      const file = `${fixture.folder}/${i}.conf`;
+      Deno.writeTextFileSync(file, `jetstream: enabled\n${more}${configuration(i, ports, fixture.folder)}`);
+      const start = () => fixture.launch(["-c", file]);
       return {
         url: `nats://127.0.0.1:${client}`,
         monitorUrl: `http://127.0.0.1:${monitor}`,
@@ -56,12 +56,12 @@ export class JetStreamHosts {
   }
 
   /** Connects to a follower. The client fails over to the other hosts. */
-  async connect(world: Scenario): Promise<JetStreamAccess> {
+  async connect(fixture: Scenario): Promise<JetStreamAccess> {
     const leader = await this.leader();
     const others = this.all.filter((host) => host !== leader && host.process.running);
     const servers = [...others, leader].map(({ url }) => url);
     const nc = await connect({ servers, noRandomize: true, maxReconnectAttempts: -1, reconnectTimeWait: 100 });
-    world.finally(() => nc.close());
+    fixture.finally(() => nc.close());
     return { nc, js: jetstream(nc), manager: await jetstreamManager(nc) };
   }
 }

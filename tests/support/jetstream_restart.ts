@@ -12,11 +12,11 @@ export async function takeAll(messages: AsyncIterable<JsMsg>): Promise<JsMsg[]> 
 }
 
 /** `args` must enable JetStream and a persistent store. */
-export async function killAndLook(world: Scenario, args: readonly string[]): Promise<void> {
-  const first = await world.server(args);
+export async function killAndLook(fixture: Scenario, args: readonly string[]): Promise<void> {
+  const first = await fixture.server(args);
   const port = new URL(first.url).port;
   const nc = await connect({ servers: first.url, maxReconnectAttempts: -1, reconnectTimeWait: 100 });
-  world.finally(() => nc.close());
+  fixture.finally(() => nc.close());
   const manager = await jetstreamManager(nc);
   const js = jetstream(nc);
   await manager.streams.add({ name: "orders", subjects: ["orders.new"], max_msgs: 10 });
@@ -33,7 +33,7 @@ export async function killAndLook(world: Scenario, args: readonly string[]): Pro
   // A confirmed ack also makes the earlier acks durable.
   assert.ok(await (await before.next({ expires: 5_000 }))!.ackAck());
   await first.server.kill();
-  await world.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
+  await fixture.launch(["-a", "127.0.0.1", "-p", port, ...args]).ready();
   const info = await eventually(() => manager.streams.info("orders").catch(() => undefined), "the stream");
   assert.deepEqual([info.config.max_msgs, info.state.messages, info.state.num_deleted], [10, 4, 1]);
   assert.equal((await js.publish("orders.new", "5", { msgID: "5" })).duplicate, true);

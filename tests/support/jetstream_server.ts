@@ -47,20 +47,20 @@ export class JetStreamServer {
 
   /** Starts a server that stops with the scenario. `more` is additional configuration. */
   static async start(
-    world: Scenario,
+    fixture: Scenario,
     path: string,
     more = "",
     { folder = "jetstream", synced = false }: JetStreamStorage = {},
   ): Promise<JetStreamServer> {
-    const server = new JetStreamServer(path, `${world.folder}/${folder}`, synced, more);
-    world.finally(() => server.kill());
+    const server = new JetStreamServer(path, `${fixture.folder}/${folder}`, synced, more);
+    fixture.finally(() => server.kill());
     await server.restart();
     return server;
   }
 
   /** Starts a cluster of three, keyed by name. None becomes ready without the others. */
   static async startThree(
-    world: Scenario,
+    fixture: Scenario,
     path: string,
     synced = false,
   ): Promise<ReadonlyMap<string, JetStreamServer>> {
@@ -69,7 +69,7 @@ export class JetStreamServer {
     const started = ports.map(async (port, i): Promise<[string, JetStreamServer]> => {
       const cluster = `cluster { name: c, listen: "127.0.0.1:${port}", routes: [${routes}] }`;
       const storage = { folder: `jetstream-${i}`, synced };
-      return [`n${i}`, await JetStreamServer.start(world, path, `server_name: n${i}\n${cluster}`, storage)];
+      return [`n${i}`, await JetStreamServer.start(fixture, path, `server_name: n${i}\n${cluster}`, storage)];
     });
     return new Map(await Promise.all(started));
   }

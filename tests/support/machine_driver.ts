@@ -54,7 +54,7 @@ export interface Delivery {
 }
 
 /** The fields of a subscribe request. All have defaults. */
-export interface Wish {
+export interface SubscribeOptions {
   readonly client?: string;
   readonly channel?: string;
   readonly group?: string;
@@ -226,8 +226,8 @@ export class MachineDriver {
   }
 
   /** Runs a subscribe request from admission to start. Returns the subscription or the refusal's text. */
-  subscribe(wish: Wish = {}): Subscription | string {
-    const operation = this.admit(wish);
+  subscribe(options: SubscribeOptions = {}): Subscription | string {
+    const operation = this.admit(options);
     if (typeof operation === "string") return operation;
     const created = this.applyOnly({ kind: "create channel", channel: operation.channel });
     if (isRefusal(created)) return created.text;
@@ -238,43 +238,43 @@ export class MachineDriver {
     }
     if (outcome.kind !== "subscribed") throw new Error(outcome.kind);
     const subscription = this.channel(operation.channel).subscriptions.get(outcome.subscriptionId)!;
-    if (wish.start !== false) this.machine.started(subscription, this.now);
+    if (options.start !== false) this.machine.started(subscription, this.now);
     this.settle();
     return subscription;
   }
 
   /** As {@link subscribe}, where a refusal is not expected. */
-  sub(wish: Wish = {}): Subscription {
-    const subscription = this.subscribe(wish);
+  sub(options: SubscribeOptions = {}): Subscription {
+    const subscription = this.subscribe(options);
     if (typeof subscription === "string") throw new Error(subscription);
     return subscription;
   }
 
-  admit(wish: Wish): Subscribe | string {
-    const channel = wish.channel ?? "foo";
+  admit(options: SubscribeOptions): Subscribe | string {
+    const channel = options.channel ?? "foo";
     const stored = this.channels.get(channel);
     const number = ++this.#inboxes;
     const request = {
-      clientId: wish.client ?? "me",
+      clientId: options.client ?? "me",
       subject: channel,
-      queueGroup: wish.group ?? "",
-      inbox: wish.inbox ?? `in.${number}`,
-      maxInFlight: wish.inFlight ?? 1024,
+      queueGroup: options.group ?? "",
+      inbox: options.inbox ?? `in.${number}`,
+      maxInFlight: options.inFlight ?? 1024,
       ackWaitInSecs: 1,
-      durableName: wish.durable ?? "",
-      startPosition: wish.position ?? StartPosition.newOnly,
-      startSequence: wish.sequence ?? 0,
-      startTimeDelta: wish.delta ?? 0n,
+      durableName: options.durable ?? "",
+      startPosition: options.position ?? StartPosition.newOnly,
+      startSequence: options.sequence ?? 0,
+      startTimeDelta: options.delta ?? 0n,
     };
     const time = startTime(request, this.wall);
     const admitted = admitSubscribe(this.machine.state, request, {
       first: this.#first(channel),
       sequenceAtTime: time === undefined || stored === undefined ? 0 : sequenceAt(stored, time),
       ackInbox: `ack.${number}`,
-      replaceDurable: wish.replaceDurable ?? false,
+      replaceDurable: options.replaceDurable ?? false,
     });
     if (isRefusal(admitted)) return admitted.text;
-    return { ...admitted, ackWaitInSecs: (wish.ackWait ?? 30_000) / 1_000 };
+    return { ...admitted, ackWaitInSecs: (options.ackWait ?? 30_000) / 1_000 };
   }
 
   unsubscribe(subscription: Subscription, remove = true, inbox = subscription.ackInbox): Outcome {
@@ -482,7 +482,7 @@ export class MachineDriver {
         this.#keep(effect.channel, effect.key, effect.text);
         break;
       case "repeated":
-        this.#noteRepeated(effect);
+        this.#recordRepeated(effect);
         break;
       case "dead letter":
         this.letters.push(effect);
@@ -554,7 +554,7 @@ export class MachineDriver {
     else notes.set(key, text);
   }
 
-  #noteRepeated({ subscription, counts }: Extract<Effect, { kind: "repeated" }>): void {
+  #recordRepeated({ subscription, counts }: Extract<Effect, { kind: "repeated" }>): void {
     const { name } = subscription.channel;
     for (let i = 0; i < counts.length; i += 2) {
       const count = counts[i + 1]!;

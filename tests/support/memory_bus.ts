@@ -4,7 +4,7 @@
  */
 import type { Cancel, Clock } from "../../src/ports/clock.ts";
 import type {
-  Answer,
+  BusReply,
   BusSubscription,
   Handler,
   Inbound,
@@ -202,7 +202,7 @@ export class MemoryBus implements MessageBus {
   readonly #entered: Entered | undefined;
   readonly #own = new Set<Interest>();
   /** Requests in flight, by their reply subject. */
-  readonly #requests = new Map<string, (answer: Answer) => void>();
+  readonly #requests = new Map<string, (answer: BusReply) => void>();
   readonly #connectionListeners: ((connected: boolean) => void)[] = [];
   #onBatchEnd: () => void = () => {};
   #batchEndIsSet = false;
@@ -258,13 +258,13 @@ export class MemoryBus implements MessageBus {
     return publishable(to) && this.#send(textOf(subject), to, payload.slice());
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#connected) return Promise.resolve({ kind: "disconnected" });
     // Reply subjects are unique even across connections of the same name, because a reply may be late.
     const reply = `_INBOX.${this.name}.${++this.#net.requests}`;
     return new Promise((resolve) => {
       let cancel: Cancel = () => {};
-      const settle = (answer: Answer) => {
+      const settle = (answer: BusReply) => {
         this.#requests.delete(reply);
         inbox.unsubscribe();
         cancel();

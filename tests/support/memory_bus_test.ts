@@ -9,14 +9,14 @@ function text(message: Inbound): string {
   return new TextDecoder().decode(message.buffer.subarray(message.payloadStart, message.payloadEnd));
 }
 
-function world() {
+function fixture() {
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);
   return { clock, net, a: net.connect("a"), b: net.connect("b") };
 }
 
 Deno.test("messages arrive in order, never synchronously, by subject and wildcard", async () => {
-  const { clock, a, b } = world();
+  const { clock, a, b } = fixture();
   const got: string[] = [];
   b.subscribe("x.*", (message) => got.push(`* ${text(message)}`));
   b.subscribe("x.>", (message) => got.push(`> ${text(message)}`));
@@ -29,7 +29,7 @@ Deno.test("messages arrive in order, never synchronously, by subject and wildcar
 });
 
 Deno.test("order is kept when delays vary", async () => {
-  const { clock, net, a, b } = world();
+  const { clock, net, a, b } = fixture();
   const delays = [30, 5, 0, 12];
   net.delay = () => delays.shift()!;
   const got: string[] = [];
@@ -42,7 +42,7 @@ Deno.test("order is kept when delays vary", async () => {
 });
 
 Deno.test("a request gets a reply, or fails as it does in NATS", async () => {
-  const { clock, net, a, b } = world();
+  const { clock, net, a, b } = fixture();
   b.subscribe("echo", (message) => {
     const reply = message.buffer.slice(message.replyStart, message.replyEnd);
     b.publish(reply, message.buffer, message.payloadStart, message.payloadEnd);
@@ -75,7 +75,7 @@ Deno.test("a request gets a reply, or fails as it does in NATS", async () => {
 });
 
 Deno.test("nothing is published or received while disconnected; subscriptions return", async () => {
-  const { clock, a, b } = world();
+  const { clock, a, b } = fixture();
   const got: string[] = [];
   const changes: boolean[] = [];
   b.subscribe("x", (message) => got.push(text(message)));
@@ -98,7 +98,7 @@ Deno.test("nothing is published or received while disconnected; subscriptions re
 });
 
 Deno.test("what cannot be published is refused", () => {
-  const { net, a } = world();
+  const { net, a } = fixture();
   net.maxPayload = 4;
   assert.equal(a.publish(bytes("x"), bytes("12345")), false);
   for (const subject of ["", "a b", "a.*", ">", "a..b"]) {
@@ -108,7 +108,7 @@ Deno.test("what cannot be published is refused", () => {
 });
 
 Deno.test("the batch ends once after a run of messages", async () => {
-  const { clock, a, b } = world();
+  const { clock, a, b } = fixture();
   const order: string[] = [];
   b.subscribe("x", (message) => order.push(text(message)));
   b.onBatchEnd(() => order.push("end"));
@@ -118,7 +118,7 @@ Deno.test("the batch ends once after a run of messages", async () => {
 });
 
 Deno.test("messages can be lost, duplicated, corrupted and reordered in transit", async () => {
-  const { clock, net, a, b } = world();
+  const { clock, net, a, b } = fixture();
   const got: string[] = [];
   b.subscribe("x", (message) => got.push(text(message)));
   const fates = [[], [{ payload: bytes("?"), delay: 5, inOrder: true }], [
@@ -132,7 +132,7 @@ Deno.test("messages can be lost, duplicated, corrupted and reordered in transit"
 });
 
 Deno.test("'no responders' can be suppressed, or reported falsely", async () => {
-  const { clock, net, a, b } = world();
+  const { clock, net, a, b } = fixture();
   net.tellsNoResponders = () => false;
   const kept = a.request("nobody", bytes(""), 100);
   await clock.advance(100);

@@ -6,8 +6,8 @@ import { SeededRandom } from "./seeded_random.ts";
 
 /** Returns a valid script of about `size` bytes, whose client subscribes to its own publishes. */
 export function mixedScript(size: number, seed: number): Uint8Array<ArrayBuffer> {
-  const chance = new SeededRandom(seed);
-  const next = (bound: number) => chance.below(bound);
+  const random = new SeededRandom(seed);
+  const next = (bound: number) => random.below(bound);
   const parts = [
     quietConnect({ headers: true, no_responders: true }),
     "SUB a.> 1\r\nSUB a.b 2\r\nSUB inbox.* 3\r\n",
@@ -46,8 +46,8 @@ function commandOf(kind: number, payload: string, i: number, next: (bound: numbe
 
 /** Returns the end offsets of random pieces of a script. Some seeds give many small pieces, others a few large ones. */
 export function splitsOf(length: number, seed: number): number[] {
-  const chance = new SeededRandom(seed);
-  const next = (bound: number) => chance.below(bound);
+  const random = new SeededRandom(seed);
+  const next = (bound: number) => random.below(bound);
   const largest = 1 + (1 << (4 + next(15)));
   const ends: number[] = [];
   for (let at = 0; at < length;) ends.push(at = Math.min(length, at + 1 + next(largest)));

@@ -52,10 +52,10 @@ export class Scenario {
  * killed after the last test. Each test must use its own channels and clients.
  */
 export function sharedServer(args: readonly string[]): () => Promise<string> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   let started: Promise<string> | undefined;
-  Deno.test.afterAll(() => world.end(false));
-  return () => started ??= world.server(args).then(({ url }) => url);
+  Deno.test.afterAll(() => fixture.end(false));
+  return () => started ??= fixture.server(args).then(({ url }) => url);
 }
 
 export interface ScenarioOptions {
@@ -76,13 +76,13 @@ export function scenario(
     sanitizeOps: false,
     sanitizeResources: false,
     fn: async () => {
-      const world = new Scenario();
+      const fixture = new Scenario();
       let failed = true;
       try {
-        await run(world);
+        await run(fixture);
         failed = false;
       } finally {
-        await world.end(failed);
+        await fixture.end(failed);
       }
     },
   });

@@ -8,16 +8,16 @@ import { RecordingLog } from "./recording_log.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Starts a JetStream server on a free port, with the directory `store` of the scenario. It stops with the scenario. */
-export async function serverInProcess(world: Scenario, text: string, store = "data") {
+export async function serverInProcess(fixture: Scenario, text: string, store = "data") {
   const optionsOf = (text: string): Options => {
-    const args = ["-js", "-sd", `${world.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
+    const args = ["-js", "-sd", `${fixture.folder}/${store}`, "-a", "127.0.0.1", "-p", "-1", "-c", "x.conf"];
     const parsed = parseCommandLine(args, { read: () => text, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return parsed.options;
   };
   const log = new RecordingLog();
   const system = { ...systemWith(systemFiles()), log };
-  world.finally(() => system.passwords.close());
+  fixture.finally(() => system.passwords.close());
   const server = await serve(optionsOf(text), {
     system,
     runtime: "",
@@ -25,7 +25,7 @@ export async function serverInProcess(world: Scenario, text: string, store = "da
     monitor: () => Promise.resolve(undefined),
     onFatal() {},
   });
-  world.finally(() => server.stop());
+  fixture.finally(() => server.stop());
   return {
     server,
     log,

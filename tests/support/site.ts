@@ -15,11 +15,11 @@ export class Site {
   readonly nodes = new Map<string, ClusterNode>();
   readonly loners = new Map<string, ServerProcess>();
 
-  constructor(readonly world: Scenario, readonly hosts: Hosts) {}
+  constructor(readonly fixture: Scenario, readonly hosts: Hosts) {}
 
-  static async make(world: Scenario, external: boolean): Promise<Site> {
+  static async make(fixture: Scenario, external: boolean): Promise<Site> {
     const hosts = await Hosts.make(NAMES);
-    const site = new Site(world, hosts);
+    const site = new Site(fixture, hosts);
     if (external) await Promise.all(NAMES.map((name) => site.#startNats(name)));
     for (const name of NAMES) site.#startNode(name, external);
     await site.leader();
@@ -29,7 +29,7 @@ export class Site {
   }
 
   #file(name: string, text: string): string {
-    const path = `${this.world.folder}/${name}`;
+    const path = `${this.fixture.folder}/${name}`;
     Deno.writeTextFileSync(path, text);
     return path;
   }
@@ -43,7 +43,7 @@ export class Site {
   async #startNats(name: string): Promise<void> {
     const file = this.#file(`nats-${name}.conf`, this.#natsSettings(name));
     const command = this.hosts.command(name, [natsServerPath!]);
-    await this.world.launch(["-c", file], { command }).line(/Server is ready$/);
+    await this.fixture.launch(["-c", file], { command }).line(/Server is ready$/);
   }
 
   #startNode(name: string, external: boolean): void {
@@ -60,14 +60,14 @@ streaming {
 }
 `,
     );
-    const process = this.world.launch(["-c", file], { command: this.hosts.command(name, serverCommand()) });
+    const process = this.fixture.launch(["-c", file], { command: this.hosts.command(name, serverCommand()) });
     this.nodes.set(name, new ClusterNode(name, process, `http://${this.hosts.address(name)}:8222`, []));
   }
 
   #startLoner(name: string): void {
     const script = new URL("lone_publisher.ts", import.meta.url).pathname;
     const runScript = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", `alone-${name}`, CHANNEL];
-    this.loners.set(name, this.world.launch([], { command: this.hosts.command(name, runScript) }));
+    this.loners.set(name, this.fixture.launch([], { command: this.hosts.command(name, runScript) }));
   }
 
   /** Waits until exactly one host of `among` is leader and has completed its promotion, and returns it. */
@@ -92,7 +92,7 @@ streaming {
   /** Connects a client from outside the hosts. It prefers one host and can fail over to all. */
   client(id: string, preferred: number): Promise<StanClient> {
     const servers = NAMES.map((_, i) => `nats://${this.hosts.address(NAMES[(i + preferred) % NAMES.length]!)}:4222`);
-    return this.world.client(servers[0]!, id, {
+    return this.fixture.client(servers[0]!, id, {
       servers,
       noRandomize: true,
       ackTimeout: 4_000,

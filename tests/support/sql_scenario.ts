@@ -13,7 +13,7 @@ import { type Scenario, scenario } from "./scenario.ts";
 const PASSWORD = "p@ss:w/rd";
 
 /** `args`: the options for a server on an empty database, with the source last. */
-export type SqlPlay = (world: Scenario, args: readonly string[], at: DatabaseServer) => Promise<void>;
+export type SqlPlay = (fixture: Scenario, args: readonly string[], at: DatabaseServer) => Promise<void>;
 
 /** Declares tests that share a database server of this kind, which starts with the first one. */
 export function sqlScenarios(kind: DatabaseKind): (name: string, run: SqlPlay, ignore?: boolean) => void {
@@ -21,10 +21,10 @@ export function sqlScenarios(kind: DatabaseKind): (name: string, run: SqlPlay, i
   Deno.test.afterAll(async () => await (await started)?.close());
   let databases = 0;
   return (name, run, ignore = false) =>
-    scenario(`${kind}: ${name}`, async (world) => {
+    scenario(`${kind}: ${name}`, async (fixture) => {
       const at = await (started ??= startDatabase(kind));
       const source = await createDatabase(at, `store${++databases}`);
-      await run(world, ["-store", "sql", "-sql_driver", kind, "-sql_source", source], at);
-      for (const { lines } of world.servers) assert.ok(!lines.join("\n").includes(PASSWORD));
+      await run(fixture, ["-store", "sql", "-sql_driver", kind, "-sql_source", source], at);
+      for (const { lines } of fixture.servers) assert.ok(!lines.join("\n").includes(PASSWORD));
     }, { ignore: ignore || !hasDatabase(kind) });
 }

@@ -2,7 +2,7 @@
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import type { MessageBus } from "../../src/ports/message_bus.ts";
 import type { Millis } from "../../src/protocol/units.ts";
-import { PATIENCE } from "./deadline.ts";
+import { TEST_TIMEOUT } from "./deadline.ts";
 import type { VirtualClock } from "./virtual_clock.ts";
 
 export interface StanCarrier {
@@ -20,7 +20,7 @@ export interface StanCarrier {
 /** Uses the official NATS client. */
 export function libraryCarrier(nats: NatsConnection): StanCarrier {
   return {
-    async request(subject, payload, timeout = PATIENCE) {
+    async request(subject, payload, timeout = TEST_TIMEOUT) {
       try {
         return Uint8Array.from((await nats.request(subject, payload, { timeout })).data);
       } catch {
@@ -49,7 +49,7 @@ const decoder = new TextDecoder();
 /** Uses an in-memory bus. */
 export function virtualCarrier(bus: MessageBus, clock: VirtualClock): StanCarrier {
   return {
-    async request(subject, payload, timeout = PATIENCE) {
+    async request(subject, payload, timeout = TEST_TIMEOUT) {
       const answer = await bus.request(subject, payload, timeout);
       return answer.kind === "reply" ? answer.payload : undefined;
     },

@@ -1,6 +1,6 @@
 /** The official STAN client for Node, unmodified, with promises instead of callbacks. */
 import stan from "node-nats-streaming";
-import { deadline, eventually, PATIENCE } from "./deadline.ts";
+import { deadline, eventually, TEST_TIMEOUT } from "./deadline.ts";
 
 export interface ClientOptions extends stan.StanOptions {
   /** `test-cluster` unless given. */
@@ -72,7 +72,7 @@ export class StanClient {
     // The library would try `url` twice, each time until TCP times out, before it moves to another of `servers`.
     if (rest.servers !== undefined) rest.servers = rest.servers.filter((server) => server !== url);
     const connected = new Promise<StanClient>((resolve, reject) => {
-      const raw = stan.connect(clusterId, clientId, { url, ackTimeout: PATIENCE, ...rest });
+      const raw = stan.connect(clusterId, clientId, { url, ackTimeout: TEST_TIMEOUT, ...rest });
       raw.on("connect", () => resolve(new StanClient(clientId, raw)));
       raw.on("error", (error: unknown) => {
         raw.close();

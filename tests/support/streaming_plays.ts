@@ -408,10 +408,10 @@ const plays: Readonly<Record<string, Play>> = {
     await stan.sub(name, name);
     await stan.sub(name, name, { durableName: "d" });
     await stan.sub(name, name, { queueGroup: "g" });
-    const heir = await stan.sub(`${name}-2`, name, { queueGroup: "g" });
+    const successor = await stan.sub(`${name}-2`, name, { queueGroup: "g" });
     await stan.publishMany(name, name, 2);
-    const seen = await takeAll([[heir, 1]]);
-    seen.push(await stan.close(name), await stan.close(name), ...await takeAll([[heir, 1]]));
+    const seen = await takeAll([[successor, 1]]);
+    seen.push(await stan.close(name), await stan.close(name), ...await takeAll([[successor, 1]]));
     await stan.connect(name);
     const durable = await stan.sub(name, name, { durableName: "d" });
     return [...seen, ...await takeAll([[durable, 2]])];

@@ -150,7 +150,7 @@ function earlier(a: Timer, b: Timer): boolean {
 
 /** One process's view of a shared clock. It can be killed, frozen and thawed, and has its own speed and wall time. */
 export class ProcessClock implements Clock {
-  readonly #world: Clock;
+  readonly #fixture: Clock;
   /** The readings of the shared clock and of this one when the speed was set. */
   #since: Millis = 0;
   #origin: Millis = 0;
@@ -163,16 +163,16 @@ export class ProcessClock implements Clock {
   /** Called before anything of this process runs. */
   onRun: () => void = () => {};
 
-  constructor(world: Clock) {
-    this.#world = world;
+  constructor(fixture: Clock) {
+    this.#fixture = fixture;
   }
 
   now(): Millis {
-    return this.#origin + (this.#world.now() - this.#since) * this.#speed;
+    return this.#origin + (this.#fixture.now() - this.#since) * this.#speed;
   }
 
   wall(): Nanos {
-    return this.#wallStopped ?? this.#world.wall() + this.#wallOffset;
+    return this.#wallStopped ?? this.#fixture.wall() + this.#wallOffset;
   }
 
   shiftWall(by: Nanos): void {
@@ -190,7 +190,7 @@ export class ProcessClock implements Clock {
    */
   pace(speed: number, show: Millis = this.now()): void {
     this.#origin = show;
-    this.#since = this.#world.now();
+    this.#since = this.#fixture.now();
     this.#speed = speed;
   }
 
@@ -200,7 +200,7 @@ export class ProcessClock implements Clock {
     const time = this.#speed === 1 && this.#since === 0 && this.#origin === 0
       ? at
       : this.#since + (at - this.#origin) / this.#speed + 1e-6;
-    const cancel = this.#world.wakeAt(time, () => this.enter(() => cancelled || wake()));
+    const cancel = this.#fixture.wakeAt(time, () => this.enter(() => cancelled || wake()));
     return () => {
       cancelled = true;
       cancel();
@@ -208,7 +208,7 @@ export class ProcessClock implements Clock {
   }
 
   soon(run: () => void): void {
-    this.#world.soon(() => this.enter(run));
+    this.#fixture.soon(() => this.enter(run));
   }
 
   /** Runs a callback of this process: at once, after a thaw, or never if it was killed. */

@@ -75,9 +75,9 @@ Deno.test("until() stops as soon as the condition holds, and times out otherwise
 });
 
 Deno.test("a killed process never wakes; a frozen one wakes when thawed", async () => {
-  const world = new VirtualClock();
-  const killed = new ProcessClock(world);
-  const frozen = new ProcessClock(world);
+  const fixture = new VirtualClock();
+  const killed = new ProcessClock(fixture);
+  const frozen = new ProcessClock(fixture);
   const woken: string[] = [];
   killed.wakeAt(5, () => woken.push("killed"));
   frozen.wakeAt(5, () => woken.push("first"));
@@ -85,34 +85,34 @@ Deno.test("a killed process never wakes; a frozen one wakes when thawed", async 
   frozen.wakeAt(7, () => woken.push("second"));
   killed.kill();
   frozen.freeze();
-  await world.advance(10);
+  await fixture.advance(10);
   assert.deepEqual(woken, []);
   cancel();
   frozen.thaw();
-  await world.settle();
+  await fixture.settle();
   assert.deepEqual(woken, ["first", "second"]);
 });
 
 Deno.test("a process's clock has its own speed, and no timer fires early", async () => {
-  const world = new VirtualClock();
-  const clock = new ProcessClock(world);
+  const fixture = new VirtualClock();
+  const clock = new ProcessClock(fixture);
   clock.pace(1.1, 500);
   const woken: number[] = [];
   for (const at of [511, 555, 560.5]) clock.wakeAt(at, () => woken.push(clock.now() - at));
-  await world.advance(50.1);
+  await fixture.advance(50.1);
   assert.equal(woken.length, 2);
-  await world.advance(10);
+  await fixture.advance(10);
   assert.equal(woken.length, 3);
   assert.ok(woken.every((late) => late >= 0 && late < 0.001), woken.join());
 });
 
 Deno.test("a process's wall time can be stopped", async () => {
-  const world = new VirtualClock();
-  const clock = new ProcessClock(world);
+  const fixture = new VirtualClock();
+  const clock = new ProcessClock(fixture);
   clock.stopWall(true);
   const stopped = clock.wall();
-  await world.advance(1_000);
+  await fixture.advance(1_000);
   assert.equal(clock.wall(), stopped);
   clock.stopWall(false);
-  assert.equal(clock.wall(), world.wall());
+  assert.equal(clock.wall(), fixture.wall());
 });

@@ -3,7 +3,7 @@ import type { Options } from "../../config/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { connectBeside, placeBeside } from "../../compose/plugins/external_nats.ts";
-import { type AdminCommand, adminSubject, type AnswerHead, type ChannelServer } from "../../protocol/administration.ts";
+import { type AdminCommand, adminSubject, type ChannelServer, type ReplyHead } from "../../protocol/administration.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -15,7 +15,7 @@ import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 
 const PAUSE: Millis = 250;
 /** The exit code if no server was reachable or none replied. */
-export const NO_ANSWER = 2;
+export const NO_REPLY = 2;
 
 /** Remedies for connection errors that a retry would not fix. */
 const REMEDIES = new Map<unknown, string>([
@@ -29,7 +29,7 @@ const LINE_END = 0x0a;
 const encoder = new TextEncoder();
 
 /** One server's complete reply. */
-export type Answer<T> = AnswerHead & T;
+export type AdminReply<T> = ReplyHead & T;
 
 export interface AdminClientOptions {
   readonly options: Options;
@@ -44,7 +44,7 @@ export interface AdminClientOptions {
 
 /** The replies of the reachable servers, and the servers that are missing. */
 export interface Present<T> {
-  readonly answers: readonly Answer<T>[];
+  readonly answers: readonly AdminReply<T>[];
   readonly missing: readonly ChannelServer[];
 }
 
@@ -57,9 +57,9 @@ export function notConnected(error: StartFailed, options: Options, system: Syste
   // An error without a cause comes from the options.
   if (error.cause === undefined) return new CommandFailed(error.message);
   const remedy = REMEDIES.get(codeOf(error));
-  if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_ANSWER);
+  if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_REPLY);
   const place = placeBeside(options, system);
-  return new CommandFailed(`${error.message} at ${place}; say where with -nats_server`, false, NO_ANSWER);
+  return new CommandFailed(`${error.message} at ${place}; say where with -nats_server`, false, NO_REPLY);
 }
 
 export class AdminClient {
@@ -118,12 +118,12 @@ export class AdminClient {
   }
 
   /** Returns the reply of the one responsible server. Rejects with CommandFailed, also if the server refuses. */
-  async ask<T extends object>(command: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer<T>> {
+  async ask<T extends object>(command: AdminCommand, request: object, bytes?: Uint8Array): Promise<AdminReply<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).answers);
   }
 
   /** Like {@link ask}, but retries quickly: the server may step down and leave the reply to its successor. */
-  async askSuccessor<T extends object>(command: AdminCommand, request: object): Promise<Answer<T>> {
+  async askSuccessor<T extends object>(command: AdminCommand, request: object): Promise<AdminReply<T>> {
     return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
   }
 
@@ -140,14 +140,14 @@ export class AdminClient {
     command: AdminCommand,
     request: object,
     channels?: readonly string[],
-  ): Promise<readonly Answer<T>[]> {
+  ): Promise<readonly AdminReply<T>[]> {
     const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "all", channels });
     const refusal = answers.find(({ error }) => error !== undefined);
     if (refusal !== undefined) throw new CommandFailed(`server ${refusal.server}: ${asTyped(refusal.error!)}`);
     if (missing.length === 0) return answers;
     const ids = missing.map(({ server }) => server).join(",");
     const text = `${missing.map(absenceOf).join("; ")}. Start what is stopped, or leave it out with --without ${ids}`;
-    throw new CommandFailed(text, false, NO_ANSWER);
+    throw new CommandFailed(text, false, NO_REPLY);
   }
 
   /** Like {@link askAll}, but accepts a partial result. */
@@ -179,9 +179,9 @@ export class AdminClient {
     const gather = new ScatterGather({ bus: this.#bus, clock, inbox, timeout, denials: this.#denials }, responders);
     await gather.run(subject, request, this.#wait);
     const { answers, missing } = responders;
-    if (answers.length > 0) return { answers: answers as Answer<T>[], missing };
+    if (answers.length > 0) return { answers: answers as AdminReply<T>[], missing };
     if (this.#denials.denial !== undefined) throw this.#denials.denial;
-    throw new CommandFailed(this.#silence, false, NO_ANSWER);
+    throw new CommandFailed(this.#silence, false, NO_REPLY);
   }
 
   get #silence(): string {
@@ -192,7 +192,7 @@ export class AdminClient {
 }
 
 /** Returns the first reply that is not a refusal. Throws CommandFailed if all are. */
-function accepted<T extends object>(answers: readonly Answer<T>[]): Answer<T> {
+function accepted<T extends object>(answers: readonly AdminReply<T>[]): AdminReply<T> {
   const found = answers.find(({ error, gone }) => error === undefined && gone !== true) ??
     answers.find(({ error }) => error === undefined);
   if (found === undefined) throw new CommandFailed(asTyped(answers[0]!.error!));

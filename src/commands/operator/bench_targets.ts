@@ -4,7 +4,7 @@ import { StartPosition } from "../../protocol/client_messages.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { NO_ANSWER } from "./admin_client.ts";
+import { NO_REPLY } from "./admin_client.ts";
 import type { Invocation } from "./operator_command.ts";
 import { PermittedRequests } from "./permission_errors.ts";
 import { StreamingPublisher } from "./streaming_publisher.ts";
@@ -36,7 +36,7 @@ export async function jetStreamTarget({ admin }: Invocation, id: string): Promis
   const [name, subject] = [`bench_${id}`, `_BENCH.${id}`];
   const request = async (to: string, payload: Uint8Array) => {
     const reply = await requests.send(to, payload, REQUEST_TIMEOUT);
-    if (reply.kind !== "reply") throw new CommandFailed(`no reply from JetStream (${reply.kind})`, false, NO_ANSWER);
+    if (reply.kind !== "reply") throw new CommandFailed(`no reply from JetStream (${reply.kind})`, false, NO_REPLY);
     const { error } = JSON.parse(decoder.decode(reply.payload)) as { error?: { description: string } };
     if (error !== undefined) throw new CommandFailed(error.description);
   };

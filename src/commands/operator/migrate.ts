@@ -106,11 +106,11 @@ const verify: Verb = {
     await withTarget(call, jetstream, async (target) => {
       const channels = new Map((await source.channels()).map((channel) => [channel.name, channel]));
       const found = [];
-      const parts = { source, target, clock: call.clock, deadline: call.clock.now() + TIMEOUT };
+      const deps = { source, target, clock: call.clock, deadline: call.clock.now() + TIMEOUT };
       for (const stream of chosenOf(jetstream, call)([...channels.values()])) {
         const channel = channels.get(stream.channel);
         if (channel === undefined) throw new CommandFailed(`there is no channel ${shown(stream.channel)}`);
-        found.push(await jetstream.compare(stream, channel, parts));
+        found.push(await jetstream.compare(stream, channel, deps));
       }
       for (const { channel, reason } of leftBehind(call, jetstream, [...channels.values()])) {
         const nothing = { stream: "", first: 0, last: 0, messages: 0, hash: "" };

@@ -5,7 +5,7 @@ import type { ChannelView, SubscriptionView } from "../../protocol/administratio
 import type { Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import type { Invocation } from "./operator_command.ts";
-import { type AdminClient, NO_ANSWER } from "./admin_client.ts";
+import { type AdminClient, NO_REPLY } from "./admin_client.ts";
 import { parseArguments } from "./arguments.ts";
 import { shown } from "./table.ts";
 
@@ -95,7 +95,7 @@ export async function withTarget(
   const { connectToJetStream } = await import("../../compose/plugins/migration_client.ts");
   const { io } = call;
   const connection = await connectToJetStream(targetOptions(call), io.systemWith(io.files)).catch((error: Error) => {
-    throw new CommandFailed(`${error.message}; say where JetStream is with --to`, false, NO_ANSWER);
+    throw new CommandFailed(`${error.message}; say where JetStream is with --to`, false, NO_REPLY);
   });
   const isNamed = call.option("to") !== undefined || call.option("to-config") !== undefined;
   try {
@@ -106,7 +106,7 @@ export async function withTarget(
     await work(target);
   } catch (error) {
     if (!(error instanceof jetstream.CopyFailed)) throw error;
-    throw new CommandFailed(error.message, false, error.code === "again" ? NO_ANSWER : 1);
+    throw new CommandFailed(error.message, false, error.code === "again" ? NO_REPLY : 1);
   } finally {
     await connection.close();
   }
@@ -127,7 +127,7 @@ export function sourceOf({ CopyFailed, messagesIn }: JetStreamModule, admin: Adm
       return await ask();
     } catch (error) {
       if (!(error instanceof CommandFailed)) throw error;
-      throw new CopyFailed(error.code === NO_ANSWER ? "again" : "impossible", error.message, { cause: error });
+      throw new CopyFailed(error.code === NO_REPLY ? "again" : "impossible", error.message, { cause: error });
     }
   };
   return {

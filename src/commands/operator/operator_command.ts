@@ -5,7 +5,7 @@ import type { AdminCommand } from "../../protocol/administration.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { type Command, CommandFailed, type CommandIo, PROGRAM } from "../command.ts";
 import { ADMIN_OPTIONS, firstWord, type OptionKinds } from "../typed_options.ts";
-import { AdminClient, type Answer } from "./admin_client.ts";
+import { AdminClient, type AdminReply } from "./admin_client.ts";
 import { type Source, sourceOf, type Target, targetOf } from "./copy_places.ts";
 import { type Arguments, parseArguments } from "./arguments.ts";
 import { absenceOf } from "./responders.ts";
@@ -71,7 +71,7 @@ export class Invocation {
   }
 
   /** Returns the replies of the reachable servers, and reports the others. */
-  async askPresent<T extends object>(name: AdminCommand, request: object): Promise<readonly Answer<T>[]> {
+  async askPresent<T extends object>(name: AdminCommand, request: object): Promise<readonly AdminReply<T>[]> {
     const { answers, missing } = await this.admin.askPresent<T>(name, request);
     for (const server of missing) this.report(`incomplete: ${absenceOf(server)}\n`);
     return answers;

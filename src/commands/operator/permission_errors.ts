@@ -1,6 +1,6 @@
 /** Detects permission violations. NATS does not reply to a denied request; it sends an error on the connection. */
 import { type Log, silentLog } from "../../ports/log.ts";
-import type { Answer, MessageBus } from "../../ports/message_bus.ts";
+import type { BusReply, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 
@@ -45,7 +45,7 @@ export class PermittedRequests {
   }
 
   /** Rejects with CommandFailed if the request is denied. */
-  async send(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  async send(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     const { promise: denial, reject } = Promise.withResolvers<never>();
     this.#inFlight.set(reject, subject);
     try {

@@ -1,7 +1,7 @@
 /**
  * Tracks which servers have replied to an admin command. With partitioning, each reply lists the other servers. Pure.
  */
-import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
+import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { firstOverlap } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { shown } from "./table.ts";
@@ -32,7 +32,7 @@ export class Responders {
   readonly #scope: ResponderScope;
   readonly #askedAt: Millis;
   /** In the order of each server's first reply. */
-  readonly #answers = new Map<string, AnswerHead>();
+  readonly #answers = new Map<string, ReplyHead>();
   #lastNews: Millis;
 
   constructor(scope: ResponderScope, now: Millis) {
@@ -41,7 +41,7 @@ export class Responders {
   }
 
   /** Adds a server's complete reply. Its latest one counts, because it has the newest list of peers. */
-  add(answer: AnswerHead, now: Millis): void {
+  add(answer: ReplyHead, now: Millis): void {
     if (this.#scope.without?.includes(answer.server) === true) return;
     const own = channelsOf(answer);
     // Two servers never share a channel, so the earlier one has stopped.
@@ -52,7 +52,7 @@ export class Responders {
     this.#answers.set(answer.server, answer);
   }
 
-  get answers(): readonly AnswerHead[] {
+  get answers(): readonly ReplyHead[] {
     return [...this.#answers.values()];
   }
 
@@ -92,7 +92,7 @@ export class Responders {
 }
 
 /** Returns the channels of the replying server. */
-function channelsOf({ server, servers = [] }: AnswerHead): readonly string[] {
+function channelsOf({ server, servers = [] }: ReplyHead): readonly string[] {
   return servers.filter((each) => each.server === server).flatMap(({ channels }) => channels);
 }
 

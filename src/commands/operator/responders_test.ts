@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
+import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 
 function other(server: string, state: ChannelServer["state"], ...channels: string[]): ChannelServer {
@@ -7,11 +7,11 @@ function other(server: string, state: ChannelServer["state"], ...channels: strin
 }
 
 /** Each server has one channel with its own name. */
-function answer(server: string, ...others: ChannelServer[]): AnswerHead {
+function answer(server: string, ...others: ChannelServer[]): ReplyHead {
   return { server, part: 0, shared: true, servers: [other(server, "serving", server), ...others] };
 }
 
-function called(scope: ResponderScope, ...answers: AnswerHead[]): Responders {
+function called(scope: ResponderScope, ...answers: ReplyHead[]): Responders {
   const call = new Responders(scope, 0);
   for (const each of answers) call.add(each, 100);
   return call;

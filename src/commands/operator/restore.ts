@@ -10,7 +10,7 @@ import { type CopiedMessages, readBackup } from "./backup_file.ts";
 import { checkChoice, choiceOf, isChosen } from "./channel_choice.ts";
 import { emptyMessages, rowsOf } from "./copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "./operator_command.ts";
-import { NO_ANSWER } from "./admin_client.ts";
+import { NO_REPLY } from "./admin_client.ts";
 import { Progress } from "./progress.ts";
 import { shown } from "./table.ts";
 
@@ -134,7 +134,7 @@ export class Restoring {
     } catch (error) {
       if (!(error instanceof CommandFailed || error instanceof FileFailed)) throw error;
       const code = error instanceof CommandFailed ? error.code : 1;
-      const unsure = code === NO_ANSWER && this.#beginning !== undefined ? [this.#beginning] : [];
+      const unsure = code === NO_REPLY && this.#beginning !== undefined ? [this.#beginning] : [];
       throw new CommandFailed(`${error.message}; ${await this.#undone(unsure)}`, false, code);
     }
     const { done: messages } = this.#progress;
@@ -250,7 +250,7 @@ export class Restoring {
         else left.push(filling.plan.target);
       } catch (error) {
         if (!(error instanceof CommandFailed)) throw error;
-        isAnswered = error.code !== NO_ANSWER;
+        isAnswered = error.code !== NO_REPLY;
         left.push(filling.plan.target);
       }
     }

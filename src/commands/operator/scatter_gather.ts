@@ -2,12 +2,12 @@
 import type { PermissionErrors } from "./permission_errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
-import type { AnswerHead } from "../../protocol/administration.ts";
+import type { ReplyHead } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Responders } from "./responders.ts";
 
 /** The default time before a retry. */
-const ANSWER_TIMEOUT: Millis = 4_000;
+const REPLY_TIMEOUT: Millis = 4_000;
 /** The time before a retry when there was no responder or no connection. */
 const PAUSE: Millis = 250;
 const LINE_END = 0x0a;
@@ -25,22 +25,22 @@ export interface ScatterGatherOptions {
 }
 
 export class ScatterGather {
-  readonly #parts: ScatterGatherOptions;
+  readonly #options: ScatterGatherOptions;
   readonly #responders: Responders;
   /** The replies to each attempt. Late replies count too. */
   readonly #rounds: Gathered[] = [];
   #askAt: Millis;
   #wake = () => {};
 
-  constructor(parts: ScatterGatherOptions, responders: Responders) {
-    this.#parts = parts;
+  constructor(options: ScatterGatherOptions, responders: Responders) {
+    this.#options = options;
     this.#responders = responders;
-    this.#askAt = parts.clock.now();
+    this.#askAt = options.clock.now();
   }
 
   /** Resolves when enough servers have replied, or after `wait` without a responder. */
   async run(subject: string, request: Uint8Array, wait: Millis): Promise<void> {
-    const { bus, clock, inbox, denials, timeout = ANSWER_TIMEOUT } = this.#parts;
+    const { bus, clock, inbox, denials, timeout = REPLY_TIMEOUT } = this.#options;
     const end = clock.now() + wait;
     const subscription = bus.subscribe(`${inbox}.*`, (message) => this.#hear(message));
     let isDenied = false;
@@ -64,7 +64,7 @@ export class ScatterGather {
 
   /** Resolves when a server has replied or a retry is due. */
   async #news(): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#options;
     let cancel = () => {};
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
@@ -74,7 +74,7 @@ export class ScatterGather {
   }
 
   #hear({ buffer, subjectStart, subjectEnd, payloadStart, payloadEnd, noResponders }: Inbound): void {
-    const { clock, inbox } = this.#parts;
+    const { clock, inbox } = this.#options;
     if (noResponders) this.#askAt = clock.now() + PAUSE;
     else {
       const round = new TextDecoder().decode(buffer.subarray(subjectStart + inbox.length + 1, subjectEnd));
@@ -88,11 +88,11 @@ export class ScatterGather {
 
 /** Reassembles multi-part replies. Lists are concatenated across parts. */
 class Gathered {
-  readonly #parts = new Map<string, AnswerHead[]>();
+  readonly #parts = new Map<string, ReplyHead[]>();
 
   /** Returns a server's complete reply when its last part arrives. */
-  add(payload: Uint8Array): AnswerHead | undefined {
-    let answer: AnswerHead;
+  add(payload: Uint8Array): ReplyHead | undefined {
+    let answer: ReplyHead;
     const end = payload.indexOf(LINE_END);
     try {
       answer = JSON.parse(new TextDecoder().decode(end < 0 ? payload : payload.subarray(0, end)));
@@ -108,7 +108,7 @@ class Gathered {
   }
 }
 
-function bytesOf(parts: readonly AnswerHead[]): { readonly bytes?: Uint8Array } {
+function bytesOf(parts: readonly ReplyHead[]): { readonly bytes?: Uint8Array } {
   if (parts[0]!.bytes === undefined) return {};
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.bytes!.length, 0));
   let at = 0;
@@ -119,7 +119,7 @@ function bytesOf(parts: readonly AnswerHead[]): { readonly bytes?: Uint8Array } 
   return { bytes };
 }
 
-function joined(before: AnswerHead, next: AnswerHead): AnswerHead {
+function joined(before: ReplyHead, next: ReplyHead): ReplyHead {
   const lists = Object.entries(before).filter(([, value]) => Array.isArray(value)) as [string, unknown[]][];
   const all = lists.map(([name, list]) => [name, [...list, ...(next as unknown as Record<string, unknown[]>)[name]!]]);
   return { ...next, ...Object.fromEntries(all) };

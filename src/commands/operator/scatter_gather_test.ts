@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual_clock.ts";
-import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
+import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { ScatterGather } from "./scatter_gather.ts";
 import { Responders, type Wanted } from "./responders.ts";
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
 
@@ -17,7 +17,7 @@ class World {
     const servers = [server, ...others].map((each): ChannelServer => ({
       ...{ server: each, state: "serving", channels: [`channel of ${each}`] },
     }));
-    const answer: AnswerHead = { server, part: 0, shared: true, servers };
+    const answer: ReplyHead = { server, part: 0, shared: true, servers };
     bus.subscribe("order", ({ buffer, replyStart, replyEnd }) => {
       const reply = buffer.slice(replyStart, replyEnd);
       const payload = new TextEncoder().encode(JSON.stringify(answer));
@@ -41,23 +41,23 @@ class World {
 }
 
 Deno.test("three prompt replies end the wait, although each server lists only one peer", async () => {
-  const world = new World();
-  world.serve("a", 0, "b");
-  world.serve("b", 10, "c");
-  world.serve("c", 20, "a");
-  assert.deepEqual(await world.ask("all", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
-  assert.deepEqual(await world.ask("those there", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
+  const fixture = new Fixture();
+  fixture.serve("a", 0, "b");
+  fixture.serve("b", 10, "c");
+  fixture.serve("c", 20, "a");
+  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
+  assert.deepEqual(await fixture.ask("those there", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
 });
 
 Deno.test("a server that is always slower than the retry interval is still heard", async () => {
-  const world = new World();
-  world.serve("a", 0, "late");
-  world.serve("late", 9_000);
-  assert.deepEqual(await world.ask("all", 20_000), { answered: ["a", "late"], missing: [], took: 9_000 });
+  const fixture = new Fixture();
+  fixture.serve("a", 0, "late");
+  fixture.serve("late", 9_000);
+  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a", "late"], missing: [], took: 9_000 });
 });
 
 Deno.test("the successor of an unresponsive server soon receives a retry", async () => {
-  const { clock, net } = new World();
+  const { clock, net } = new Fixture();
   const responders = new Responders({ wanted: "one" }, clock.now());
   const parts = { bus: net.connect("operator"), clock, inbox: "_INBOX.me", timeout: 250, denials: { denied() {} } };
   // The former server is still subscribed but no longer replies.
@@ -74,16 +74,16 @@ Deno.test("the successor of an unresponsive server soon receives a retry", async
 });
 
 Deno.test("a server that never replies is named at the timeout", async () => {
-  const world = new World();
-  world.serve("a", 0, "gone");
-  assert.deepEqual(await world.ask("all", 20_000), { answered: ["a"], missing: ["gone"], took: 20_000 });
-  assert.deepEqual(await world.ask("those there", 20_000), { answered: ["a"], missing: ["gone"], took: 4_000 });
+  const fixture = new Fixture();
+  fixture.serve("a", 0, "gone");
+  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a"], missing: ["gone"], took: 20_000 });
+  assert.deepEqual(await fixture.ask("those there", 20_000), { answered: ["a"], missing: ["gone"], took: 4_000 });
 });
 
 Deno.test("without a responder at first, the first server to start is heard", async () => {
-  const world = new World();
-  world.clock.wakeAt(3_000, () => world.serve("a", 0));
-  const { answered, took } = await world.ask("all", 20_000);
+  const fixture = new Fixture();
+  fixture.clock.wakeAt(3_000, () => fixture.serve("a", 0));
+  const { answered, took } = await fixture.ask("all", 20_000);
   assert.deepEqual([answered, took], [["a"], 3_000]);
-  assert.equal((await new World().ask("one", 1_000)).took, 1_000);
+  assert.equal((await new Fixture().ask("one", 1_000)).took, 1_000);
 });

@@ -4,7 +4,7 @@ import type { Options } from "../../config/mod.ts";
 import { PubAck, PubMsg } from "../../protocol/client_messages.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { NO_ANSWER } from "./admin_client.ts";
+import { NO_REPLY } from "./admin_client.ts";
 import { StreamingSession } from "./streaming_session.ts";
 
 const PUBLISH_TIMEOUT: Millis = 30_000;
@@ -31,7 +31,7 @@ export class StreamingPublisher {
     }
     const answer = await requests.send(`${subjects.pubPrefix}.${channel}`, request, PUBLISH_TIMEOUT);
     if (answer.kind !== "reply") {
-      throw new CommandFailed("no streaming server acknowledged the message", false, NO_ANSWER);
+      throw new CommandFailed("no streaming server acknowledged the message", false, NO_REPLY);
     }
     const { error } = PubAck.decode(answer.payload);
     if (error !== "") throw new CommandFailed(error);

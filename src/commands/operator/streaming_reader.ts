@@ -12,7 +12,7 @@ import {
 } from "../../protocol/client_messages.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
-import { NO_ANSWER } from "./admin_client.ts";
+import { NO_REPLY } from "./admin_client.ts";
 import { StreamingSession } from "./streaming_session.ts";
 
 const SUBSCRIBE_TIMEOUT: Millis = 30_000;
@@ -69,7 +69,7 @@ export class StreamingReader {
       ackWaitInSecs: ACK_WAIT_SECONDS,
     });
     const answer = await requests.send(subjects.subRequests, request, SUBSCRIBE_TIMEOUT);
-    if (answer.kind !== "reply") throw new CommandFailed("no streaming server answers", false, NO_ANSWER);
+    if (answer.kind !== "reply") throw new CommandFailed("no streaming server answers", false, NO_REPLY);
     const { error, ackInbox } = SubscriptionResponse.decode(answer.payload);
     if (error !== "") throw new CommandFailed(error);
     this.#ackInbox = new TextEncoder().encode(ackInbox);
@@ -85,7 +85,7 @@ export class StreamingReader {
     const end = this.#clock.now() + timeout;
     while (this.#waiting.length === 0 || this.#hasEnough) {
       if (this.#hasEnough) return undefined;
-      if (!this.#session.bus.connected) throw new CommandFailed("the connection to NATS is lost", false, NO_ANSWER);
+      if (!this.#session.bus.connected) throw new CommandFailed("the connection to NATS is lost", false, NO_REPLY);
       if (this.#clock.now() >= end) return undefined;
       await this.#news(end);
     }

@@ -9,7 +9,7 @@ import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
 import { PermissionErrors, PermittedRequests } from "./permission_errors.ts";
-import { NO_ANSWER, notConnected } from "./admin_client.ts";
+import { NO_REPLY, notConnected } from "./admin_client.ts";
 import { shown } from "./table.ts";
 
 const CONNECT_TIMEOUT: Millis = 30_000;
@@ -62,7 +62,7 @@ export class StreamingSession {
     if (subjects?.error === "") return new StreamingSession({ bus, clientId, connId, nuid, requests, subjects });
     await bus.close();
     const reason = subjects?.error ?? `no streaming server answers for cluster ${JSON.stringify(clusterId)}`;
-    const code = subjects === undefined ? NO_ANSWER : 1;
+    const code = subjects === undefined ? NO_REPLY : 1;
     throw new CommandFailed(`client ${shown(clientId)} cannot connect: ${reason}`, false, code);
   }
 

@@ -26,7 +26,7 @@ export function hiding(
 }
 
 /** A statement has timed out. */
-export class NoAnswer extends Error {
+export class NoReply extends Error {
   readonly code = "NO_ANSWER";
 }
 

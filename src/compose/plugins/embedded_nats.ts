@@ -1,5 +1,5 @@
 /** The plugin for the embedded NATS server. */
-import { isNatsAlone, type NatsOptions, type Options } from "../../config/mod.ts";
+import { isNatsOnly, type NatsOptions, type Options } from "../../config/mod.ts";
 import {
   type EmbeddedNatsOptions,
   LeafPortFailed,
@@ -49,7 +49,7 @@ export const embeddedNats: BusPlugin = {
       throw new StartFailed(line, 1, { cause: error, isWholeLine: true });
     });
     introduceNats(server, options.nats, log);
-    if (isNatsAlone(options)) system.log.warn(ALONE);
+    if (isNatsOnly(options)) system.log.warn(ALONE);
     else if (!await server.logIn(await ownLogin(options, system))) {
       await server.close();
       if (options.nats.operators.keys.length > 0) {
@@ -112,7 +112,7 @@ class StreamingLogin {
 
   async serveOwner(owner: StoreOwner): Promise<void> {
     const configured = account(this.#server);
-    if (owner.account !== "" && owner.account !== configured && !isNatsAlone(this.#options)) {
+    if (owner.account !== "" && owner.account !== configured && !isNatsOnly(this.#options)) {
       if (!await this.#logIn(owner)) throw new StartFailed(foreignStoreText(owner.account));
       if (account(this.#server) !== configured) {
         const name = JSON.stringify(owner.account);
@@ -127,7 +127,7 @@ class StreamingLogin {
 
   async reload(options: Options): Promise<void> {
     this.#options = options;
-    if (isNatsAlone(options)) return;
+    if (isNatsOnly(options)) return;
     const owner = this.#owner ?? { account: "", hasStreams: false };
     if (await this.#logIn(owner)) {
       this.#owner &&= { ...owner, account: account(this.#server) };

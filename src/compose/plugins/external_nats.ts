@@ -72,7 +72,7 @@ export function besideOptions(options: Options, system: System): Omit<ClientBusO
 }
 
 /**
- * Pins the server's own certificate, whoever signed it, and presents it if the server requires a client certificate.
+ * Pins the server's own certificate, regardless of its issuer, and presents it if the server requires a client certificate.
  */
 function tlsBeside(
   { certFile, keyFile, verify }: NatsTlsOptions,

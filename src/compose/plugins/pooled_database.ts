@@ -2,7 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { type Database, DatabaseFailed, type DatabaseRow, type Query, type Statement } from "../../ports/database.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { NoAnswer } from "./database_errors.ts";
+import { NoReply } from "./database_errors.ts";
 
 type Rows = readonly DatabaseRow[];
 
@@ -105,7 +105,7 @@ export class PooledDatabase<C> implements Database {
   async #inTime(rows: Promise<Rows>, timeout: Millis): Promise<Rows> {
     let cancel = () => {};
     const late = new Promise<never>((_, reject) => {
-      cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => reject(new NoAnswer()));
+      cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => reject(new NoReply()));
     });
     try {
       return await Promise.race([rows, late]);

@@ -181,9 +181,9 @@ class Postgres implements ConnectionPool<Client> {
   failure(error: unknown): unknown {
     if (error instanceof DatabaseFailed || !(error instanceof Error)) return error;
     const { code = "" } = error as { code?: unknown };
-    const isAnswer = /^[0-9A-Z]{5}$/.test(String(code)) && "severity" in error;
+    const isResponse = /^[0-9A-Z]{5}$/.test(String(code)) && "severity" in error;
     if (/client password must be a/.test(error.message)) return new DatabaseFailed("denied", NO_PASSWORD);
-    if (!isAnswer) return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));
+    if (!isResponse) return new DatabaseFailed("away", this.#hide(linkFailure(this.#source, error)));
     const failure = FAILURES.find(([start]) => String(code).startsWith(start))?.[1] ?? "refused";
     const hint = error.message.startsWith("unsupported startup parameter") ? `; ${NO_SETTINGS}` : "";
     return new DatabaseFailed(failure, this.#hide(`pq: ${error.message}${hint}`));

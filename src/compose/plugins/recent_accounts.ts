@@ -13,7 +13,7 @@ export function recentAccounts(
 ): AccountStore {
   /** The time of each last use, least recent first. */
   const uses = new Map<string, Millis>(store.keys().map((key) => [key, clock.now()]));
-  const noteUse = (key: string) => {
+  const recordUse = (key: string) => {
     uses.delete(key);
     uses.set(key, clock.now());
   };
@@ -37,14 +37,14 @@ export function recentAccounts(
     get(key) {
       removeOutdated();
       const jwt = store.get(key);
-      if (jwt !== undefined) noteUse(key);
+      if (jwt !== undefined) recordUse(key);
       return jwt;
     },
     put(key, jwt) {
       removeOutdated();
       if (limit > 0 && !uses.has(key)) { for (const oldest of uses.keys()) if (uses.size >= limit) remove(oldest); }
       store.put(key, jwt);
-      noteUse(key);
+      recordUse(key);
     },
     remove,
   };

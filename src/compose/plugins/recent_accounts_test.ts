@@ -10,14 +10,14 @@ const options = {
   ...{ limit: 0, ttl: 0 },
 };
 
-function world(limits: { readonly limit: number; readonly lifetime: number }) {
+function fixture(limits: { readonly limit: number; readonly lifetime: number }) {
   const [files, clock] = [new MemoryFiles(), new VirtualClock()];
   const open = () => recentAccounts(accountDirectory(options, files), clock, limits);
   return { clock, open, accounts: open() };
 }
 
 Deno.test("a full account cache evicts the least recently used JWT", () => {
-  const { accounts } = world({ limit: 2, lifetime: 0 });
+  const { accounts } = fixture({ limit: 2, lifetime: 0 });
   accounts.put(first, "1");
   accounts.put(second, "2");
   accounts.get(first);
@@ -28,7 +28,7 @@ Deno.test("a full account cache evicts the least recently used JWT", () => {
 });
 
 Deno.test("unused accounts expire from the cache, and a restart resets their age", async () => {
-  const { accounts, clock, open } = world({ limit: 0, lifetime: 60_000 });
+  const { accounts, clock, open } = fixture({ limit: 0, lifetime: 60_000 });
   accounts.put(first, "1");
   accounts.put(second, "2");
   await clock.advance(40_000);

@@ -22,7 +22,7 @@ export interface ConfigIo {
   /** No server is started with the options, so files that only a start needs are not checked. */
   readonly startsNothing?: true;
   /** Whether a key is omitted if its variable is not set. Absent: no key is. */
-  canSpare?(key: string): boolean;
+  isOptional?(key: string): boolean;
 }
 
 /** Files that include one another deeper than this are refused. */
@@ -191,7 +191,7 @@ class Parser {
     const text = variableOf(this.#io.env, token.text);
     if (text === undefined) {
       const key = this.#frames.findLast((frame) => frame.key !== undefined)?.key?.text ?? "";
-      if (this.#io.canSpare?.(key.toLowerCase()) === true) {
+      if (this.#io.isOptional?.(key.toLowerCase()) === true) {
         this.#frame().key = undefined;
         return;
       }

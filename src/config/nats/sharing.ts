@@ -50,8 +50,8 @@ export function checkSharing(
   const byName = new Map(accounts.map((account) => [account.name, account]));
   for (const { account, export: one } of shared) {
     if (one === undefined) continue;
-    const stranger = one.accounts?.find((name) => !byName.has(name));
-    if (stranger !== undefined) problems.error(block, `"${stranger}" account not defined for ${one.kind} export`);
+    const unknown = one.accounts?.find((name) => !byName.has(name));
+    if (unknown !== undefined) problems.error(block, `"${unknown}" account not defined for ${one.kind} export`);
     else account.exports.push(one);
   }
   for (const { place, account, import: one } of shared) {

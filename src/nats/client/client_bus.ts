@@ -2,7 +2,14 @@
 import { type ProtocolHandler, QueuedIteratorImpl, type Status } from "./library.ts";
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
-import type { Answer, BusSubscription, Handler, MessageBus, SubjectBytes, WayToNats } from "../../ports/message_bus.ts";
+import type {
+  BusReply,
+  BusSubscription,
+  Handler,
+  MessageBus,
+  NatsEndpoint,
+  SubjectBytes,
+} from "../../ports/message_bus.ts";
 import type { Network } from "../../ports/network.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -68,7 +75,7 @@ class ClientBus implements MessageBus {
     this.#log = ports.log;
     this.#pace = new ReadPace(ports.clock);
     this.#requests = new Requests(this, ports.clock, ports.random);
-    const parts = {
+    const deps = {
       network: ports.network,
       clock: ports.clock,
       plane: this.#plane,
@@ -80,7 +87,7 @@ class ClientBus implements MessageBus {
       onEnd: (transport: NatsTransport) => this.#lost(transport),
     };
     this.#servers = link.servers;
-    this.#library = libraryConnection(link.connection, link.servers, () => new NatsTransport(parts));
+    this.#library = libraryConnection(link.connection, link.servers, () => new NatsTransport(deps));
   }
 
   async connect(): Promise<void> {
@@ -107,7 +114,7 @@ class ClientBus implements MessageBus {
     return `nats://${this.#servers.getCurrentServer()}`;
   }
 
-  get way(): WayToNats | undefined {
+  get way(): NatsEndpoint | undefined {
     return this.#transport?.way;
   }
 
@@ -123,7 +130,7 @@ class ClientBus implements MessageBus {
     return this.#plane.publishRequest(subject, reply, payload);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return this.#requests.request(subject, payload, timeout);
   }
 

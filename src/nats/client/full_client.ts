@@ -14,7 +14,7 @@ const MAX_PENDING = 64 * 1024 * 1024;
  */
 export async function connectClient(options: ClientBusOptions, ports: ClientBusPorts): Promise<NatsConnection> {
   const link = linkOf(options);
-  const parts = {
+  const deps = {
     network: ports.network,
     clock: ports.clock,
     plane: new DataPlane(),
@@ -27,7 +27,7 @@ export async function connectClient(options: ClientBusOptions, ports: ClientBusP
   // The constructor is private to the library's `connect`, which would take the transport from a process-wide variable.
   const Client = NatsConnectionImpl as unknown as new (options: object) => NatsConnectionImpl;
   const client = new Client(link.connection);
-  client.protocol = libraryConnection(link.connection, link.servers, () => new NatsTransport(parts), client);
+  client.protocol = libraryConnection(link.connection, link.servers, () => new NatsTransport(deps), client);
   try {
     await client.protocol.dialLoop();
   } catch (cause) {

@@ -2,14 +2,14 @@
  * The requests in flight on one bus. One wildcard subscription receives all replies; the last token is the request's
  * number.
  */
-import type { Answer, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { BusReply, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Cancel, Clock } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Random } from "../../ports/random.ts";
 
 interface Waiting {
-  readonly settle: (answer: Answer) => void;
+  readonly settle: (answer: BusReply) => void;
   readonly cancel: Cancel;
 }
 
@@ -29,7 +29,7 @@ export class Requests {
   }
 
   /** As {@link MessageBus.request}. A subject or payload that cannot be published yields "no responders". */
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#answer(message));
     const number = ++this.#last;
@@ -61,7 +61,7 @@ export class Requests {
     );
   }
 
-  #settle(number: number, answer: Answer): void {
+  #settle(number: number, answer: BusReply): void {
     const waiting = this.#waiting.get(number);
     if (waiting === undefined) return;
     this.#waiting.delete(number);

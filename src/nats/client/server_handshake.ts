@@ -34,16 +34,16 @@ export interface HandshakeResult {
 const tlsFirst = new WeakSet<Server>();
 
 export class ServerHandshake {
-  readonly #parts: ServerHandshakeDependencies;
+  readonly #deps: ServerHandshakeDependencies;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
   #isGivenUp = false;
   /** The server has sent INFO before TLS, so a failure of the TLS-first attempt is irrelevant. */
   #speaksFirst = false;
 
-  constructor(server: Server, parts: ServerHandshakeDependencies) {
+  constructor(server: Server, deps: ServerHandshakeDependencies) {
     this.#server = server;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Rejects with NetworkFailed or NatsFailed. */
@@ -88,7 +88,7 @@ export class ServerHandshake {
 
   /** Whether the attempt succeeds or fails before the server counts as silent. */
   async #isSettled(spoken: Promise<HandshakeResult>): Promise<boolean> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     let cancel: Cancel = () => {};
     const silence = new Promise<boolean>((resolve) => {
       // If this process was paused, the input that arrived meanwhile must be seen first.
@@ -100,7 +100,7 @@ export class ServerHandshake {
   }
 
   async #spokenFirst(): Promise<HandshakeResult> {
-    let isUpgradable = this.#parts.tls !== undefined;
+    let isUpgradable = this.#deps.tls !== undefined;
     let connection = await this.#reach(isUpgradable);
     let greeting = await readInfoLine(connection);
     this.#speaksFirst = true;
@@ -127,7 +127,7 @@ export class ServerHandshake {
 
   /** Tries all addresses that the server's name resolves to, beginning with a different one each time. */
   async #reach(upgradable: boolean): Promise<Connection> {
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     const { hostname, port, reconnects } = this.#server;
     const hosts = await network.resolve(hostname, { timeout: DIAL_TIMEOUT });
     const timeout = DIAL_TIMEOUT / hosts.length;
@@ -144,7 +144,7 @@ export class ServerHandshake {
   }
 
   async #secured(connection: Connection): Promise<Connection> {
-    const { network, tls } = this.#parts;
+    const { network, tls } = this.#deps;
     const { tlsName, hostname } = this.#server;
     const secured = await network.secureClient(connection, {
       ...(tls?.authorities === undefined ? {} : { authorities: tls.authorities }),

@@ -4,7 +4,7 @@
  */
 import type { ConnectionOptions, Server, Transport } from "./library.ts";
 import { AtTurnEnd } from "../../ports/clock.ts";
-import type { WayToNats } from "../../ports/message_bus.ts";
+import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Connection } from "../../ports/network.ts";
 import { Frame, MessageParser } from "../wire/message_parser.ts";
 import { parseInfo, protocolError, ServerHandshake, type ServerHandshakeDependencies } from "./server_handshake.ts";
@@ -45,7 +45,7 @@ export class NatsTransport implements Transport {
   /** Exists once connected. */
   output: OutputBuffer | undefined;
 
-  readonly #parts: TransportDependencies;
+  readonly #deps: TransportDependencies;
   readonly #lines = new LineQueue();
   readonly #parser = new MessageParser();
   readonly #closed = Promise.withResolvers<void | Error>();
@@ -61,13 +61,13 @@ export class NatsTransport implements Transport {
   /** Ends a batch that the next read may still extend. */
   readonly #batchEnd: AtTurnEnd;
 
-  constructor(parts: TransportDependencies) {
-    this.#parts = parts;
-    this.#batchEnd = new AtTurnEnd(parts.clock, parts.onBatchEnd);
+  constructor(deps: TransportDependencies) {
+    this.#deps = deps;
+    this.#batchEnd = new AtTurnEnd(deps.clock, deps.onBatchEnd);
   }
 
   async connect(server: Server, _options: ConnectionOptions): Promise<void> {
-    this.#handshake = new ServerHandshake(server, this.#parts);
+    this.#handshake = new ServerHandshake(server, this.#deps);
     const { connection, received } = await this.#handshake.greeted();
     this.#connection = connection;
     if (this.isClosed) {
@@ -78,7 +78,7 @@ export class NatsTransport implements Transport {
     if (received.length > this.#buffer.length) this.#buffer = received;
     else this.#buffer.set(received);
     this.#end = received.length;
-    const { clock, maxPending } = this.#parts;
+    const { clock, maxPending } = this.#deps;
     this.output = new OutputBuffer(connection, clock, maxPending, (error) => this.#fail(error));
     this.#read();
   }
@@ -96,7 +96,7 @@ export class NatsTransport implements Transport {
     return this.#connection?.tls !== undefined;
   }
 
-  get way(): WayToNats | undefined {
+  get way(): NatsEndpoint | undefined {
     return this.#connection && { host: this.#connection.local.host, encrypted: this.isEncrypted() };
   }
 
@@ -111,7 +111,7 @@ export class NatsTransport implements Transport {
   /** The library passes a reason only if a connection attempt has failed. */
   async close(reason?: Error): Promise<void> {
     this.#finish(reason);
-    if (reason !== undefined) this.#parts.onFailure(reason);
+    if (reason !== undefined) this.#deps.onFailure(reason);
   }
 
   /** The library gives the connection up, because the server has sent an error or does not reply. */
@@ -129,7 +129,7 @@ export class NatsTransport implements Transport {
 
   async #read(): Promise<void> {
     const connection = this.#connection!;
-    const { pace } = this.#parts;
+    const { pace } = this.#deps;
     this.#handOut();
     let sincePause = 0;
     for (let share = 0; !this.isClosed;) {
@@ -156,7 +156,7 @@ export class NatsTransport implements Transport {
       share += count;
       if (share < YIELD_BYTES) continue;
       share = 0;
-      await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
+      await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
     }
   }
 
@@ -164,7 +164,7 @@ export class NatsTransport implements Transport {
    * Delivers every complete frame in the buffer. `isCutOff` means that it was full, so the next read joins the batch.
    */
   #handOut(isCutOff = false): void {
-    const { plane, onBatchEnd } = this.#parts;
+    const { plane, onBatchEnd } = this.#deps;
     const parser = this.#parser;
     let delivered = this.#batchEnd.isDue;
     let at = this.#start;
@@ -193,7 +193,7 @@ export class NatsTransport implements Transport {
     if (letter === 0x69) {
       const info = parseInfo(line);
       if (info === undefined) return this.#fail(protocolError(line));
-      if (info.max_payload > 0) this.#parts.plane.maxPayload = info.max_payload;
+      if (info.max_payload > 0) this.#deps.plane.maxPayload = info.max_payload;
     }
     this.#lines.push(line);
   }
@@ -203,7 +203,7 @@ export class NatsTransport implements Transport {
     const waiting = this.#end - this.#start;
     if (waiting === 0) this.#start = this.#end = 0;
     const wanted = Math.max(this.#parser.needed, waiting + 1);
-    if (wanted > Math.max(MAX_FRAME, 2 * this.#parts.plane.maxPayload)) {
+    if (wanted > Math.max(MAX_FRAME, 2 * this.#deps.plane.maxPayload)) {
       throw protocolError(this.#buffer.subarray(this.#start, this.#end));
     }
     if (wanted > this.#buffer.length) {
@@ -232,7 +232,7 @@ export class NatsTransport implements Transport {
     // A dial that failed is reported by connect() alone.
     if (this.output === undefined) return;
     this.output.close();
-    this.#parts.onEnd(this);
+    this.#deps.onEnd(this);
     this.#closed.resolve(error);
   }
 }

@@ -26,25 +26,25 @@ export class Authority {
   /** `undefined` until {@link openSystemAccount}, and on a server without one. */
   systemAccount: SystemAccount | undefined;
   readonly #server: ServerComponent & SystemHost;
-  readonly #dependencies: AuthorityDependencies;
+  readonly #deps: AuthorityDependencies;
   readonly #setup: AccountSetup;
   /** Set in operator mode only. */
   readonly #claims: ClaimedAccounts | undefined;
   #exchange: AccountExchange | undefined;
 
-  constructor(server: ServerComponent & SystemHost, dependencies: AuthorityDependencies) {
+  constructor(server: ServerComponent & SystemHost, deps: AuthorityDependencies) {
     this.#server = server;
-    this.#dependencies = dependencies;
+    this.#deps = deps;
     const { clock, random, log, delivery, measures, accounts, options } = server;
     const setup = this.#setup = new AccountSetup({
-      ...{ clock, random, delivery, measures, accounts, requesterOf: dependencies.requesterOf },
+      ...{ clock, random, delivery, measures, accounts, requesterOf: deps.requesterOf },
       uniqueId: () => server.uniqueId(),
-      account: (name) => dependencies.accounts.get(name),
+      account: (name) => deps.accounts.get(name),
       clusterName: () => server.cluster.name ?? "",
     }, () => server.options.systemAccount);
     setup.setAll(options.accounts ?? []);
     this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
-      ...{ clock, log, recheckClients: dependencies.accountChanged, expired: dependencies.accountExpired },
+      ...{ clock, log, recheckClients: deps.accountChanged, expired: deps.accountExpired },
       setAccounts: (changed, all) => setup.change(changed, all),
     });
   }
@@ -56,7 +56,7 @@ export class Authority {
     account?: string,
   ): Authenticator {
     const { clock, options: { authorization } } = this.#server;
-    const { accounts, buses, passwords } = this.#dependencies;
+    const { accounts, buses, passwords } = this.#deps;
     if (this.#claims !== undefined) {
       return new JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
@@ -90,7 +90,7 @@ export class Authority {
     const name = server.options.systemAccount;
     if (this.systemAccount !== undefined || name === undefined || server.options.unused === true) return;
     const { clock, turn, delivery, limits, violations } = server;
-    const { accounts, buses } = this.#dependencies;
+    const { accounts, buses } = this.#deps;
     const bus = new InProcessBus("system", 0, {
       ...{ clock, turn, delivery, limits, violations, way: buses.way, url: "", isJetStreamSuspended: false },
       own: { account: accounts.get(name), user: "" },

@@ -1,7 +1,7 @@
 /** What an in-process bus needs from its server. */
 import type { Clock } from "../../ports/clock.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
-import type { WayToNats } from "../../ports/message_bus.ts";
+import type { NatsEndpoint } from "../../ports/message_bus.ts";
 import type { Account, Delivery } from "./delivery/mod.ts";
 import type { InProcessBus } from "./in_process_bus.ts";
 import type { Turn } from "./output/mod.ts";
@@ -16,7 +16,7 @@ export interface BusHost {
   readonly isJetStreamSuspended: boolean;
   readonly violations: LimitedLog;
   readonly url: string;
-  readonly way: WayToNats;
+  readonly way: NatsEndpoint;
   readonly limits: { readonly maxPayload: number; readonly maxPending: number };
   uniqueId(): string;
   busClosed(bus: InProcessBus): void;

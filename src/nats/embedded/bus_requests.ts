@@ -2,7 +2,7 @@
  * The pending requests of a bus. One wildcard subscription receives all replies; the last token identifies the request.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Answer, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { BusReply, BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { latin1Bytes } from "../wire/frames.ts";
 
@@ -12,7 +12,7 @@ export class BusRequests {
   readonly #bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">;
   readonly #clock: Clock;
   readonly #inbox: string;
-  readonly #waiting = new Map<string, (answer: Answer) => void>();
+  readonly #waiting = new Map<string, (answer: BusReply) => void>();
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
 
@@ -24,13 +24,13 @@ export class BusRequests {
   }
 
   /** As {@link MessageBus.request}. */
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#answered(message));
     const token = (++this.#lastToken).toString(36);
     return new Promise((resolve) => {
       const cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
-      const settle = (answer: Answer) => {
+      const settle = (answer: BusReply) => {
         this.#waiting.delete(token);
         cancel();
         resolve(answer);

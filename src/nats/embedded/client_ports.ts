@@ -32,9 +32,9 @@ export class ClientPorts implements ClientLogin {
     this.#acceptor = new ClientAcceptor(listener, server);
   }
 
-  openWebSocketPort(parts: Omit<WebSocketPortDependencies, "authorizationOf">): void {
+  openWebSocketPort(deps: Omit<WebSocketPortDependencies, "authorizationOf">): void {
     this.#webSocketPort = new WebSocketPort(this.#server, {
-      ...parts,
+      ...deps,
       authorizationOf: (options) => this.#authority.authenticatorOf(options, "WEBSOCKET"),
     });
   }

@@ -27,13 +27,13 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly #authority: Authority;
   #nextSweep: Cancel | undefined;
 
-  constructor(server: ServerComponent & ShownServer, dependencies: ClientRegistryDependencies) {
+  constructor(server: ServerComponent & ShownServer, deps: ClientRegistryDependencies) {
     super(server);
     this.#server = server;
-    this.#authority = dependencies.authority;
-    this.globalAccount = dependencies.globalAccount;
-    this.lacksJetStream = dependencies.lacksJetStream;
-    this.clientPorts = new ClientPorts(dependencies.listener, this, dependencies.authority);
+    this.#authority = deps.authority;
+    this.globalAccount = deps.globalAccount;
+    this.lacksJetStream = deps.lacksJetStream;
+    this.clientPorts = new ClientPorts(deps.listener, this, deps.authority);
     this.#sweep();
   }
 

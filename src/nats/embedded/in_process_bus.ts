@@ -9,12 +9,12 @@ import { BusRequests } from "./bus_requests.ts";
 import { copyOf, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { Message } from "./message.ts";
 import type {
-  Answer,
+  BusReply,
   BusSubscription as Listening,
   Handler,
   Inbound,
   MessageBus,
-  WayToNats,
+  NatsEndpoint,
 } from "../../ports/message_bus.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
@@ -115,12 +115,12 @@ export class InProcessBus implements MessageBus, Target {
   get url(): string {
     return this.#host.url;
   }
-  get way(): WayToNats {
+  get way(): NatsEndpoint {
     return this.#host.way;
   }
   /** When a message last passed, wall time. */
   get lastActivity(): Nanos {
-    this.#noteActivity();
+    this.#recordActivity();
     return this.started + nanosFromMillis(this.#activeAt - this.#startedAt);
   }
   get accountName(): string {
@@ -194,7 +194,7 @@ export class InProcessBus implements MessageBus, Target {
     return publishable(reply) && this.#send(subject, reply, payload, 0, payload.length);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return this.#requests.request(subject, payload, timeout);
   }
 
@@ -373,13 +373,13 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   /** Called once per batch, because reading the clock costs more than delivering a message. */
-  #noteActivity(): void {
+  #recordActivity(): void {
     if (this.#active) this.#activeAt = this.#host.clock.now();
     this.#active = false;
   }
 
   #endBatch(): void {
-    this.#noteActivity();
+    this.#recordActivity();
     if (!this.#handedOut) return;
     this.#handedOut = false;
     this.#batchEnded?.();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PATIENCE } from "../../../tests/support/deadline.ts";
+import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../../../tests/support/raw_nats_client.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { withEmbedded, withStillTime } from "../../../tests/support/embedded_nats.ts";
@@ -45,12 +45,12 @@ Deno.test("InProcessBus exchanges messages with a client in both directions", as
 Deno.test("InProcessBus.request returns a reply, no responders, or a timeout", async () => {
   await withEmbedded({}, async (server) => {
     const bus = server.openBus("test");
-    assert.deepEqual(await bus.request("service", bytes("?"), PATIENCE), { kind: "no responders" });
+    assert.deepEqual(await bus.request("service", bytes("?"), TEST_TIMEOUT), { kind: "no responders" });
     const client = await RawNatsClient.connect(server.address.port);
     await client.ask(quietConnect() + "SUB service 1\r\n");
     assert.deepEqual(await bus.request("service", bytes("?"), 30), { kind: "timeout" });
     client.take();
-    const pending = bus.request("service", bytes("?"), PATIENCE);
+    const pending = bus.request("service", bytes("?"), TEST_TIMEOUT);
     const request = await client.until((text) => text.includes("?\r\n"));
     const inbox = /MSG service 1 (\S+) 1\r\n/.exec(request)![1]!;
     await client.send(`PUB ${inbox} 3\r\nyes\r\n`);
@@ -71,7 +71,7 @@ Deno.test("InProcessBus serves other buses of the same server, without running o
       two.publish(bytes(reply), bytes("pong"));
       inside = false;
     });
-    assert.deepEqual(await one.request("ping", bytes(""), PATIENCE), { kind: "reply", payload: bytes("pong") });
+    assert.deepEqual(await one.request("ping", bytes(""), TEST_TIMEOUT), { kind: "reply", payload: bytes("pong") });
     const statuses: boolean[] = [];
     one.subscribe("my.inbox", (message) => statuses.push(message.noResponders));
     one.publishRequest(bytes("nobody"), bytes("my.inbox"), bytes(""));

@@ -1,5 +1,5 @@
 /** The in-process buses of one server, and the account and user that they are logged in as. */
-import type { MessageBus, WayToNats } from "../../ports/message_bus.ts";
+import type { MessageBus, NatsEndpoint } from "../../ports/message_bus.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { AccountRegistry } from "./account_registry.ts";
 import type { BusHost } from "./bus_host.ts";
@@ -35,7 +35,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
   }
 
   /** The interface on which other nodes reach this server: the route port's, or else the client port's. */
-  get way(): WayToNats {
+  get way(): NatsEndpoint {
     const { cluster, host, tls } = this.options;
     return { host: cluster?.host ?? host, encrypted: tls !== undefined || cluster?.tls !== undefined };
   }

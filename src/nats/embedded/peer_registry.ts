@@ -26,26 +26,26 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   readonly measures: RemoteLatency;
   routes: RouteTable = noRoutes;
   leaves: LeafTable = noLeaves;
-  readonly #dependencies: PeerRegistryDependencies;
+  readonly #deps: PeerRegistryDependencies;
 
-  constructor(server: ServerComponent, dependencies: PeerRegistryDependencies) {
+  constructor(server: ServerComponent, deps: PeerRegistryDependencies) {
     super(server);
-    this.#dependencies = dependencies;
-    this.accounts = dependencies.accounts.all;
-    this.measures = dependencies.measures;
+    this.#deps = deps;
+    this.accounts = deps.accounts.all;
+    this.measures = deps.measures;
   }
 
   /** Opens the route port and dials the configured routes. Rejects with RoutePortFailed. */
   async joinCluster(options: ClusterOptions, passwords: PasswordHasher | undefined): Promise<void> {
     const routes = this.routes = await openRoutes(options, this, passwords);
-    this.#dependencies.accounts.onInterestChange = routes.localInterestChanged;
+    this.#deps.accounts.onInterestChange = routes.localInterestChanged;
     routes.start();
   }
 
   /** Accepts leaf nodes on `listener`, if there is one, and dials the configured hubs. */
   openLeaves(options: LeafNodeOptions, listener: Listener | undefined): void {
     const { jetstream = false, jetstreamDomain: domain = "", localAddresses = [] } = this.options;
-    const { authority } = this.#dependencies;
+    const { authority } = this.#deps;
     const leaves = this.leaves = new Leaves(options, this, {
       ...{ jetstream, domain, localAddresses },
       authorizationOf: ({ tls, account, ...port }, type) => {
@@ -65,20 +65,20 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   }
 
   accountOf(name: string | undefined): Account {
-    return this.#dependencies.accounts.get(name);
+    return this.#deps.accounts.get(name);
   }
 
   /** In operator mode, a peer may name an account before this server has loaded it. */
   accountOfPeer(name: string): Account | undefined {
-    return this.accounts.get(name) ?? (this.#dependencies.authority.mayExist(name) ? this.accountOf(name) : undefined);
+    return this.accounts.get(name) ?? (this.#deps.authority.mayExist(name) ? this.accountOf(name) : undefined);
   }
 
   get clientUrls(): string[] {
-    return this.#dependencies.clients.clientPorts.urls;
+    return this.#deps.clients.clientPorts.urls;
   }
 
   get webSocketUrls(): string[] {
-    return this.#dependencies.clients.clientPorts.webSocketUrls;
+    return this.#deps.clients.clientPorts.webSocketUrls;
   }
 
   get leafUrls(): readonly string[] {
@@ -89,10 +89,10 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
   setCluster(cluster: ClusterView): void {
     this.shared.cluster = cluster;
     this.leaves.clusterChanged();
-    this.#dependencies.clients.broadcastInfo();
+    this.#deps.clients.broadcastInfo();
   }
 
   routeAdded(): void {
-    for (const bus of this.#dependencies.buses.all) bus.topologyGrew();
+    for (const bus of this.#deps.buses.all) bus.topologyGrew();
   }
 }

@@ -28,21 +28,21 @@ export interface HandshakeDependencies {
 }
 
 /** Sends INFO and performs the TLS handshake. Rejects with NetworkFailed, after which the connection is unusable. */
-export async function greet(raw: Connection, parts: HandshakeDependencies): Promise<HandshakeResult> {
-  const { tls } = parts;
+export async function greet(raw: Connection, deps: HandshakeDependencies): Promise<HandshakeResult> {
+  const { tls } = deps;
   const first = tls.handshakeFirst ?? false;
   if (typeof first === "boolean" && tls.allowNonTls !== true) {
-    if (!first) await raw.write(parts.info());
-    return { connection: await secure(raw, parts, REFUSAL), informed: !first };
+    if (!first) await raw.write(deps.info());
+    return { connection: await secure(raw, deps, REFUSAL), informed: !first };
   }
   const connection = new PeekableConnection(raw);
-  if (first === true) return { connection: await secure(connection, parts, REFUSAL), informed: false };
-  if (first !== false && await startsTlsWithin(connection, first, parts.clock)) {
-    return { connection: await secure(connection, parts, REFUSAL), informed: false };
+  if (first === true) return { connection: await secure(connection, deps, REFUSAL), informed: false };
+  if (first !== false && await startsTlsWithin(connection, first, deps.clock)) {
+    return { connection: await secure(connection, deps, REFUSAL), informed: false };
   }
-  await connection.write(parts.info());
+  await connection.write(deps.info());
   if (tls.allowNonTls === true && await connection.peek() !== HANDSHAKE) return { connection, informed: true };
-  return { connection: await secure(connection, parts, REFUSAL), informed: true };
+  return { connection: await secure(connection, deps, REFUSAL), informed: true };
 }
 
 /** Performs the TLS handshake and checks the TLS rules. Rejects with NetworkFailed. */

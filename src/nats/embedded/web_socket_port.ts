@@ -27,19 +27,19 @@ export interface WebSocketPortDependencies {
 
 export class WebSocketPort {
   readonly acceptor: ClientAcceptor;
-  readonly #parts: WebSocketPortDependencies;
+  readonly #deps: WebSocketPortDependencies;
   readonly #server: AcceptingServer;
   /** The credentials from each connection's cookies. */
   readonly #shown = new WeakMap<Connection, Partial<Credentials>>();
   #options: EmbeddedNatsOptions;
   #authorization: Authenticator;
 
-  constructor(server: AcceptingServer, parts: WebSocketPortDependencies) {
+  constructor(server: AcceptingServer, deps: WebSocketPortDependencies) {
     this.#server = server;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#options = overWebSocket(server.options);
-    this.#authorization = parts.authorizationOf(this.#options);
-    this.acceptor = new ClientAcceptor(parts.listener, server, (connection) => this.#letIn(connection));
+    this.#authorization = deps.authorizationOf(this.#options);
+    this.acceptor = new ClientAcceptor(deps.listener, server, (connection) => this.#letIn(connection));
   }
 
   /** The server's options, with this port's overrides. */
@@ -58,7 +58,7 @@ export class WebSocketPort {
   /** Applies the server's current options. */
   reload(): void {
     this.#options = overWebSocket(this.#server.options);
-    this.#authorization = this.#parts.authorizationOf(this.#options);
+    this.#authorization = this.#deps.authorizationOf(this.#options);
   }
 
   /** Returns the credentials in CONNECT, completed from the cookies. */
@@ -85,18 +85,18 @@ export class WebSocketPort {
       : await secure(connection, { network, tls: { timeout: handshakeTimeout, ...tls } });
     let shown: Partial<Credentials> | undefined;
     let isLeaf = false;
-    const inside = await this.#parts.handshake(secured, {
+    const inside = await this.#deps.handshake(secured, {
       allowsCompression: () => compression || (isLeaf && options.leafNodes?.port?.compression?.mode !== "off"),
       timeout: handshakeTimeout,
       maxMessageOf: () => isLeaf ? MAX_WEB_SOCKET_MESSAGE : limits.maxPayload + FRAME_ROOM,
       refusalOf: (request) => {
         isLeaf = request.path.endsWith(WEB_SOCKET_PATH);
-        if (isLeaf && this.#parts.leaves().address === undefined) return NO_LEAF_PORT;
+        if (isLeaf && this.#deps.leaves().address === undefined) return NO_LEAF_PORT;
         if (cookies !== undefined) shown = cookieCredentials(request.cookies, cookies);
         return originFault(request, rules);
       },
     });
-    if (isLeaf) return void this.#parts.leaves().acceptWebSocket(inside);
+    if (isLeaf) return void this.#deps.leaves().acceptWebSocket(inside);
     if (shown !== undefined) this.#shown.set(inside, shown);
     return inside;
   }

@@ -6,13 +6,13 @@ import { isChannel, messageLimit, type StreamConfig } from "./stream_config.ts";
 /** The key of the channel metadata record that holds the stream. */
 export const STREAM_KEY = "stream";
 
-/** `isApart`: it is an indexed stream, which is no channel to STAN clients. */
-export function streamLimits(limits: ChannelLimits, config: StreamConfig, isApart: boolean): ChannelLimits {
+/** `isIndexed`: it is an indexed stream, which is no channel to STAN clients. */
+export function streamLimits(limits: ChannelLimits, config: StreamConfig, isIndexed: boolean): ChannelLimits {
   const { max_bytes: maxBytes, max_age: maxAge, allow_msg_ttl: hasOwnTimes = false } = config;
   return {
     maxSubscriptions: limits.maxSubscriptions,
-    maxMessages: isApart ? 0 : messageLimit(config),
-    maxBytes: isApart ? 0 : Math.max(0, maxBytes),
+    maxMessages: isIndexed ? 0 : messageLimit(config),
+    maxBytes: isIndexed ? 0 : Math.max(0, maxBytes),
     // With per-message TTLs, messages do not expire in sequence order.
     maxAge: hasOwnTimes || config.sealed ? 0n : BigInt(maxAge),
     maxInactivity: 0n,

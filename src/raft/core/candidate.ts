@@ -80,7 +80,7 @@ export class Candidate implements Role {
     this.#decide();
   }
 
-  gather(): void {}
+  flushProposals(): void {}
 
   /** Retries soon, because a voter may have refused only for believing in a leader that is gone. */
   campaignWithin(ticks: number): void {
@@ -108,14 +108,14 @@ export class Candidate implements Role {
   /** How long the candidate waits for further votes after a refusal. */
   #timeoutAfterRefusal(): number {
     const { leaderIsSuspected, suspectAnswers } = this.#state;
-    return this.#preVoteTimeout(leaderIsSuspected && !suspectAnswers) + this.#giveWayTime;
+    return this.#preVoteTimeout(leaderIsSuspected && !suspectAnswers) + this.#deferTime;
   }
 
   /**
    * After a split vote, this node waits this much longer than the voters before it. Between distant nodes an election
    * takes longer than the random part of the timeouts, so the vote would otherwise split repeatedly.
    */
-  get #giveWayTime(): number {
+  get #deferTime(): number {
     const { membership, suspectedLeader, id, now } = this.#state;
     const turn = votersOf(membership).filter((voter) => voter !== suspectedLeader).indexOf(id);
     const roundTrip = now - this.#begun;
@@ -163,7 +163,7 @@ export class Candidate implements Role {
     const possible = voters.length - refused - (silent ? 1 : 0);
     if (this.name === "candidate" && possible < quorumOf(voters.length)) {
       // The vote is split, so the node with the shorter timeout wins the next round.
-      const wait = state.timeouts.heartbeatInterval + this.#preVoteTimeout() + this.#giveWayTime;
+      const wait = state.timeouts.heartbeatInterval + this.#preVoteTimeout() + this.#deferTime;
       state.transitions.follow(state.term, "", wait);
     }
   }

@@ -4,7 +4,7 @@ import type { SnapshotMark } from "./messages.ts";
 import type { HardState } from "./ready.ts";
 
 /** The core's only source of randomness. */
-export interface Chance {
+export interface RandomSource {
   /** Returns an integer from 0 up to, but not including, `bound`. */
   below(bound: number): number;
 }
@@ -94,7 +94,7 @@ export interface CoreOptions {
    * index.
    */
   readonly distrustLog: boolean;
-  readonly random: Chance;
+  readonly random: RandomSource;
   /** The current tick. */
   readonly now: number;
 }

@@ -58,14 +58,14 @@ Deno.test("after a majority lost entries, a node with a shorter log than the lon
   c.tick(100);
   assert.equal(c.raft.role, "follower");
   const ask = { kind: "pre-vote", from: "a", incarnation: "a0", to: "c", expected: "c0", identity: "x" } as const;
-  const answerTo = (lastIndex: number, lastTerm: number) => {
+  const replyFor = (lastIndex: number, lastTerm: number) => {
     c.raft.step({ ...ask, founders: "", term: 1, lastIndex, lastTerm, hint: false });
     c.perform();
     return c.take().map((message) => "reason" in message && message.reason);
   };
-  assert.deepEqual(answerTo(4, 1), ["log older"]);
-  assert.deepEqual(answerTo(5, 1), ["granted"]);
-  assert.deepEqual(answerTo(4, 2), ["granted"]);
+  assert.deepEqual(replyFor(4, 1), ["log older"]);
+  assert.deepEqual(replyFor(5, 1), ["granted"]);
+  assert.deepEqual(replyFor(4, 2), ["granted"]);
   assert(c.raft.mayLackEntries, "a restart compares again");
   c.raft.trustLog();
   c.tick(100);

@@ -10,14 +10,14 @@ export function handlePreVote(state: NodeState, message: PreVote): void {
     state.outbox.notice({ kind: "check leader", leader: state.leader });
   }
   answer(state, message, "pre-vote reply", message.term + 1, reason);
-  if (reason === "granted") state.transitions.giveWay(message.from);
+  if (reason === "granted") state.transitions.deferTo(message.from);
   // The sender cannot win this node's vote, so this node campaigns itself.
   if (reason === "log older") state.transitions.campaignSoon(message.from);
 }
 
 function preVoteReason(state: NodeState, message: PreVote): VoteReason {
-  const stranger = ineligibleReason(state, message);
-  if (stranger !== undefined) return stranger;
+  const ineligible = ineligibleReason(state, message);
+  if (ineligible !== undefined) return ineligible;
   if (state.leaderIsAlive && !(message.hint && state.leaderIsSuspected)) return "leader known";
   const wanted = message.term + 1;
   const voted = wanted < state.term || (wanted === state.term && state.vote !== "" && state.vote !== message.from);
@@ -32,8 +32,8 @@ export function handleVote(state: NodeState, message: Vote): void {
 
 function voteReason(state: NodeState, message: Vote): VoteReason {
   if (message.term < state.term) return "voted";
-  const stranger = ineligibleReason(state, message);
-  if (stranger !== undefined) return stranger;
+  const ineligible = ineligibleReason(state, message);
+  if (ineligible !== undefined) return ineligible;
   const waived = message.transfer || (message.hint && state.leaderIsSuspected);
   if (state.leaderIsAlive && !waived) return "leader known";
   if (message.term > state.term) state.transitions.follow(message.term, "");

@@ -85,7 +85,7 @@ export class Follower implements Role {
     if (this.#durableMatch() > this.#acknowledged) this.#acknowledge();
   }
 
-  gather(): void {}
+  flushProposals(): void {}
 
   #append(message: Append): void {
     const { log } = this.#state;

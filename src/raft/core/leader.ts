@@ -210,7 +210,7 @@ export class Leader implements Role {
     this.#advanceCommit();
   }
 
-  gather(): void {
+  flushProposals(): void {
     if (this.lease.wantsRound && this.termCommitted) this.#heartbeats();
     const isCalm = this.termCommitted && !this.transferring && !this.#changes.pending;
     const isRelaxed = isCalm && this.#order.isRelaxed(this.#uncommittedBytes);

@@ -5,11 +5,11 @@ import { isUpToDate, type LogEnd } from "./log_end.ts";
 import { isSameNode, memberOf, type Membership, type NodeId } from "./membership.ts";
 import type { Body, DiskState, Message, SnapshotMark } from "./messages.ts";
 import {
-  type Chance,
   type CoreOptions,
   foundersMembership,
   type RaftLimits,
   type RaftTimeouts,
+  type RandomSource,
 } from "./core_options.ts";
 import { Outbox } from "./outbox.ts";
 import type { CoreRole, Ticket } from "./ready.ts";
@@ -21,7 +21,7 @@ export class NodeState {
   readonly founders: string;
   readonly timeouts: RaftTimeouts;
   readonly limits: RaftLimits;
-  readonly random: Chance;
+  readonly random: RandomSource;
   readonly newIdentity: string;
   readonly log: RaftLog;
   readonly outbox: Outbox;
@@ -51,7 +51,7 @@ export class NodeState {
   successor: NodeId = "";
   successorNamedAt = -Infinity;
   /** This node has deferred to another candidate since its last contact with a leader. */
-  gaveWay = false;
+  hasDeferred = false;
   /** The suspected leader has restarted and responds again. */
   suspectAnswers = false;
 
@@ -148,7 +148,7 @@ export class NodeState {
   /** Records a message from the leader of the current term. */
   recordLeaderContact(leader: NodeId): void {
     this.contact = this.now;
-    this.gaveWay = false;
+    this.hasDeferred = false;
     this.suspectedLeader = "";
     this.guardUntil = this.now + this.leaseGuard;
     this.guardLeader = leader;

@@ -33,7 +33,7 @@ export class Raft {
       follow: (term, leader, electionTimeout) => this.#follow(term, leader, electionTimeout),
       campaign: (kind) => this.#campaign(kind),
       campaignSoon: (instead) => this.#campaignSoon(instead),
-      giveWay: (to) => this.#giveWay(to),
+      deferTo: (to) => this.#deferTo(to),
       lead: (grants) => this.#lead(grants),
     });
     this.#applyQueue = new ApplyQueue(this.#state);
@@ -241,13 +241,13 @@ export class Raft {
 
   /** Whether `takeReady` has work. */
   get hasReady(): boolean {
-    this.#state.role.gather();
+    this.#state.role.flushProposals();
     return this.#applyQueue.canHandOut || this.#state.outbox.hasReady(this.#state.log);
   }
 
   takeReady(): Ready {
     const { role, log, outbox, limits } = this.#state;
-    role.gather();
+    role.flushProposals();
     const committed = this.#applyQueue.handOut();
     const ready = outbox.take(log, committed);
     log.shrinkCache(limits.cacheBytes);
@@ -373,16 +373,16 @@ export class Raft {
   }
 
   /** Simultaneous candidates split the vote. A node defers only once per leader, because `to` may be unable to win. */
-  #giveWay(to: NodeId): void {
+  #deferTo(to: NodeId): void {
     const state = this.#state;
     const { role, membership, id, timeouts } = state;
-    if (state.gaveWay || !state.leaderIsSuspected) return;
+    if (state.hasDeferred || !state.leaderIsSuspected) return;
     const election = Math.ceil(timeouts.heartbeatInterval / 2);
     const voters = votersOf(membership);
     if (role instanceof Follower) role.delay(election);
     else if (role.name !== "pre-candidate" || voters.indexOf(to) > voters.indexOf(id)) return;
     else this.#follow(state.term, "", election);
-    state.gaveWay = true;
+    state.hasDeferred = true;
   }
 
   /** Sends this node's higher term to a stale leader, which then steps down. */

@@ -12,7 +12,7 @@ export interface Role {
   /** More of the log, or the hard state, is durable. */
   stored(): void;
   /** Turns pending work into messages, just before the caller takes a `Ready`. */
-  gather(): void;
+  flushProposals(): void;
 }
 
 /**
@@ -39,7 +39,7 @@ export interface Transitions {
   /** Campaigns or retries its pre-votes soon, because there is no leader and the candidate `instead` cannot win. */
   campaignSoon(instead: NodeId): void;
   /** Defers this node's campaign, because it has granted `to` a pre-vote against a leader that is gone. */
-  giveWay(to: NodeId): void;
+  deferTo(to: NodeId): void;
   lead(grants: readonly Grant[]): void;
 }
 

@@ -249,7 +249,7 @@ export class RaftDirectory {
   #findMember(logPath: string): MemberRecord | undefined {
     const { store } = this.#options;
     const files = this.#files;
-    const noteLoss = (text: string, remedy: string): undefined => {
+    const recordLoss = (text: string, remedy: string): undefined => {
       if (this.#options.nodeId === "") throw new StartFailed(`${text}. ${remedy}`);
       this.#stateLoss = { text, remedy, identity: store.identity };
       return undefined;
@@ -259,19 +259,19 @@ export class RaftDirectory {
       if (known !== undefined) return known;
     } catch (error) {
       if (!(error instanceof FileFailed) || error.code !== "other") throw error;
-      return noteLoss(error.message, CORRUPTION_REMEDY);
+      return recordLoss(error.message, CORRUPTION_REMEDY);
     }
     if (this.#options.predecessors?.isIn(this.path) === true) return undefined;
     const left = STATE_FILES.filter((name) => files.exists(`${this.path}/${name}`));
     if (left.length > 0) {
-      return noteLoss(`${this.path} holds ${left.join(", ")}, but the file member is missing`, CORRUPTION_REMEDY);
+      return recordLoss(`${this.path} holds ${left.join(", ")}, but the file member is missing`, CORRUPTION_REMEDY);
     }
     if (!store.recovered) return undefined;
     const text = `streaming state was recovered but cluster log path ${JSON.stringify(logPath)} is empty`;
     const place = this.#options.logPath === "" ? ` ${formerPlace(this.#options)}` : "";
     const remedy = `Give the log path that this node had.${place} ${LOST_REMEDY}`;
     if (store.identity === "") throw new StartFailed(`${text}. ${remedy}`);
-    return noteLoss(text, remedy);
+    return recordLoss(text, remedy);
   }
 
   #openState(known: MemberRecord | undefined): void {

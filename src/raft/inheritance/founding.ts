@@ -25,11 +25,11 @@ const FIRST_INTERVAL: Millis = 20, SURVEY_INTERVAL: Millis = 250;
 const REPORT_INTERVAL: Millis = 10_000;
 
 /** Returns the founders, an empty list if the cluster already exists, or `undefined` if this node stops first. */
-export async function findFounders(parts: FoundingDependencies): Promise<readonly string[] | undefined> {
-  const { self, discovery, clock } = parts;
+export async function findFounders(deps: FoundingDependencies): Promise<readonly string[] | undefined> {
+  const { self, discovery, clock } = deps;
   const end = clock.now() + ABSENCE_TIMEOUT;
   let reportAt = end;
-  while (!parts.stopped()) {
+  while (!deps.stopped()) {
     const isEnough = (found: ReadonlyMap<string, Presence>) => donorAmong(self, found).missing.length === 0;
     const found = await discovery.survey(SURVEY_DURATION, isEnough);
     const settled = [...found.values()].filter(({ identity }) => identity !== "");
@@ -41,7 +41,7 @@ export async function findFounders(parts: FoundingDependencies): Promise<readonl
     if (donor.missing.length === 0 || (donor.isCertain && hasWaited)) return [...donor.members].sort();
     if (clock.now() >= reportAt) {
       reportAt = clock.now() + REPORT_INTERVAL;
-      parts.log.notice(waitingText(donor));
+      deps.log.notice(waitingText(donor));
     }
     await sleep(clock, hasWaited ? SURVEY_INTERVAL : FIRST_INTERVAL);
   }

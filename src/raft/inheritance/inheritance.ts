@@ -45,23 +45,23 @@ const LARGEST_ENTRY = 60 * 1024 * 1024;
 const RETRY_INTERVAL: Millis = 1000;
 
 export class Inheritance {
-  readonly #parts: InheritanceDependencies;
+  readonly #deps: InheritanceDependencies;
   /** The nodes that know of the import. */
   readonly #knowing = new Set<string>();
   #ended: (() => void)[] = [];
 
-  constructor(parts: InheritanceDependencies) {
-    this.#parts = parts;
+  constructor(deps: InheritanceDependencies) {
+    this.#deps = deps;
   }
 
   /** Whether the Go server's state has not been imported yet. */
   get isOpen(): boolean {
-    return this.#parts.directory.member.inheritance === "open";
+    return this.#deps.directory.member.inheritance === "open";
   }
 
   heard({ nodeId, inheritance, identity }: Presence): void {
     if (inheritance !== 0) this.#knowing.add(nodeId);
-    const { directory } = this.#parts;
+    const { directory } = this.#deps;
     const { member } = directory;
     // A node reports this only after the state was committed, so every later leader has it.
     const isNews = inheritance === SETTLED && member.inheritance === undefined && directory.stateLoss === undefined;
@@ -78,7 +78,7 @@ export class Inheritance {
 
   /** Imports the state before this leader serves clients. Returns whether the state is in place. */
   async settle(leader: LeaderDependencies): Promise<boolean> {
-    const { directory, clock, log } = this.#parts;
+    const { directory, clock, log } = this.#deps;
     const { member, predecessor } = directory;
     let reportAt = 0;
     while (this.isOpen && !leader.isOver()) {
@@ -113,7 +113,7 @@ export class Inheritance {
   #entry(predecessor: Predecessor, replica: Replica): Uint8Array {
     const { state } = predecessor;
     const entry = InheritedEntry.encode({
-      from: this.#parts.directory.member.nodeId,
+      from: this.#deps.directory.member.nodeId,
       state: replica.snapshotOf(state),
       channels: state.channels.map(({ name, id, since }) => ({ name, id, since })),
       messages: predecessor.newestMessages(NEWEST_BYTES)
@@ -128,7 +128,7 @@ export class Inheritance {
 
   /** Applies the committed state. Returns false if this server stops first. */
   async apply(payload: Uint8Array, replica: Replica, others: MessageSource): Promise<boolean> {
-    const { directory, clock, log, stopped } = this.#parts;
+    const { directory, clock, log, stopped } = this.#deps;
     const entry = InheritedEntry.decode(payload);
     log.notice(
       `taking over the Go cluster's state: ${entry.channels.length} channels, as node ${entry.from} knows them`,
@@ -155,7 +155,7 @@ export class Inheritance {
 
   /** Archives the Go server's files, because this node has the cluster's state. */
   async end(replica: Replica): Promise<void> {
-    const { directory, log } = this.#parts;
+    const { directory, log } = this.#deps;
     if (directory.member.inheritance === undefined) directory.updateMember({ inheritance: "settled" });
     if (!this.isOpen) return;
     await replica.belongTo(directory.member.identity);

@@ -53,7 +53,7 @@ export interface Offering {
 
 interface Peer extends Offering {
   readonly offer: LinkOffer;
-  agreed: Uint8Array | undefined;
+  sharedKey: Uint8Array | undefined;
   outgoing: OutgoingLink | undefined;
   incoming: IncomingLink | undefined;
   isDialled: boolean;
@@ -67,7 +67,7 @@ interface Peer extends Offering {
 /** The interval at which missing links are dialled and existing ones are checked. */
 const ROUND_INTERVAL: Millis = 500;
 /** A link is closed after the peer has been silent for this long. */
-const PATIENCE: Millis = 1000;
+const TIMEOUT: Millis = 1000;
 const DIAL_TIMEOUT: Millis = 1000;
 const PROOF_TIMEOUT: Millis = 1000;
 const FIRST_PAUSE: Millis = 100;
@@ -77,36 +77,36 @@ const ABSENCE: Millis = 3_000;
 /** A link that lasted this long is redialled without backoff. */
 const GOOD_LIFE: Millis = 1000;
 /** Limits the unauthenticated connections; further ones are closed. */
-const MAX_STRANGERS = 16;
+const MAX_UNAUTHENTICATED = 16;
 const MAX_PEERS = 100;
 /** The pause after a failed accept, for example when file descriptors run out. */
 const ACCEPT_PAUSE: Millis = 1000;
 
 export class DirectLinks {
-  readonly #parts: DirectLinksDependencies;
+  readonly #deps: DirectLinksDependencies;
   readonly #key: LinkKey;
   readonly #peers = new Map<string, Peer>();
   readonly #refusals: LimitedLog;
   #listener: Listener | undefined;
   #isOpening = false;
-  #strangers = 0;
+  #unauthenticated = 0;
   #isClosed = false;
   #cancel: Cancel = () => {};
   /** The offer that this node includes in its presence. */
   offer: Uint8Array;
 
-  constructor(parts: DirectLinksDependencies) {
-    this.#parts = parts;
-    this.#key = new LinkKey(parts.random);
-    this.#refusals = new LimitedLog(parts.log, parts.clock, "refused direct links");
+  constructor(deps: DirectLinksDependencies) {
+    this.#deps = deps;
+    this.#key = new LinkKey(deps.random);
+    this.#refusals = new LimitedLog(deps.log, deps.clock, "refused direct links");
     this.offer = this.#offering([], 0);
   }
 
   /** Handles another process's presence. A node starts to listen only once it has a peer. */
   heard(other: Offering): void {
     const { nodeId, boot, link } = other;
-    if (nodeId === this.#parts.nodeId || this.#isClosed) return;
-    const now = this.#parts.clock.now();
+    if (nodeId === this.#deps.nodeId || this.#isClosed) return;
+    const now = this.#deps.clock.now();
     const known = this.#peers.get(nodeId);
     const offer = readOffer(link);
     if (offer === undefined) return known?.boot === boot ? undefined : this.#forget(nodeId);
@@ -120,7 +120,7 @@ export class DirectLinks {
       if (this.#peers.size >= MAX_PEERS) this.#forget(this.#peers.keys().next().value!);
       this.#peers.set(nodeId, {
         ...{ nodeId, boot, link, offer, incarnation: other.incarnation, isDialled: false },
-        ...{ agreed: undefined, outgoing: undefined, incoming: undefined },
+        ...{ sharedKey: undefined, outgoing: undefined, incoming: undefined },
         ...{ linkedAt: Infinity, retryAt: 0, pause: FIRST_PAUSE, heardAt: now },
       });
     }
@@ -162,7 +162,7 @@ export class DirectLinks {
   }
 
   #offering(hosts: readonly string[], port: number): Uint8Array {
-    const { encrypted, secret } = this.#parts;
+    const { encrypted, secret } = this.#deps;
     const sealed = encrypted || secret !== "";
     return LinkOffer.encode({
       ...{ version: LINK_VERSION, key: this.#key.offered, port, hosts: hosts.join(","), sealed },
@@ -178,7 +178,7 @@ export class DirectLinks {
   }
 
   async #listen(): Promise<void> {
-    const { network, listen, log } = this.#parts;
+    const { network, listen, log } = this.#deps;
     try {
       const listener = await network.listen(listen);
       if (this.#isClosed) return listener.close();
@@ -187,7 +187,7 @@ export class DirectLinks {
       const own = network.addresses();
       const isAny = host === "0.0.0.0" || host === "::";
       this.offer = this.#offering(!isAny ? [host] : own.length > 0 ? own : ["127.0.0.1"], port);
-      this.#parts.offerChanged();
+      this.#deps.offerChanged();
       await this.#accept(listener);
     } catch (error) {
       const where = hostPort(listen.host, listen.port);
@@ -201,11 +201,11 @@ export class DirectLinks {
       try {
         connection = await listener.accept();
       } catch {
-        await sleep(this.#parts.clock, ACCEPT_PAUSE);
+        await sleep(this.#deps.clock, ACCEPT_PAUSE);
         continue;
       }
       if (connection === undefined) return;
-      if (this.#strangers >= MAX_STRANGERS) {
+      if (this.#unauthenticated >= MAX_UNAUTHENTICATED) {
         this.#refuse(connection, "too many connections that have proved nothing yet");
         void connection.close();
       } else void this.#admit(connection);
@@ -214,8 +214,8 @@ export class DirectLinks {
 
   /** Never rejects. */
   async #admit(connection: Connection): Promise<void> {
-    const { clock, random, message, batchEnded } = this.#parts;
-    this.#strangers++;
+    const { clock, random, message, batchEnded } = this.#deps;
+    this.#unauthenticated++;
     let isEarly = false;
     const secretOf = (boot: string) => {
       const secret = this.#secretOf(boot);
@@ -223,7 +223,7 @@ export class DirectLinks {
       return secret;
     };
     const proved = await this.#inTime(connection, welcome(connection, secretOf, random));
-    this.#strangers--;
+    this.#unauthenticated--;
     // A peer that is not known yet will dial again.
     if (proved === undefined && !isEarly) this.#refuse(connection, "it did not prove to be a node of this cluster");
     const peer = proved && this.#peerOf(proved.boot);
@@ -235,9 +235,9 @@ export class DirectLinks {
       broken: (fault) => {
         if (peer.incoming === link) peer.incoming = undefined;
         if (fault !== undefined) {
-          this.#parts.log.error(`direct link from node ${JSON.stringify(peer.nodeId)} closed: ${fault}`);
+          this.#deps.log.error(`direct link from node ${JSON.stringify(peer.nodeId)} closed: ${fault}`);
         }
-        this.#parts.broken(peer.nodeId);
+        this.#deps.broken(peer.nodeId);
       },
     });
   }
@@ -250,7 +250,7 @@ export class DirectLinks {
 
   /** Returns `undefined` if the handshake fails or times out, which makes the connection unusable. */
   async #inTime<T>(connection: Connection, proof: Promise<T | undefined>): Promise<T | undefined> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const cancel = clock.wakeAt(clock.now() + PROOF_TIMEOUT, () => void connection.close());
     try {
       return await proof;
@@ -262,10 +262,10 @@ export class DirectLinks {
   }
 
   #round(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     for (const { outgoing } of this.#peers.values()) {
       if (outgoing === undefined) continue;
-      if (outgoing.silence >= PATIENCE) this.#drop(outgoing);
+      if (outgoing.silence >= TIMEOUT) this.#drop(outgoing);
       else outgoing.ask();
     }
     this.#dialMissing();
@@ -276,13 +276,13 @@ export class DirectLinks {
     silent.close();
     for (const peer of this.#peers.values()) {
       if (peer.outgoing !== silent) continue;
-      this.#parts.log.notice(`direct link to node ${JSON.stringify(peer.nodeId)} closed: the node does not respond`);
+      this.#deps.log.notice(`direct link to node ${JSON.stringify(peer.nodeId)} closed: the node does not respond`);
       this.#unlinked(peer);
     }
   }
 
   #dialMissing(): void {
-    const { clock, identity, isMember } = this.#parts;
+    const { clock, identity, isMember } = this.#deps;
     if (identity() === "") return;
     for (const peer of this.#peers.values()) {
       const isDue = !peer.isDialled && clock.now() >= peer.retryAt && peer.offer.port > 0;
@@ -292,7 +292,7 @@ export class DirectLinks {
 
   /** Never rejects. */
   async #dial(peer: Peer): Promise<void> {
-    const { clock, log } = this.#parts;
+    const { clock, log } = this.#deps;
     peer.isDialled = true;
     for (const address of addressesOf(peer.offer)) {
       if (this.#peers.get(peer.nodeId) !== peer) return;
@@ -306,7 +306,7 @@ export class DirectLinks {
         ...{ connection, clock, seal: this.#sealOf(peer, sealingKey) },
         broken: () => {
           if (peer.outgoing === link) this.#unlinked(peer);
-          this.#parts.broken(peer.nodeId);
+          this.#deps.broken(peer.nodeId);
         },
       });
       return;
@@ -315,7 +315,7 @@ export class DirectLinks {
   }
 
   async #reach(peer: Peer, address: Address) {
-    const { network, clock, random, boot } = this.#parts;
+    const { network, clock, random, boot } = this.#deps;
     try {
       const secret = this.#secretWith(peer, true);
       const connection = await dialInsistently({ network, clock }, address, { timeout: DIAL_TIMEOUT });
@@ -330,7 +330,7 @@ export class DirectLinks {
 
   /** Schedules the next dial attempt, with growing backoff. */
   #unlinked(peer: Peer): void {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     if (now - peer.linkedAt > GOOD_LIFE) peer.pause = FIRST_PAUSE;
     Object.assign(peer, { outgoing: undefined, isDialled: false, linkedAt: Infinity, retryAt: now + peer.pause });
     peer.pause = Math.min(2 * peer.pause, LONGEST_PAUSE);
@@ -343,18 +343,18 @@ export class DirectLinks {
 
   #secretOf(boot: string): LinkSecret | undefined {
     const peer = this.#peerOf(boot);
-    return peer === undefined || this.#parts.identity() === "" ? undefined : this.#secretWith(peer, false);
+    return peer === undefined || this.#deps.identity() === "" ? undefined : this.#secretWith(peer, false);
   }
 
   #secretWith(peer: Peer, dialling: boolean): LinkSecret {
-    const { clusterId, secret, boot, identity } = this.#parts;
-    const agreed = peer.agreed ??= this.#key.agree(peer.offer.key);
+    const { clusterId, secret, boot, identity } = this.#deps;
+    const sharedKey = peer.sharedKey ??= this.#key.agree(peer.offer.key);
     const [dialler, listener] = dialling ? [boot, peer.boot] : [peer.boot, boot];
-    return new LinkSecret({ agreed, clusterId, identity: identity(), dialler, listener, secret });
+    return new LinkSecret({ sharedKey, clusterId, identity: identity(), dialler, listener, secret });
   }
 
   #sealOf(peer: Peer, key: Uint8Array): RecordSeal | undefined {
-    const { encrypted, secret } = this.#parts;
+    const { encrypted, secret } = this.#deps;
     return encrypted || secret !== "" || peer.offer.sealed ? new RecordSeal(key) : undefined;
   }
 }

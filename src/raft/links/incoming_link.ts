@@ -22,12 +22,12 @@ export interface IncomingLinkDependencies {
 }
 
 export class IncomingLink {
-  readonly #parts: IncomingLinkDependencies;
+  readonly #deps: IncomingLinkDependencies;
   #isClosed = false;
   #isAnswering = false;
 
-  constructor(parts: IncomingLinkDependencies) {
-    this.#parts = parts;
+  constructor(deps: IncomingLinkDependencies) {
+    this.#deps = deps;
     void this.#read();
   }
 
@@ -35,12 +35,12 @@ export class IncomingLink {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    void this.#parts.connection.close();
+    void this.#deps.connection.close();
   }
 
   /** Never rejects. */
   async #read(): Promise<void> {
-    const { connection, clock, broken } = this.#parts;
+    const { connection, clock, broken } = this.#deps;
     const reader = new FrameReader();
     let fault: string | undefined;
     try {
@@ -63,12 +63,12 @@ export class IncomingLink {
   }
 
   #handOut(reader: FrameReader): void {
-    const { seal, batchEnded } = this.#parts;
+    const { seal, batchEnded } = this.#deps;
     let handedOut = false;
     for (let frame = reader.next(); frame !== undefined && !this.#isClosed; frame = reader.next()) {
       for (const message of seal === undefined ? [frame] : framesIn(seal.open(frame))) {
         if (message.length === 0) this.#answer();
-        else this.#parts.message(message.slice());
+        else this.#deps.message(message.slice());
         handedOut ||= message.length > 0;
       }
     }
@@ -80,6 +80,6 @@ export class IncomingLink {
     this.#isAnswering = true;
     const done = () => this.#isAnswering = false;
     // The read loop reports a broken connection.
-    this.#parts.connection.write(ANSWER).then(done, done);
+    this.#deps.connection.write(ANSWER).then(done, done);
   }
 }

@@ -45,7 +45,7 @@ function inDer(head: Uint8Array, key: Uint8Array): Buffer {
 
 /** The values that both ends of a link must agree on. */
 export interface LinkTerms {
-  readonly agreed: Uint8Array;
+  readonly sharedKey: Uint8Array;
   readonly clusterId: string;
   readonly identity: string;
   /** Boot ids. */
@@ -59,9 +59,9 @@ export interface LinkTerms {
 export class LinkSecret {
   readonly #key: Uint8Array;
 
-  constructor({ agreed, clusterId, identity, dialler, listener, secret }: LinkTerms) {
+  constructor({ sharedKey, clusterId, identity, dialler, listener, secret }: LinkTerms) {
     const terms = JSON.stringify(["nats-streaming link", clusterId, identity, dialler, listener, secret]);
-    this.#key = createHmac("sha256", agreed).update(terms).digest();
+    this.#key = createHmac("sha256", sharedKey).update(terms).digest();
   }
 
   /** Returns a proof that its creator has the secret and has seen the nonces. */

@@ -19,15 +19,15 @@ export interface OutgoingLinkDependencies {
 }
 
 export class OutgoingLink {
-  readonly #parts: OutgoingLinkDependencies;
+  readonly #deps: OutgoingLinkDependencies;
   #filling = new FrameBuffer();
   #sending = new FrameBuffer();
   #isWriting = false;
   #isClosed = false;
   #askedAt: Millis | undefined;
 
-  constructor(parts: OutgoingLinkDependencies) {
-    this.#parts = parts;
+  constructor(deps: OutgoingLinkDependencies) {
+    this.#deps = deps;
     void this.#read();
   }
 
@@ -49,25 +49,25 @@ export class OutgoingLink {
     if (this.#askedAt !== undefined || this.#isClosed) return;
     // A ping ignores the backlog limit, because a dead peer may be the cause of the backlog.
     this.#filling.add(QUESTION);
-    this.#askedAt = this.#parts.clock.now();
+    this.#askedAt = this.#deps.clock.now();
     this.push();
   }
 
   /** How long a ping has been unanswered, or 0. */
   get silence(): Millis {
-    return this.#askedAt === undefined ? 0 : this.#parts.clock.now() - this.#askedAt;
+    return this.#askedAt === undefined ? 0 : this.#deps.clock.now() - this.#askedAt;
   }
 
   /** Idempotent. `broken` is not called afterwards. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    void this.#parts.connection.close();
+    void this.#deps.connection.close();
   }
 
   /** Never rejects. */
   async #write(): Promise<void> {
-    const { connection, seal } = this.#parts;
+    const { connection, seal } = this.#deps;
     this.#isWriting = true;
     try {
       while (this.#filling.length > 0 && !this.#isClosed) {
@@ -87,7 +87,7 @@ export class OutgoingLink {
   async #read(): Promise<void> {
     const answers = new Uint8Array(16);
     try {
-      while (await this.#parts.connection.read(answers) > 0) this.#askedAt = undefined;
+      while (await this.#deps.connection.read(answers) > 0) this.#askedAt = undefined;
     } catch {
       // A read error ends the link just as a close does.
     }
@@ -97,6 +97,6 @@ export class OutgoingLink {
   #break(): void {
     if (this.#isClosed) return;
     this.close();
-    this.#parts.broken();
+    this.#deps.broken();
   }
 }

@@ -11,7 +11,7 @@ import { addressesOf, LinkOffer } from "./link_offer.ts";
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const bytes = (message: string) => new TextEncoder().encode(message);
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly sockets = new SocketNet(this.clock);
   readonly stranger = this.sockets.process("stranger", new ProcessClock(this.clock));
@@ -49,10 +49,15 @@ class Process {
   readonly log = new RecordingLog();
   readonly links: DirectLinks;
 
-  constructor(world: World, readonly nodeId: string, readonly boot: string, options: Partial<DirectLinksDependencies>) {
-    const clock = new ProcessClock(world.clock);
+  constructor(
+    fixture: Fixture,
+    readonly nodeId: string,
+    readonly boot: string,
+    options: Partial<DirectLinksDependencies>,
+  ) {
+    const clock = new ProcessClock(fixture.clock);
     this.links = new DirectLinks({
-      ...{ clock, network: world.sockets.process(nodeId, clock), nodeId, boot, log: this.log },
+      ...{ clock, network: fixture.sockets.process(nodeId, clock), nodeId, boot, log: this.log },
       ...{ random: new SeededRandom(nodeId.charCodeAt(0)), listen: { host: "0.0.0.0", port: 0 }, encrypted: false },
       ...{ clusterId: "test", secret: "", identity: () => "one", isMember: () => true },
       message: (message) => this.received.push(text(message)),
@@ -68,82 +73,82 @@ class Process {
   }
 }
 
-async function reaches(world: World): Promise<boolean> {
-  await world.meet();
-  const taken = world.a.links.send("b", bytes("hello"));
-  world.a.links.push();
-  await world.clock.advance(100);
-  assert.deepEqual(world.b.received, taken ? ["hello"] : []);
+async function reaches(fixture: Fixture): Promise<boolean> {
+  await fixture.meet();
+  const taken = fixture.a.links.send("b", bytes("hello"));
+  fixture.a.links.push();
+  await fixture.clock.advance(100);
+  assert.deepEqual(fixture.b.received, taken ? ["hello"] : []);
   return taken;
 }
 
 Deno.test("two processes of one cluster that discovered each other have links", async () => {
-  assert.equal(await reaches(new World()), true);
-  assert.equal(await reaches(new World({ secret: "the same for both" }, { secret: "the same for both" })), true);
-  assert.equal(await reaches(new World({ encrypted: true })), true);
+  assert.equal(await reaches(new Fixture()), true);
+  assert.equal(await reaches(new Fixture({ secret: "the same for both" }, { secret: "the same for both" })), true);
+  assert.equal(await reaches(new Fixture({ encrypted: true })), true);
 });
 
 Deno.test("no links between clusters, secrets, and with nodes that are no members", async () => {
-  assert.equal(await reaches(new World({ identity: () => "another" })), false);
-  assert.equal(await reaches(new World({ identity: () => "" })), false);
-  assert.equal(await reaches(new World({ clusterId: "another" })), false);
-  assert.equal(await reaches(new World({ secret: "one that only a has" })), false);
-  assert.equal(await reaches(new World({ isMember: () => false })), false);
+  assert.equal(await reaches(new Fixture({ identity: () => "another" })), false);
+  assert.equal(await reaches(new Fixture({ identity: () => "" })), false);
+  assert.equal(await reaches(new Fixture({ clusterId: "another" })), false);
+  assert.equal(await reaches(new Fixture({ secret: "one that only a has" })), false);
+  assert.equal(await reaches(new Fixture({ isMember: () => false })), false);
 });
 
 Deno.test("a peer that sends an invalid handshake is disconnected at the first wrong byte", async () => {
-  const world = new World();
-  await world.meet();
+  const fixture = new Fixture();
+  await fixture.meet();
   for (const words of ["GET / HTTP/1.1\r\n", "x", "NSSLINK2", `NSSLINK1${"x".repeat(40)}`]) {
-    const connection = await world.dialB();
-    const before = world.clock.now();
+    const connection = await fixture.dialB();
+    const before = fixture.clock.now();
     await connection.write(bytes(words));
-    assert.equal(await world.done(connection.read(new Uint8Array(64))), 0, words);
-    assert.ok(world.clock.now() - before < 10, words);
+    assert.equal(await fixture.done(connection.read(new Uint8Array(64))), 0, words);
+    assert.ok(fixture.clock.now() - before < 10, words);
   }
-  assert.ok(world.b.log.count(/^ERR 10\.0\.0\.\d:\d+ - no direct link: it did not prove to be a node/) >= 3);
-  assert.deepEqual(world.b.received, []);
+  assert.ok(fixture.b.log.count(/^ERR 10\.0\.0\.\d:\d+ - no direct link: it did not prove to be a node/) >= 3);
+  assert.deepEqual(fixture.b.received, []);
 });
 
 Deno.test("a replayed handshake opens no link", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const recorded: Uint8Array[] = [];
-  world.sockets.onWrite = (from, written) => {
+  fixture.sockets.onWrite = (from, written) => {
     if (from === "a") recorded.push(written.slice());
   };
-  assert.equal(await reaches(world), true);
-  const connection = await world.dialB();
+  assert.equal(await reaches(fixture), true);
+  const connection = await fixture.dialB();
   for (const written of recorded) await connection.write(written).catch(() => {});
   const answer = new Uint8Array(64);
-  while (await world.done(connection.read(answer)) > 0);
-  assert.deepEqual(world.b.received, ["hello"]);
+  while (await fixture.done(connection.read(answer)) > 0);
+  assert.deepEqual(fixture.b.received, ["hello"]);
 });
 
 Deno.test("silent connections are closed after a second, and surplus ones at once", async () => {
-  const world = new World();
-  await world.meet();
+  const fixture = new Fixture();
+  await fixture.meet();
   const ends: number[] = [];
   for (let i = 0; i < 40; i++) {
-    const connection = await world.dialB();
-    void connection.read(new Uint8Array(1)).then(() => ends.push(world.clock.now()));
+    const connection = await fixture.dialB();
+    void connection.read(new Uint8Array(1)).then(() => ends.push(fixture.clock.now()));
   }
-  const start = world.clock.now();
-  await world.clock.advance(2000);
+  const start = fixture.clock.now();
+  await fixture.clock.advance(2000);
   assert.equal(ends.length, 40);
   assert.equal(ends.filter((end) => end < start + 100).length, 24);
-  assert.equal(await reaches(world), true, "nodes have their links all the same");
+  assert.equal(await reaches(fixture), true, "nodes have their links all the same");
 });
 
 Deno.test("a record that was changed on its way ends an encrypted link", async () => {
-  const world = new World({ encrypted: true });
-  await world.meet();
-  world.sockets.onWrite = (from, written) => {
+  const fixture = new Fixture({ encrypted: true });
+  await fixture.meet();
+  fixture.sockets.onWrite = (from, written) => {
     if (from === "a" && written.length > 30) written[20]! ^= 1;
   };
-  assert.equal(world.a.links.send("b", bytes("a message that is long enough")), true);
-  world.a.links.push();
-  await world.clock.advance(10);
-  assert.deepEqual(world.b.received, []);
-  assert.equal(world.a.links.send("b", bytes("the next one")), false);
-  assert.equal(world.b.log.count(/^ERR direct link from node "a" closed: .{5}/), 1, world.b.log.lines.join("\n"));
+  assert.equal(fixture.a.links.send("b", bytes("a message that is long enough")), true);
+  fixture.a.links.push();
+  await fixture.clock.advance(10);
+  assert.deepEqual(fixture.b.received, []);
+  assert.equal(fixture.a.links.send("b", bytes("the next one")), false);
+  assert.equal(fixture.b.log.count(/^ERR direct link from node "a" closed: .{5}/), 1, fixture.b.log.lines.join("\n"));
 });

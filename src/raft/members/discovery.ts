@@ -68,7 +68,7 @@ export class Discovery {
   readonly #clock: Clock;
   readonly #subject: string;
   readonly #self: () => Presence;
-  readonly #heard: (other: Presence, isAnswer: boolean) => void;
+  readonly #heard: (other: Presence, isResponse: boolean) => void;
   readonly #subscription: BusSubscription;
   #asked = 0;
   /** This process's boot id, cached on first use. */
@@ -83,7 +83,7 @@ export class Discovery {
     clock: Clock,
     clusterId: string,
     self: () => Presence,
-    heard: (other: Presence, isAnswer: boolean) => void,
+    heard: (other: Presence, isResponse: boolean) => void,
   ) {
     this.#bus = bus;
     this.#clock = clock;
@@ -130,7 +130,7 @@ export class Discovery {
 
   /** Whether the process with this boot id replies to a survey now. */
   async answers(boot: string): Promise<boolean> {
-    return (await this.survey(ANSWER_TIMEOUT, (so) => so.has(boot))).has(boot);
+    return (await this.survey(REPLY_TIMEOUT, (so) => so.has(boot))).has(boot);
   }
 
   /** This process's presence. */
@@ -184,7 +184,7 @@ export class Discovery {
 
 const encoder = new TextEncoder();
 /** A live process replies within this time. */
-const ANSWER_TIMEOUT: Millis = 200;
+const REPLY_TIMEOUT: Millis = 200;
 /** A CRC-32C precedes each presence, so that a corrupt one is not taken for another cluster's. */
 const CHECKSUM_BYTES = 4;
 

@@ -24,7 +24,7 @@ export const JoinReply = message({ error: string(1), code: string(2), identity: 
 export type JoinReply = Message<typeof JoinReply>;
 
 export const JOIN_VERSION = 1;
-const ANSWER_TIMEOUT: Millis = 1000;
+const REPLY_TIMEOUT: Millis = 1000;
 /** The first pause between two requests. It doubles after each. */
 const FIRST_PAUSE: Millis = 50;
 const LONGEST_PAUSE: Millis = 1000;
@@ -49,7 +49,7 @@ export async function requestMembership(
   const address = `${clusterId}.${applicant.nodeId}.${clusterId}`;
   const request = { ...applicant, address, version: JOIN_VERSION, sum: 0 };
   const bytes = JoinRequest.encode({ ...request, sum: sumOf(request) });
-  const answer = await bus.request(joinSubject(clusterId), bytes, ANSWER_TIMEOUT);
+  const answer = await bus.request(joinSubject(clusterId), bytes, REPLY_TIMEOUT);
   if (answer.kind !== "reply") return undefined;
   try {
     return JoinReply.decode(answer.payload);

@@ -35,18 +35,18 @@ const CHANGE_TIMEOUT: Millis = 2000;
 const SILENCE_TICKS = 200;
 
 export class MembershipService {
-  readonly #parts: MembershipServiceDependencies;
+  readonly #deps: MembershipServiceDependencies;
   readonly #subscriptions: BusSubscription[];
   #operators: BusSubscription[] = [];
 
-  constructor(parts: MembershipServiceDependencies) {
-    this.#parts = parts;
-    this.#subscriptions = [parts.bus.subscribe(joinSubject(parts.clusterId), (inbound) => this.#join(inbound))];
+  constructor(deps: MembershipServiceDependencies) {
+    this.#deps = deps;
+    this.#subscriptions = [deps.bus.subscribe(joinSubject(deps.clusterId), (inbound) => this.#join(inbound))];
   }
 
   /** Only the leader subscribes to the operator's requests, so that they fail at once if there is no leader. */
   serve(leading: boolean): void {
-    const { operators, clusterId, allowAddRemoveNode } = this.#parts;
+    const { operators, clusterId, allowAddRemoveNode } = this.#deps;
     if (!allowAddRemoveNode || leading === this.#operators.length > 0) return;
     if (!leading) {
       for (const subscription of this.#operators.splice(0)) subscription.unsubscribe();
@@ -63,7 +63,7 @@ export class MembershipService {
   }
 
   #join(inbound: Inbound): void {
-    if (!this.#parts.leads()) return;
+    if (!this.#deps.leads()) return;
     const reply = inbound.buffer.slice(inbound.replyStart, inbound.replyEnd);
     let request;
     try {
@@ -72,16 +72,16 @@ export class MembershipService {
       return;
     }
     // This node sent the request before it became leader.
-    if (request.boot === this.#parts.boot) return;
+    if (request.boot === this.#deps.boot) return;
     // The request was corrupted in transit; the node will repeat it.
     if ((request.version !== 0 || request.sum !== 0) && request.sum !== sumOf(request)) return;
     void this.#takeIn(request, reply);
   }
 
   async #takeIn(request: JoinRequest, reply: Uint8Array): Promise<void> {
-    const { bus, nodeId, log } = this.#parts;
+    const { bus, nodeId, log } = this.#deps;
     const answer = (error: string, code: string) =>
-      bus.publish(reply, JoinReply.encode({ error, code, identity: this.#parts.status().identity }));
+      bus.publish(reply, JoinReply.encode({ error, code, identity: this.#deps.status().identity }));
     if (request.version !== JOIN_VERSION || request.incarnation === "") {
       answer(
         "this cluster does not speak the protocol of the joining server: Go and Deno nodes cannot be mixed",
@@ -89,7 +89,7 @@ export class MembershipService {
       );
       return;
     }
-    const { identity } = this.#parts.status();
+    const { identity } = this.#deps.status();
     if (request.nodeId === nodeId) {
       return void answer(`node ID ${JSON.stringify(nodeId)} is in use by the leader`, "refused");
     }
@@ -108,26 +108,26 @@ export class MembershipService {
     const id = force ? text.slice(0, -6) : text;
     void this.order(what, id, force).then((error) => {
       const answer = error === undefined ? "+OK" : `-ERR ${what} node ${JSON.stringify(id)}: ${error}`;
-      if (reply.length > 0) this.#parts.operators.publish(reply, new TextEncoder().encode(answer));
+      if (reply.length > 0) this.#deps.operators.publish(reply, new TextEncoder().encode(answer));
     });
   }
 
   /** Executes an operator's request. Returns the reason for a refusal. */
   async order(what: MemberChange, id: string, force: boolean): Promise<string | undefined> {
     const error = await this.#serveOperator(what, id, force);
-    if (error !== undefined) this.#parts.log.error(`Error ${what} node ${JSON.stringify(id)}: ${error}`);
-    else this.#parts.log.notice(`${what === "adding" ? "Added" : "Removed"} node ${JSON.stringify(id)}`);
+    if (error !== undefined) this.#deps.log.error(`Error ${what} node ${JSON.stringify(id)}: ${error}`);
+    else this.#deps.log.notice(`${what === "adding" ? "Added" : "Removed"} node ${JSON.stringify(id)}`);
     return error;
   }
 
   #serveOperator(what: MemberChange, id: string, force: boolean): Promise<string | undefined> {
-    const { membership, peers } = this.#parts.status();
+    const { membership, peers } = this.#deps.status();
     const member = memberOf(membership.membership, id);
     if (what === "removing") {
       return member === undefined ? Promise.resolve(undefined) : this.#change({ kind: "remove", id, force });
     }
     if (!isNodeId(id)) return Promise.resolve("invalid node ID");
-    const incarnation = this.#parts.contacted(id);
+    const incarnation = this.#deps.contacted(id);
     // If the member is silent and another incarnation is waiting, the operator means that one.
     const isSilent = peers.some((peer) => peer.id === id && peer.silentTicks > SILENCE_TICKS);
     const another = incarnation !== undefined && incarnation !== member?.incarnation;
@@ -140,13 +140,13 @@ export class MembershipService {
 
   /** Resolves with `undefined` when the change is committed, or with the reason why it is not. */
   async #change(change: MembershipChange): Promise<string | undefined> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const end = clock.now() + CHANGE_TIMEOUT;
     for (;;) {
-      const result = this.#parts.change(change);
+      const result = this.#deps.change(change);
       if (result.kind === "unchanged") {
         // A repeated request may find its change appended but not yet committed.
-        const { membership, hardState } = this.#parts.status();
+        const { membership, hardState } = this.#deps.status();
         return await this.#committed(membership.index, hardState.term, end + CHANGE_TIMEOUT);
       }
       if (result.kind === "appended") return await this.#committed(result.index, result.term, end + CHANGE_TIMEOUT);
@@ -157,12 +157,12 @@ export class MembershipService {
 
   async #committed(index: number, term: number, end: Millis): Promise<string | undefined> {
     for (;;) {
-      const status = this.#parts.status();
+      const status = this.#deps.status();
       if (status.hardState.term === term && status.commit >= index) return undefined;
-      const lost = status.hardState.term !== term || !this.#parts.leads() || this.#parts.stopped();
+      const lost = status.hardState.term !== term || !this.#deps.leads() || this.#deps.stopped();
       if (lost) return Text.leadershipLost;
-      if (this.#parts.clock.now() >= end) return "timed out waiting for a majority";
-      await sleep(this.#parts.clock, 10);
+      if (this.#deps.clock.now() >= end) return "timed out waiting for a majority";
+      await sleep(this.#deps.clock, 10);
     }
   }
 }

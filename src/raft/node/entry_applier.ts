@@ -58,7 +58,7 @@ export class EntryApplier {
   /** The run that found the store full. It is retried unchanged, because part of it may have been applied. */
   #unfinished: readonly Applied[] | undefined;
   /** Cancels the timer that ends the current batch. */
-  #gathering: Cancel | undefined;
+  #batchTimer: Cancel | undefined;
   #batchedBytes = 0;
   /** Whether the store was full at the last attempt. */
   #isFull = false;
@@ -110,13 +110,13 @@ export class EntryApplier {
     const mayWait = entries.every(({ kind }) => kind === "operations" || kind === "facts");
     const isMuch = this.#queue.length - this.#next >= RUN_ENTRIES || this.#batchedBytes >= MAX_BATCH_BYTES;
     if (!mayWait || isMuch) return this.hurry();
-    this.#gathering ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => this.hurry());
+    this.#batchTimer ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => this.hurry());
   }
 
   /** Applies the batched entries now, because a client or a read may be waiting. */
   hurry(): void {
-    this.#gathering?.();
-    this.#gathering = undefined;
+    this.#batchTimer?.();
+    this.#batchTimer = undefined;
     this.#batchedBytes = 0;
     if (this.#next < this.#queue.length) this.#run();
   }
@@ -153,7 +153,7 @@ export class EntryApplier {
 
   stop(): void {
     this.#stopped = true;
-    this.#gathering?.();
+    this.#batchTimer?.();
     this.#queue = [];
     this.#next = 0;
     for (const { resolve } of this.#waiting.splice(0)) resolve();

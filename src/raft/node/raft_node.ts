@@ -76,7 +76,7 @@ export interface NodeDependencies {
 
 export class RaftNode {
   readonly raft: Raft;
-  readonly #parts: NodeDependencies;
+  readonly #deps: NodeDependencies;
   readonly #writer: LogWriter;
   #applier: EntryApplier | undefined;
   /** Messages that wait for a write, in order. */
@@ -103,9 +103,9 @@ export class RaftNode {
   /** The time of the leader's last message. */
   leaderContactAt: Millis;
 
-  constructor(parts: NodeDependencies) {
-    this.#parts = parts;
-    const { clock, directory, options } = parts;
+  constructor(deps: NodeDependencies) {
+    this.#deps = deps;
+    const { clock, directory, options } = deps;
     this.leaderContactAt = clock.now();
     this.#nextTurn = new AtTurnEnd(clock, () => this.turn());
     this.#ticker = new Ticker(clock, options.heartbeatTimeout, options.leaseTimeout / 2, () => this.#tick());
@@ -121,21 +121,21 @@ export class RaftNode {
         this.setDisk("log", state);
       },
       slow: (took) => this.#slowSync(took),
-      failed: (error) => parts.events.failed(error),
+      failed: (error) => deps.events.failed(error),
     }, directory.reserve);
     this.raft = new Raft({
       id: directory.member.nodeId,
       incarnation: directory.member.incarnation,
       identity: directory.member.identity,
-      newIdentity: parts.newIdentity,
-      founders: parts.founders,
+      newIdentity: deps.newIdentity,
+      founders: deps.founders,
       timeouts: ticksOf(options),
       limits: options.limits,
       hardState: directory.vote.state,
-      log: parts.summary,
-      applied: parts.summary.snapshot?.index ?? 0,
+      log: deps.summary,
+      applied: deps.summary.snapshot?.index ?? 0,
       distrustLog: directory.member.distrusted,
-      random: parts.random,
+      random: deps.random,
       now: this.#ticks(),
     });
   }
@@ -150,13 +150,13 @@ export class RaftNode {
   /** Steps a message. Messages before {@link start} are dropped. */
   receive(message: Message): void {
     if (this.#stopped || this.#applier === undefined) return;
-    if (message.from === this.raft.leader) this.leaderContactAt = this.#parts.clock.now();
+    if (message.from === this.raft.leader) this.leaderContactAt = this.#deps.clock.now();
     if (ELECTION_MESSAGES.has(message.kind)) this.#ticker.alert();
     try {
       this.raft.tick(this.#ticks());
       this.raft.step(message);
     } catch (error) {
-      return this.#parts.events.failed(error);
+      return this.#deps.events.failed(error);
     }
     this.schedule();
   }
@@ -176,14 +176,14 @@ export class RaftNode {
 
   /** Durably records that entry `index` is committed, unless the disk is full. Throws FileFailed. */
   persistCommitIndex(index: number): void {
-    const { wal } = this.#parts.directory;
+    const { wal } = this.#deps.directory;
     wal.mark(Math.min(index, this.#writer.writtenThrough));
     wal.syncNow();
   }
 
   /** Whether this node leads and holds the lease. */
   get mayServe(): boolean {
-    return this.raft.leading && this.#parts.clock.now() / TICK_INTERVAL < this.raft.leaseUntil;
+    return this.raft.leading && this.#deps.clock.now() / TICK_INTERVAL < this.raft.leaseUntil;
   }
 
   /** Confirms the leadership with a quorum. Resolves with the read index, or `undefined` on failure. */
@@ -202,7 +202,7 @@ export class RaftNode {
 
   /** On a leader, whether every other voter has reported a full disk within the lease timeout. */
   get arePeerDisksFull(): boolean {
-    const leaseTicks = this.#parts.options.leaseTimeout / TICK_INTERVAL;
+    const leaseTicks = this.#deps.options.leaseTimeout / TICK_INTERVAL;
     const voters = this.raft.status().peers.filter(({ voter }) => voter);
     return voters.every(({ disk, silentTicks }) => disk === "full" && silentTicks < leaseTicks);
   }
@@ -217,7 +217,7 @@ export class RaftNode {
 
   /** A leader whose fsyncs repeatedly exceed its lease transfers its leadership to a node with a healthy disk. */
   #slowSync(took: Millis): void {
-    const { log, options } = this.#parts;
+    const { log, options } = this.#deps;
     log.warn(`cluster log: the disk took ${Math.round(took)} ms to sync`);
     this.#slowSyncs = took > options.leaseTimeout ? this.#slowSyncs + 1 : 0;
     if (this.#slowSyncs < SLOW_SYNC_LIMIT || this.raft.role !== "leader") return;
@@ -237,7 +237,7 @@ export class RaftNode {
     if (!lasting) return this.raft.stall();
     this.raft.resign();
     this.#send(this.raft.takeMessages().filter(({ message, after }) => message.kind === "goodbye" && after === 0));
-    this.#parts.transport.push();
+    this.#deps.transport.push();
   }
 
   /** Passes an input to the core, returns the result, and schedules a turn. */
@@ -256,7 +256,7 @@ export class RaftNode {
 
   /** Ends a batch of inputs. The turn runs at once unless one has just run; then further inputs may share its fsync. */
   endBatch(): void {
-    if (this.#nextTurn.isDue && this.#parts.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
+    if (this.#nextTurn.isDue && this.#deps.clock.now() - this.#turnedAt >= TURN_INTERVAL) this.turn();
   }
 
   /** As {@link endBatch}, for replies from other nodes. */
@@ -281,14 +281,14 @@ export class RaftNode {
       }
       this.#persistTrust();
     } catch (error) {
-      this.#parts.events.failed(error);
+      this.#deps.events.failed(error);
       return;
     } finally {
       this.#turning = false;
     }
-    this.#turnedAt = this.#parts.clock.now();
+    this.#turnedAt = this.#deps.clock.now();
     if (this.#stopped) return;
-    this.#parts.events.turned(this.raft.leading);
+    this.#deps.events.turned(this.raft.leading);
     if (this.raft.hasReady) this.schedule();
   }
 
@@ -311,28 +311,28 @@ export class RaftNode {
 
   /** Persists the distrust, so that it survives a restart. */
   #persistTrust(): void {
-    const { directory, options } = this.#parts;
+    const { directory, options } = this.#deps;
     const distrusted = this.raft.mayLackEntries;
     if (distrusted === directory.member.distrusted) return;
     directory.updateMember({ distrusted, lostSynced: distrusted && options.sync ? true : undefined });
   }
 
   #perform(ready: Ready): void {
-    const { events } = this.#parts;
+    const { events } = this.#deps;
     if (ready.roleChange !== undefined) events.role(ready.roleChange);
     this.#lastTicket = Math.max(this.#lastTicket, ready.ticket);
     if (ready.identity !== undefined) this.#identity = { identity: ready.identity, after: this.#lastTicket };
     const leads = this.raft.role === "leader";
     // Entries are sent before the leader writes them, so that all disks work in parallel. Votes wait for their write.
     this.#send(ready.messages);
-    if (leads) this.#parts.transport.push();
+    if (leads) this.#deps.transport.push();
     this.#writer.write(ready, !leads);
     this.#reportIdentity();
     this.#writer.sync(!leads);
     this.#sendDurable();
     // The leader is waiting for the acknowledgement, so it is sent before anything is applied.
     if (!leads) this.#send(this.raft.takeMessages());
-    this.#parts.transport.push();
+    this.#deps.transport.push();
     if (ready.membership !== undefined) events.membership(ready.membership);
     this.#apply(ready.committed);
     for (const asked of ready.fetches) this.raft.fetched(asked, this.#read(asked));
@@ -352,7 +352,7 @@ export class RaftNode {
     const durable = this.#writer.durable;
     for (const outgoing of messages) {
       if (outgoing.after > durable) this.#waiting.push(outgoing);
-      else this.#parts.transport.send(outgoing.message);
+      else this.#deps.transport.send(outgoing.message);
     }
   }
 
@@ -364,7 +364,7 @@ export class RaftNode {
     if (this.#identity === undefined || this.#identity.after > this.#writer.durable) return;
     const { identity } = this.#identity;
     this.#identity = undefined;
-    this.#parts.events.identity(identity);
+    this.#deps.events.identity(identity);
   }
 
   #sendDurable(): void {
@@ -375,7 +375,7 @@ export class RaftNode {
   }
 
   #read(asked: Fetch): Entry[] {
-    const { wal } = this.#parts.directory;
+    const { wal } = this.#deps.directory;
     const to = Math.min(asked.to, wal.lastIndex);
     if (asked.from <= wal.baseIndex || asked.from > to) return [];
     return wal.read(asked.from, to + 1, asked.maxBytes)
@@ -393,7 +393,7 @@ export class RaftNode {
   }
 
   #tick(): Activity {
-    const { directory, events } = this.#parts;
+    const { directory, events } = this.#deps;
     this.raft.tick(this.#ticks());
     try {
       this.#writer.maintain(this.#commit);
@@ -413,11 +413,11 @@ export class RaftNode {
   /** Releases the caches; entries are read from disk on demand. */
   #forgetCached(): void {
     this.raft.forgetCached();
-    this.#parts.directory.wal.forgetCached();
+    this.#deps.directory.wal.forgetCached();
   }
 
   #activity(): Activity {
-    const { clock, options } = this.#parts;
+    const { clock, options } = this.#deps;
     const wasBusy = this.#commit !== this.#commitAtTick;
     this.#commitAtTick = this.#commit;
     if (this.raft.leader === "") return "alone";
@@ -429,7 +429,7 @@ export class RaftNode {
   }
 
   #ticks(): number {
-    return Math.floor(this.#parts.clock.now() / TICK_INTERVAL);
+    return Math.floor(this.#deps.clock.now() / TICK_INTERVAL);
   }
 }
 

@@ -38,7 +38,7 @@ const RETRY_INTERVAL: Millis = 1000;
 const MAX_RETRY_INTERVAL: Millis = 60_000;
 
 export class Snapshotter {
-  readonly #parts: SnapshotterDependencies;
+  readonly #deps: SnapshotterDependencies;
   #lastIndex: number;
   #entries: number;
   #bytes = 0;
@@ -54,9 +54,9 @@ export class Snapshotter {
   #retryAt: Millis = Infinity;
   #retryAfter: Millis = 0;
 
-  constructor(parts: SnapshotterDependencies) {
-    this.#parts = parts;
-    this.#lastIndex = parts.directory.snapshot?.mark.index ?? 0;
+  constructor(deps: SnapshotterDependencies) {
+    this.#deps = deps;
+    this.#lastIndex = deps.directory.snapshot?.mark.index ?? 0;
     this.#entries = 0;
     this.#drawLimits();
   }
@@ -74,7 +74,7 @@ export class Snapshotter {
     try {
       if (await this.#exclusively(() => this.#restoreOwn())) this.#becomeUsable();
     } catch (error) {
-      if (!this.#parts.stopped()) this.#parts.failed(error);
+      if (!this.#deps.stopped()) this.#deps.failed(error);
     }
   }
 
@@ -89,7 +89,7 @@ export class Snapshotter {
    * needed.
    */
   get ownSource(): MessageSource {
-    const { backfill, isDeleted, directory, replica } = this.#parts;
+    const { backfill, isDeleted, directory, replica } = this.#deps;
     if (directory.member.doubtful || replica.damages.length > 0) return backfill;
     return {
       fetch: (channel, incarnation, from, to, take) => backfill.fetch(channel, incarnation, from, to, take, isDeleted),
@@ -100,7 +100,7 @@ export class Snapshotter {
   /** Returns false if it was interrupted or has already been done. */
   async #restoreOwn(): Promise<boolean> {
     if (this.#isUsable) return false;
-    const { directory, node, replica } = this.#parts;
+    const { directory, node, replica } = this.#deps;
     const { snapshot } = directory;
     if (directory.member.renewal === "begun") {
       if (!await this.#untilDone(() => replica.empty())) return false;
@@ -117,7 +117,7 @@ export class Snapshotter {
 
   /** The state now equals a snapshot or the empty state, so entries may be applied to it. */
   #becomeUsable(): void {
-    const { directory, node, applier, log } = this.#parts;
+    const { directory, node, applier, log } = this.#deps;
     this.#isUsable = true;
     directory.releaseSnapshotStates();
     node.update((raft) => raft.setElectable(true));
@@ -140,7 +140,7 @@ export class Snapshotter {
     if (this.#isVerifying) return;
     this.#isVerifying = true;
     await this.#exclusively(async () => {
-      const { applier, replica, directory } = this.#parts;
+      const { applier, replica, directory } = this.#deps;
       if (!this.#isUsable || !directory.member.doubtful) return;
       await applier.hold();
       await this.#untilDone(() => replica.endDoubt());
@@ -152,8 +152,8 @@ export class Snapshotter {
 
   /** Durably records that the store matches this node's state. */
   async #markVerified(): Promise<void> {
-    await this.#parts.replica.settle();
-    this.#parts.directory.updateMember({ doubtful: false });
+    await this.#deps.replica.settle();
+    this.#deps.directory.updateMember({ doubtful: false });
   }
 
   /** Counts applied entries, and takes a snapshot when a threshold is reached. */
@@ -161,14 +161,14 @@ export class Snapshotter {
     this.#entries += count;
     this.#bytes += bytes;
     const isDue = this.#entries >= this.#entriesLimit || this.#bytes >= this.#bytesLimit ||
-      this.#parts.clock.now() >= this.#retryAt;
+      this.#deps.clock.now() >= this.#retryAt;
     if (this.#isTaking || !isDue) return;
     void this.take(entry.index);
   }
 
   /** Takes a snapshot at `index`, the applied index. A failure changes nothing. */
   async take(index: number): Promise<void> {
-    const { directory, replica, node, applier, log } = this.#parts;
+    const { directory, replica, node, applier, log } = this.#deps;
     const term = directory.wal.term(index);
     if (term === undefined || this.#isTaking) return;
     this.#isTaking = true;
@@ -179,20 +179,20 @@ export class Snapshotter {
       const mark: SnapshotMark = { index, term, membership: applier.membership, identity };
       const state = await replica.snapshot();
       await replica.settle();
-      if (this.#parts.stopped()) return;
-      await directory.snapshots.write({ mark, state }, this.#parts.pinned);
+      if (this.#deps.stopped()) return;
+      await directory.snapshots.write({ mark, state }, this.#deps.pinned);
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;
       log.debug(`took snapshot ${index} of ${state.length} bytes`);
-      if (this.#parts.stopped()) return;
+      if (this.#deps.stopped()) return;
       node.update((raft) => raft.snapshotTaken(mark, this.#trailingAfter()));
       // A state that this node built from the log contains no unverified channel.
       if (directory.member.doubtful) void this.endDoubt();
     } catch (error) {
       log.error(`Unable to take a snapshot: ${(error as Error).message}`);
       this.#retryAfter = Math.min(Math.max(RETRY_INTERVAL, 2 * this.#retryAfter), MAX_RETRY_INTERVAL);
-      this.#retryAt = this.#parts.clock.now() + this.#retryAfter;
+      this.#retryAt = this.#deps.clock.now() + this.#retryAfter;
       this.#retryLater(this.#retryAfter);
     } finally {
       this.#isTaking = false;
@@ -201,7 +201,7 @@ export class Snapshotter {
 
   /** Returns the index after which the log's entries fit into `trailingBytes`. */
   #trailingAfter(): number {
-    const { directory: { wal }, options } = this.#parts;
+    const { directory: { wal }, options } = this.#deps;
     let index = wal.lastIndex;
     for (let bytes = 0; index > wal.baseIndex; index--) {
       bytes += wal.bytesBetween(index, index);
@@ -212,7 +212,7 @@ export class Snapshotter {
 
   /** Retries even if no more entries are applied, so that the log is still compacted. */
   #retryLater(after: Millis): void {
-    const { clock, applier, stopped } = this.#parts;
+    const { clock, applier, stopped } = this.#deps;
     clock.wakeAt(clock.now() + after, () => {
       if (stopped() || this.#isTaking || clock.now() < this.#retryAt) return;
       const index = applier.idleAt;
@@ -223,21 +223,21 @@ export class Snapshotter {
 
   /** Fetches and installs the snapshot that the leader has announced. */
   async install(from: NodeId, mark: SnapshotMark): Promise<void> {
-    const { log, transfer, backfill } = this.#parts;
+    const { log, transfer, backfill } = this.#deps;
     try {
       log.notice(`fetching snapshot ${mark.index} from node ${JSON.stringify(from)}`);
       const snapshot = await transfer.fetch(mark, from);
-      if (snapshot === undefined || this.#parts.stopped()) return this.#giveUp();
+      if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();
       // The messages that this node's own snapshot lacks are no longer needed.
       if (!this.#isUsable) backfill.interrupt();
       await this.#exclusively(() => this.#replaceBy(snapshot));
     } catch (error) {
-      if (!this.#parts.stopped()) this.#parts.failed(error);
+      if (!this.#deps.stopped()) this.#deps.failed(error);
     }
   }
 
   async #replaceBy(snapshot: Snapshot): Promise<void> {
-    const { node, applier, log, transfer, backfill, directory, replica } = this.#parts;
+    const { node, applier, log, transfer, backfill, directory, replica } = this.#deps;
     const { mark } = snapshot;
     await applier.hold();
     if (!node.update((raft) => raft.mayInstall(mark))) return this.#resume();
@@ -248,9 +248,9 @@ export class Snapshotter {
     if (!await this.#untilDone(() => replica.restore(snapshot.state, backfill))) return this.#giveUp();
     await replica.settle();
     transfer.finish();
-    await directory.snapshots.write(snapshot, this.#parts.pinned);
+    await directory.snapshots.write(snapshot, this.#deps.pinned);
     // A stopped node must not write its log. The next start resumes from the snapshot.
-    if (this.#parts.stopped()) return;
+    if (this.#deps.stopped()) return;
     directory.updateMember({ doubtful: false });
     this.#lastIndex = mark.index;
     this.#recordDigest(mark);
@@ -258,25 +258,25 @@ export class Snapshotter {
     applier.replaced(mark);
     node.update((raft) => raft.snapshotInstalled(mark));
     log.notice(`installed snapshot ${mark.index}`);
-    this.#parts.installed();
+    this.#deps.installed();
     this.#becomeUsable();
   }
 
   #recordDigest({ index }: SnapshotMark): void {
-    const { digests, replica } = this.#parts;
+    const { digests, replica } = this.#deps;
     digests.clear();
     digests.note(index, replica.digest);
   }
 
   #giveUp(): void {
-    if (this.#parts.stopped()) return;
-    this.#parts.node.update((raft) => raft.snapshotFailed());
+    if (this.#deps.stopped()) return;
+    this.#deps.node.update((raft) => raft.snapshotFailed());
     this.#resume();
   }
 
   /** Resumes with the current state, or with its recovery if there is none yet. */
   #resume(): void {
-    if (this.#isUsable) this.#parts.applier.release();
+    if (this.#isUsable) this.#deps.applier.release();
     else void this.recover();
   }
 
@@ -285,18 +285,18 @@ export class Snapshotter {
     for (;;) {
       try {
         await run();
-        return !this.#parts.stopped();
+        return !this.#deps.stopped();
       } catch (error) {
-        if (this.#parts.stopped() || error instanceof Abandoned) return false;
-        this.#parts.log.error(`Unable to restore from a snapshot, trying again: ${(error as Error).message}`);
-        await sleep(this.#parts.clock, RETRY_INTERVAL);
+        if (this.#deps.stopped() || error instanceof Abandoned) return false;
+        this.#deps.log.error(`Unable to restore from a snapshot, trying again: ${(error as Error).message}`);
+        await sleep(this.#deps.clock, RETRY_INTERVAL);
       }
     }
   }
 
   /** Raises the thresholds at random by up to half, so that the nodes do not take snapshots at the same time. */
   #drawLimits(): void {
-    const { options, random } = this.#parts;
+    const { options, random } = this.#deps;
     const spread = 1 + random.below(1000) / 2000;
     this.#entries = 0;
     this.#bytes = 0;

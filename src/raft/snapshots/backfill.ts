@@ -69,12 +69,12 @@ class Failures {
 }
 
 export class Backfill implements MessageSource {
-  readonly #parts: BackfillDependencies;
+  readonly #deps: BackfillDependencies;
   /** Incremented to abandon the current fetches. */
   #generation = 0;
 
-  constructor(parts: BackfillDependencies) {
-    this.#parts = parts;
+  constructor(deps: BackfillDependencies) {
+    this.#deps = deps;
   }
 
   async fetch(
@@ -92,20 +92,20 @@ export class Backfill implements MessageSource {
     const { jumped } = failures;
     while (next <= to) {
       if (this.#isOver(generation)) throw new Abandoned("stopped while fetching messages");
-      const asOf = rounds < WAIT_ROUNDS ? this.#parts.wantedIndex() : 0;
+      const asOf = rounds < WAIT_ROUNDS ? this.#deps.wantedIndex() : 0;
       const suffices = hasAll(next, to, failures);
       const { holders, complete, deleted } = await this.#holders(channel, incarnation, asOf, suffices);
       if (deleted) return this.#deleted(channel, to, into);
-      const mayLack = complete || (this.#parts.proceedOnFailure && rounds > 10);
+      const mayLack = complete || (this.#deps.proceedOnFailure && rounds > 10);
       const holder = chooseHolder(holders, next, to, mayLack, (id) => failures.of(id));
       if (holder === "wait") {
         if (isDeleted(channel, incarnation)) return this.#deleted(channel, to, into);
         if (rounds++ % 20 === 10) {
-          this.#parts.log.warn(
+          this.#deps.log.warn(
             `channel ${JSON.stringify(channel)}: no node that is up holds messages ${next} to ${to}, still trying`,
           );
         }
-        await sleep(this.#parts.clock, RETRY_INTERVAL);
+        await sleep(this.#deps.clock, RETRY_INTERVAL);
         continue;
       }
       const expired = holders.find(({ id, first }) => jumped.has(id) && first > next);
@@ -136,13 +136,13 @@ export class Backfill implements MessageSource {
 
   #reportLost(channel: string, from: Sequence, to: Sequence): void {
     const lost = `channel ${JSON.stringify(channel)}: no node holds messages ${from} to ${to} any more`;
-    this.#parts.log.warn(lost);
-    this.#parts.lost?.(lost);
+    this.#deps.log.warn(lost);
+    this.#deps.lost?.(lost);
   }
 
   /** A later entry deletes the channel, so its messages are treated as expired. */
   async #deleted(channel: string, to: Sequence, into: MessageSink): Promise<void> {
-    this.#parts.log.debug(`channel ${JSON.stringify(channel)} was deleted since: its messages are not needed`);
+    this.#deps.log.debug(`channel ${JSON.stringify(channel)} was deleted since: its messages are not needed`);
     await into.expired(to + 1);
   }
 
@@ -152,11 +152,11 @@ export class Backfill implements MessageSource {
   }
 
   #isOver(generation: number): boolean {
-    return this.#parts.stopped() || generation !== this.#generation;
+    return this.#deps.stopped() || generation !== this.#generation;
   }
 
   async agrees(channel: string, incarnation: number, first: Sequence, last: Sequence): Promise<boolean> {
-    const { log, clock } = this.#parts;
+    const { log, clock } = this.#deps;
     const what = `channel ${JSON.stringify(channel)}: what the store holds, ${first} to ${last},`;
     const generation = this.#generation;
     for (let rounds = 0; !this.#isOver(generation); rounds++) {
@@ -167,7 +167,7 @@ export class Backfill implements MessageSource {
         ? undefined
         : await this.#compare(holder, channel, incarnation, first, Math.min(last, holder.last));
       // Without other nodes, nothing can contradict the store.
-      if (verdict ?? this.#parts.client.others.length === 0) {
+      if (verdict ?? this.#deps.client.others.length === 0) {
         log.notice(`${what} is kept: ${verdict === true ? "other nodes hold the same" : "no other node can tell"}`);
         return true;
       }
@@ -193,7 +193,7 @@ export class Backfill implements MessageSource {
     if (holder.first > last) return false;
     for (let next = Math.max(first, holder.first); next <= last;) {
       const request = { what: "digest", channel, incarnation, from: next, to: last, max: DIGEST_BYTES } as const;
-      const body = await this.#parts.client.ask(holder.id, request);
+      const body = await this.#deps.client.ask(holder.id, request);
       if (typeof body !== "object") return undefined;
       const after = body.number();
       const theirs = body.u32();
@@ -206,7 +206,7 @@ export class Backfill implements MessageSource {
   /** Returns `undefined` for unreadable messages, which match nothing. */
   async #ownDigest(channel: string, from: Sequence, to: Sequence): Promise<number | undefined> {
     try {
-      const { next, digest } = await digestOf(this.#parts.replica, channel, from, to, Infinity);
+      const { next, digest } = await digestOf(this.#deps.replica, channel, from, to, Infinity);
       return next > to ? digest : undefined;
     } catch (error) {
       if (error instanceof StoreFailed && error.code === "corrupt") return undefined;
@@ -226,7 +226,7 @@ export class Backfill implements MessageSource {
     into: MessageSink,
   ): Promise<{ readonly next: Sequence; readonly jumped: boolean }> {
     const ask = (next: Sequence) =>
-      this.#parts.client.ask(holder.id, { what: "messages", channel, incarnation, from: next, to, max: PIECE_BYTES });
+      this.#deps.client.ask(holder.id, { what: "messages", channel, incarnation, from: next, to, max: PIECE_BYTES });
     let next = from;
     const mayGoOnAt = (sequence: Sequence): boolean => {
       if (sequence > next && next !== hole) return false;
@@ -234,7 +234,7 @@ export class Backfill implements MessageSource {
       return true;
     };
     let answer = ask(next);
-    while (next <= to && !this.#parts.stopped()) {
+    while (next <= to && !this.#deps.stopped()) {
       const body = await answer;
       if (typeof body !== "object") break;
       const after = body.number();
@@ -265,7 +265,7 @@ export class Backfill implements MessageSource {
     asOf = 0,
     suffices: (holder: Holder) => boolean = () => false,
   ): Promise<{ holders: Holder[]; complete: boolean; deleted: boolean }> {
-    const { client } = this.#parts;
+    const { client } = this.#deps;
     const holders: Holder[] = [];
     // A single node has no one to wait for.
     let complete = true;

@@ -15,24 +15,24 @@ export interface BulkClientDependencies {
   identity(): string;
 }
 
-const ANSWER_TIMEOUT: Millis = 2000;
+const REPLY_TIMEOUT: Millis = 2000;
 
 export class BulkClient {
-  readonly #parts: BulkClientDependencies;
+  readonly #deps: BulkClientDependencies;
   /** The snapshot that was announced last. Its membership may be newer than this node's. */
   announced: SnapshotMark | undefined;
 
-  constructor(parts: BulkClientDependencies) {
-    this.#parts = parts;
+  constructor(deps: BulkClientDependencies) {
+    this.#deps = deps;
   }
 
   /** The leader and all other members, from the announced snapshot unless this node knows a later membership. */
   get others(): readonly string[] {
-    const known = this.#parts.membership();
+    const known = this.#deps.membership();
     const isNewer = this.announced !== undefined && this.announced.index >= known.index;
     const { members } = (isNewer ? this.announced!.membership : known).membership;
-    const ids = [this.#parts.leader(), ...members.map((member) => member.id)];
-    return [...new Set(ids)].filter((id) => id !== "" && id !== this.#parts.nodeId);
+    const ids = [this.#deps.leader(), ...members.map((member) => member.id)];
+    return [...new Set(ids)].filter((id) => id !== "" && id !== this.#deps.nodeId);
   }
 
   /**
@@ -40,9 +40,9 @@ export class BulkClient {
    * reply.
    */
   async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | undefined> {
-    const { transport, clusterId } = this.#parts;
-    const identity = this.#parts.identity() || (this.announced?.identity ?? "");
-    const answer = await transport.ask(id, encodeRequest(clusterId, identity, request), ANSWER_TIMEOUT);
+    const { transport, clusterId } = this.#deps;
+    const identity = this.#deps.identity() || (this.announced?.identity ?? "");
+    const answer = await transport.ask(id, encodeRequest(clusterId, identity, request), REPLY_TIMEOUT);
     if (answer.kind !== "reply") return undefined;
     try {
       const { status, body } = readReply(answer.payload);

@@ -43,18 +43,18 @@ type RangeRequest = Extract<BulkRequest, { what: "messages" | "digest" }>;
 const REPLY_OVERHEAD_BYTES = 2048;
 
 export class BulkService {
-  readonly #parts: BulkServiceDependencies;
+  readonly #deps: BulkServiceDependencies;
   readonly #subscription: BusSubscription;
   readonly #pace: Pace;
   #closed = false;
   /** The encoded snapshot that is being served. */
   #image: { readonly index: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
 
-  constructor(parts: BulkServiceDependencies) {
-    this.#parts = parts;
-    this.#pace = new Pace(() => parts.work());
-    const subject = nodeSubject(parts.clusterId, parts.nodeId, "s");
-    this.#subscription = parts.bus.subscribe(subject, (inbound) => this.#receive(inbound));
+  constructor(deps: BulkServiceDependencies) {
+    this.#deps = deps;
+    this.#pace = new Pace(() => deps.work());
+    const subject = nodeSubject(deps.clusterId, deps.nodeId, "s");
+    this.#subscription = deps.bus.subscribe(subject, (inbound) => this.#receive(inbound));
   }
 
   /** The snapshot that must not be removed, because another node reads it. */
@@ -74,8 +74,8 @@ export class BulkService {
       const { clusterId, identity, request } = decodeRequest(
         inbound.buffer.slice(inbound.payloadStart, inbound.payloadEnd),
       );
-      const ours = clusterId === this.#parts.clusterId && identity === this.#parts.identity();
-      if (!ours) return void this.#parts.bus.publish(reply, new BulkReply("refused").take());
+      const ours = clusterId === this.#deps.clusterId && identity === this.#deps.identity();
+      if (!ours) return void this.#deps.bus.publish(reply, new BulkReply("refused").take());
       if (request.what === "holding") this.#answer(reply, request);
       else this.#answerInTime(reply, request);
     } catch {
@@ -85,7 +85,7 @@ export class BulkService {
 
   /** While clients are being served, chunks are small and throttled. */
   #answerInTime(reply: Uint8Array, request: Exclude<BulkRequest, { what: "holding" }>): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const wait = this.#pace.wait(clock.now());
     if (this.#closed) return;
     if (wait > 0) return void clock.wakeAt(clock.now() + wait, () => this.#answerInTime(reply, request));
@@ -96,8 +96,8 @@ export class BulkService {
   #answer(reply: Uint8Array, request: BulkRequest): void {
     const send = (bytes: Uint8Array) => {
       const looked = request.what === "digest" ? Math.min(request.max, DIGEST_BYTES) : bytes.length;
-      if (request.what !== "holding") this.#pace.left(this.#parts.clock.now(), looked);
-      if (!this.#closed) this.#parts.bus.publish(reply, bytes);
+      if (request.what !== "holding") this.#pace.left(this.#deps.clock.now(), looked);
+      if (!this.#closed) this.#deps.bus.publish(reply, bytes);
     };
     try {
       const answer = this.#serve(request);
@@ -113,7 +113,7 @@ export class BulkService {
       case "snapshot":
         return this.#snapshot(request.index, request.term, request.offset, request.max);
       case "holding": {
-        const stateIndex = this.#parts.stateIndex();
+        const stateIndex = this.#deps.stateIndex();
         // The missing messages may be in this node's log and about to be stored.
         if (stateIndex > 0 && stateIndex < (request.asOf ?? 0)) throw new Error("the state has not come that far yet");
         const holding = this.#holding(request.channel, request.incarnation);
@@ -141,7 +141,7 @@ export class BulkService {
   }
 
   #imageOf(index: number, term: number): Uint8Array | undefined {
-    const { snapshots, clusterId } = this.#parts;
+    const { snapshots, clusterId } = this.#deps;
     if (this.#image?.index === index && this.#image.term === term) return this.#image.bytes;
     if (!snapshots.has(index, term)) return undefined;
     const bytes = encodeSnapshot(clusterId, snapshots.read(index, term));
@@ -154,8 +154,8 @@ export class BulkService {
    * whose messages the store holds. Throws if neither can, so that the request is answered after a retry.
    */
   #holding(channel: string, incarnation: number): { first: number; last: number } | Absence {
-    const { replica, lifetimes } = this.#parts;
-    const stateIndex = this.#parts.stateIndex();
+    const { replica, lifetimes } = this.#deps;
+    const stateIndex = this.#deps.stateIndex();
     const isKnown = incarnation === 0 || replica.knows(channel, incarnation);
     if (!isKnown && stateIndex >= incarnation) return "deleted";
     const view = isKnown ? "only" : lifetimes.view(channel, incarnation, stateIndex);
@@ -164,7 +164,7 @@ export class BulkService {
   }
 
   #messages(request: RangeRequest): Uint8Array | Promise<Uint8Array> {
-    const { replica } = this.#parts;
+    const { replica } = this.#deps;
     const { channel, from, to } = request;
     const holding = this.#holding(channel, request.incarnation);
     if (typeof holding === "string") return gone(holding);
@@ -194,7 +194,7 @@ export class BulkService {
   }
 
   async #digest({ channel, incarnation, from, to, max }: RangeRequest): Promise<Uint8Array> {
-    const { replica } = this.#parts;
+    const { replica } = this.#deps;
     const holding = this.#holding(channel, incarnation);
     if (typeof holding === "string") return gone(holding);
     const { next, digest } = await digestOf(replica, channel, from, to, Math.min(max, DIGEST_BYTES));
@@ -205,6 +205,6 @@ export class BulkService {
   }
 
   #room(max: number): number {
-    return Math.max(1024, Math.min(max, this.#parts.bus.maxPayload - REPLY_OVERHEAD_BYTES));
+    return Math.max(1024, Math.min(max, this.#deps.bus.maxPayload - REPLY_OVERHEAD_BYTES));
   }
 }

@@ -14,7 +14,7 @@ export interface WantedMessages {
 }
 
 /** One node's reply. A `silent` node may still have the messages. */
-type Answer =
+type BusReply =
   | {
     readonly kind: "messages";
     readonly messages: readonly { readonly sequence: Sequence; readonly bytes: Uint8Array }[];
@@ -47,8 +47,8 @@ export async function recall(
 
 /** Returns the first reply that has messages, or `undefined` if none has. */
 function firstWith(
-  answers: readonly Promise<Answer>[],
-): Promise<Extract<Answer, { kind: "messages" }>["messages"] | undefined> {
+  answers: readonly Promise<BusReply>[],
+): Promise<Extract<BusReply, { kind: "messages" }>["messages"] | undefined> {
   return new Promise((resolve) => {
     let open = answers.length;
     if (open === 0) resolve(undefined);
@@ -65,7 +65,7 @@ async function askOne(
   client: Pick<BulkClient, "ask">,
   id: string,
   { channel, incarnation, from, to }: WantedMessages,
-): Promise<Answer> {
+): Promise<BusReply> {
   const [holding, piece] = await Promise.all([
     client.ask(id, { what: "holding", channel, incarnation }),
     client.ask(id, { what: "messages", channel, incarnation, from, to, max: PIECE_BYTES }),

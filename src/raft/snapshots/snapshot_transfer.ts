@@ -17,18 +17,18 @@ const PIECE_BYTES = 512 * 1024;
 const MAX_SNAPSHOT_BYTES = 1024 * 1024 * 1024;
 
 export class SnapshotTransfer {
-  readonly #parts: SnapshotTransferDependencies;
+  readonly #deps: SnapshotTransferDependencies;
   /** The fetched part of the current or last snapshot. */
   #partial: PartialSnapshot | undefined;
 
-  constructor(parts: SnapshotTransferDependencies) {
-    this.#parts = parts;
+  constructor(deps: SnapshotTransferDependencies) {
+    this.#deps = deps;
   }
 
   /** Returns the verified snapshot, or `undefined` if no node has it any more. Resumes an earlier attempt. */
   async fetch(mark: SnapshotMark, from: string): Promise<Snapshot | undefined> {
     const { index, term } = mark;
-    const { client, clusterId, log } = this.#parts;
+    const { client, clusterId, log } = this.#deps;
     client.announced = mark;
     const partial = this.#partialOf(index, term);
     if (partial.size > 0) log.notice(`snapshot ${index}: resuming at byte ${partial.size}`);
@@ -59,15 +59,15 @@ export class SnapshotTransfer {
   #partialOf(index: number, term: number): PartialSnapshot {
     if (this.#partial?.index === index && this.#partial.term === term) return this.#partial;
     this.#partial?.close();
-    const { files, directory } = this.#parts.snapshots;
+    const { files, directory } = this.#deps.snapshots;
     return this.#partial = new PartialSnapshot(files, directory, index, term);
   }
 
   /** Fetches the rest from this node. Returns whether the snapshot is complete. */
   async #complete(id: string, partial: PartialSnapshot): Promise<boolean> {
     const { index, term } = partial;
-    for (let failures = 0; failures < 3 && !this.#parts.stopped() && !partial.isWhole;) {
-      const body = await this.#parts.client.ask(id, {
+    for (let failures = 0; failures < 3 && !this.#deps.stopped() && !partial.isWhole;) {
+      const body = await this.#deps.client.ask(id, {
         what: "snapshot",
         index,
         term,

@@ -53,20 +53,20 @@ class ForcedMembership implements BaseJournal {
   readonly logPath: string;
   readonly #directory: RaftDirectory;
   readonly #members: readonly string[];
-  readonly #isApart: boolean;
+  readonly #isSeparate: boolean;
   readonly #ports: ForcedMembershipPorts;
 
   constructor(
     directory: RaftDirectory,
     members: readonly string[],
-    isApart: boolean,
+    isSeparate: boolean,
     ports: ForcedMembershipPorts,
   ) {
     this.nodeId = directory.member.nodeId;
     this.logPath = directory.logPath;
     this.#directory = directory;
     this.#members = members;
-    this.#isApart = isApart;
+    this.#isSeparate = isSeparate;
     this.#ports = ports;
   }
 
@@ -78,7 +78,7 @@ class ForcedMembership implements BaseJournal {
       const { text } = directory.stateLoss;
       throw new StartFailed(`${text}; the first node of the list needs an intact log: name another one first`);
     }
-    if (this.#isApart && (!this.#isFirst || directory.predecessor !== undefined)) refuseStandaloneStore(directory);
+    if (this.#isSeparate && (!this.#isFirst || directory.predecessor !== undefined)) refuseStandaloneStore(directory);
     if (directory.predecessor !== undefined) return await this.#inherit(directory.predecessor, replica);
     const old = member.identity !== "" ? member.identity : directory.stateLoss?.identity ?? "";
     if (old === "") throw new StartFailed(`${directory.path}: this node was no member of a cluster: start it as usual`);

@@ -24,11 +24,11 @@ const SETTLING_TIME: Millis = 1_000;
 const REPORT_INTERVAL: Millis = 10_000;
 
 /** Returns this node's id if it is the founder, an empty list if it joins, or `undefined` if it stops first. */
-export async function meet(parts: MeetingDependencies): Promise<readonly string[] | undefined> {
-  const { nodeId, least, discovery, clock, log } = parts;
+export async function meet(deps: MeetingDependencies): Promise<readonly string[] | undefined> {
+  const { nodeId, least, discovery, clock, log } = deps;
   let [present, since] = ["", clock.now()];
   let reportAt = since + REPORT_INTERVAL;
-  while (!parts.stopped()) {
+  while (!deps.stopped()) {
     const found = [...(await discovery.survey(SURVEY_DURATION)).values()];
     if (found.some(({ identity, founders }) => identity !== "" || founders !== "")) return [];
     const names = [nodeId, ...found.map((one) => one.nodeId)].sort();

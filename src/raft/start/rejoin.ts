@@ -34,34 +34,34 @@ const RETRY_INTERVAL: Millis = 100;
  * Asks the cluster to accept a new incarnation, then resets the disk. Throws StartFailed with the problem, the reason
  * why no cluster helped, and the remedy.
  */
-export async function rejoin(directory: RaftDirectory, parts: RejoinDependencies): Promise<void> {
+export async function rejoin(directory: RaftDirectory, deps: RejoinDependencies): Promise<void> {
   const { text, remedy, identity } = directory.stateLoss!;
   const { nodeId, removedAt } = directory.member;
   directory.report.disagreed(text);
   if (removedAt > 0) throw new StartFailed(`${text}; this node was removed from the cluster. ${remedy}`);
-  parts.log.warn(`${text}: looking for the other nodes of this cluster`);
-  const incarnation = new Nuid(parts.random).next();
-  const reason = await findCluster(parts, { nodeId, boot: parts.boot, incarnation, identity });
+  deps.log.warn(`${text}: looking for the other nodes of this cluster`);
+  const incarnation = new Nuid(deps.random).next();
+  const reason = await findCluster(deps, { nodeId, boot: deps.boot, incarnation, identity });
   if (reason !== undefined) throw new StartFailed(`${text}; ${reason}. ${remedy}`);
   directory.renew(incarnation, identity);
 }
 
 /** Returns `undefined` once the cluster has accepted the applicant, or the reason why it has not. */
-async function findCluster(parts: RejoinDependencies, applicant: Applicant): Promise<string | undefined> {
-  const { discovery, clock } = parts;
+async function findCluster(deps: RejoinDependencies, applicant: Applicant): Promise<string | undefined> {
+  const { discovery, clock } = deps;
   const { identity } = applicant;
   if (identity === "") return "it is not known of which cluster the state is: no other node can help";
   const end = clock.now() + LEADER_TIMEOUT;
   const hasLeader = (found: ReadonlyMap<string, Presence>) => leaderIn(found, identity) !== undefined;
   let found: ReadonlyMap<string, Presence> = await discovery.survey(SEARCH_DURATION, hasLeader);
   let reason: string | undefined;
-  while (!parts.stopped()) {
+  while (!deps.stopped()) {
     const members = [...found.values()].filter((one) => one.identity === identity);
-    if (members.length === 0) return noMember(found, parts.clusterId, identity);
+    if (members.length === 0) return noMember(found, deps.clusterId, identity);
     const leader = leaderIn(found, identity);
     reason = undefined;
     if (leader !== undefined) {
-      const answer = await askLeader(parts, applicant, leader);
+      const answer = await askLeader(deps, applicant, leader);
       if (answer.kind === "taken in") return undefined;
       if (answer.kind === "refused") return answer.reason;
       reason = answer.reason;
@@ -78,7 +78,7 @@ function leaderIn(found: ReadonlyMap<string, Presence>, identity: string): Prese
   return [...found.values()].find((one) => one.identity === identity && one.leader === one.nodeId);
 }
 
-type Answer =
+type BusReply =
   | { readonly kind: "taken in" }
   | { readonly kind: "refused" | "retry"; readonly reason: string };
 
@@ -86,7 +86,7 @@ async function askLeader(
   { bus, clusterId }: RejoinDependencies,
   applicant: Applicant,
   leader: Presence,
-): Promise<Answer> {
+): Promise<BusReply> {
   if (listedIncarnation(leader.members, applicant.nodeId) === "") {
     // The first process would be bound as that founder and could vote at once, although its old incarnation may have
     // voted.

@@ -270,11 +270,11 @@ Deno.test("an old disk that returns after its node has rejoined is accepted as a
   const old = victim.files.afterKill();
   const files = victim.files.afterKill();
   flip(files, "/raft/test/log/00000001.wal", 300);
-  const anew = cluster.restart(victim, {}, files);
-  await cluster.clock.until(() => member(anew, leader).voter === true, 10_000, "its vote");
-  anew.kill();
+  const fresh = cluster.restart(victim, {}, files);
+  await cluster.clock.until(() => member(fresh, leader).voter === true, 10_000, "its vote");
+  fresh.kill();
   await cluster.done(leader.propose("meanwhile"));
-  const back = cluster.restart(anew, {}, old);
+  const back = cluster.restart(fresh, {}, old);
   await cluster.clock.until(() => back.replica.applied.length === 11, 10_000, "what came meanwhile");
   await cluster.clock.until(() => member(back, leader).voter === true, 10_000, "its vote again");
   assert.equal(back.fatal, undefined);

@@ -36,10 +36,10 @@ export interface StartDecision {
 const JOIN_DECISION: StartDecision = { founders: [], term: 0 };
 
 /** Throws StartFailed. */
-export async function decideStart(parts: StartDependencies): Promise<StartDecision> {
-  const { options } = parts;
-  if (options.peers.length > 0) return await form(parts);
-  return options.bootstrap ? { founders: await bootstrap(parts), term: 0 } : JOIN_DECISION;
+export async function decideStart(deps: StartDependencies): Promise<StartDecision> {
+  const { options } = deps;
+  if (options.peers.length > 0) return await form(deps);
+  return options.bootstrap ? { founders: await bootstrap(deps), term: 0 } : JOIN_DECISION;
 }
 
 /**

@@ -43,23 +43,23 @@ const TELLING_INTERVAL: Millis = 500;
 const ALARMS_MAX = 50;
 
 export class Alarms {
-  readonly #parts: AlarmDependencies;
+  readonly #deps: AlarmDependencies;
   readonly #heard = new Map<NodeId, { readonly findings: Findings; readonly at: Millis }>();
   #told = "";
   #toldAt: Millis = -Infinity;
 
-  constructor(parts: AlarmDependencies) {
-    this.#parts = parts;
+  constructor(deps: AlarmDependencies) {
+    this.#deps = deps;
   }
 
   /** Records a member's report. */
   heard({ nodeId, findings }: Presence): void {
-    this.#heard.set(nodeId, { findings: findingsIn(findings), at: this.#parts.clock.now() });
+    this.#heard.set(nodeId, { findings: findingsIn(findings), at: this.#deps.clock.now() });
   }
 
   /** The cluster's problems as this node knows them. */
   get present(): Findings {
-    const { node: { raft }, nodeId } = this.#parts;
+    const { node: { raft }, nodeId } = this.#deps;
     const own = this.#own;
     const others = raft.leader === nodeId ? [...this.#heard.keys()] : [raft.leader];
     const found = others.map((id) => this.#of(id));
@@ -70,7 +70,7 @@ export class Alarms {
 
   /** The report for other nodes: all problems from the leader, and only its own from a follower. */
   get told(): string {
-    const { clock, node: { raft }, nodeId } = this.#parts;
+    const { clock, node: { raft }, nodeId } = this.#deps;
     // A report that there is no leader would be obsolete as soon as a leader received it.
     if (raft.leader === "") return "";
     if (clock.now() - this.#toldAt < TELLING_INTERVAL) return this.#told;
@@ -82,11 +82,11 @@ export class Alarms {
 
   #of(id: NodeId): Findings {
     const heard = this.#heard.get(id);
-    return heard === undefined || this.#parts.clock.now() - heard.at > LIFETIME ? NOTHING : heard.findings;
+    return heard === undefined || this.#deps.clock.now() - heard.at > LIFETIME ? NOTHING : heard.findings;
   }
 
   get #own(): Findings {
-    const { node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#parts;
+    const { node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#deps;
     const { leader, peers, membership } = node.raft.status();
     const { failure, warnings } = replica.troubles;
     const lost = membershipWatch.lostState;

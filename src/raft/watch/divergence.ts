@@ -37,17 +37,17 @@ interface Comparison {
 }
 
 export class Divergence {
-  readonly #parts: DivergenceDependencies;
+  readonly #deps: DivergenceDependencies;
   readonly #comparisons = new Map<NodeId, Comparison>();
   #lastWarning = "";
 
-  constructor(parts: DivergenceDependencies) {
-    this.#parts = parts;
+  constructor(deps: DivergenceDependencies) {
+    this.#deps = deps;
   }
 
   /** Compares the digests in another node's presence. */
   heard(other: Presence): void {
-    const { member, leader, isMember } = this.#parts;
+    const { member, leader, isMember } = this.#deps;
     const { nodeId, incarnation, identity } = member();
     if (identity === "" || other.identity !== identity || !isMember(other.nodeId, other.incarnation)) return;
     if (this.#leads) return this.#compare(other);
@@ -55,20 +55,20 @@ export class Divergence {
     const { id, term } = leader();
     const isLeader = other.nodeId === id && other.leader === id && other.term === term;
     if (!isLeader || other.toStop !== memberText(nodeId, incarnation)) return;
-    this.#parts.diverged(`the state of this node differs from that of the leader, node ${JSON.stringify(id)}`);
+    this.#deps.diverged(`the state of this node differs from that of the leader, node ${JSON.stringify(id)}`);
   }
 
   #compare({ nodeId, incarnation, ...marks }: Presence): void {
-    const { digests, clock } = this.#parts;
+    const { digests, clock } = this.#deps;
     const { result, index } = digests.compare(marks);
     if (result === "unknown") return;
     const digest = index === marks.index ? marks.digest : marks.roundDigest;
     this.#comparisons.set(nodeId, { result, incarnation, index, digest, at: clock.now() });
-    this.#judge();
+    this.#check();
   }
 
   get #leads(): boolean {
-    return this.#parts.leader().id === this.#parts.member().nodeId;
+    return this.#deps.leader().id === this.#deps.member().nodeId;
   }
 
   /** The members whose states differ from this leader's; for monitoring. */
@@ -78,7 +78,7 @@ export class Divergence {
 
   /** The member that this leader tells to stop, as {@link memberText}, or empty. */
   get memberToStop(): string {
-    const { voters, member } = this.#parts;
+    const { voters, member } = this.#deps;
     if (!this.#leads) return "";
     const { nodeId } = member();
     const recent = this.#recent();
@@ -90,8 +90,8 @@ export class Divergence {
     return first === undefined ? "" : memberText(first[0], first[1].incarnation);
   }
 
-  #judge(): void {
-    const { log, voters } = this.#parts;
+  #check(): void {
+    const { log, voters } = this.#deps;
     const different = this.#recent().filter(([, { result }]) => result === "different");
     const line = different.map(([id]) => JSON.stringify(id)).join(", ");
     if (line !== this.#lastWarning && line !== "") {
@@ -101,16 +101,16 @@ export class Divergence {
     this.#lastWarning = line;
     const majority = quorumOf(voters().length);
     for (const [, { index, digest }] of different) {
-      const agreed = different.filter(([id, other]) =>
+      const matching = different.filter(([id, other]) =>
         other.index === index && other.digest === digest && voters().includes(id)
       );
-      if (agreed.length < majority) continue;
-      return this.#parts.diverged("the state of this leader differs from that of a majority");
+      if (matching.length < majority) continue;
+      return this.#deps.diverged("the state of this leader differs from that of a majority");
     }
   }
 
   #recent(): [NodeId, Comparison][] {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     return [...this.#comparisons].filter(([, comparison]) => now - comparison.at < COMPARISON_LIFETIME);
   }
 }

@@ -37,27 +37,27 @@ const URGENT_INTERVAL: Millis = 10;
 const URGENT_DURATION: Millis = 200;
 
 export class LeaderProbe {
-  readonly #parts: LeaderProbeDependencies;
+  readonly #deps: LeaderProbeDependencies;
   readonly #times: ProbeTimes;
   #cancel: Cancel = () => {};
   #isProbing = false;
   #isUrgent = false;
   #stopped = false;
 
-  constructor(parts: LeaderProbeDependencies, times: ProbeTimes) {
-    this.#parts = parts;
+  constructor(deps: LeaderProbeDependencies, times: ProbeTimes) {
+    this.#deps = deps;
     this.#times = times;
     this.#schedule();
   }
 
   /** Probes at once, because another node suspects the leader. */
   probe(): void {
-    if (!this.#isProbing && !this.#stopped) void this.#probe(this.#parts.leader());
+    if (!this.#isProbing && !this.#stopped) void this.#probe(this.#deps.leader());
   }
 
   /** A direct link to `nodeId` broke. That happens when its process ends, but also for other reasons. */
   linkBroken(nodeId: string): void {
-    if (nodeId === this.#parts.leader() && !this.#isUrgent && !this.#stopped) void this.#probeUrgently(nodeId);
+    if (nodeId === this.#deps.leader() && !this.#isUrgent && !this.#stopped) void this.#probeUrgently(nodeId);
   }
 
   stop(): void {
@@ -66,7 +66,7 @@ export class LeaderProbe {
   }
 
   #schedule(): void {
-    const { clock, leader, heardAt } = this.#parts;
+    const { clock, leader, heardAt } = this.#deps;
     const now = clock.now();
     const { suspicious } = this.#times;
     // The next check is just after the moment at which the leader would count as silent.
@@ -78,12 +78,12 @@ export class LeaderProbe {
   }
 
   get #isSilent(): boolean {
-    const { clock, leader, heardAt } = this.#parts;
+    const { clock, leader, heardAt } = this.#deps;
     return leader() !== "" && clock.now() - heardAt() > this.#times.suspicious;
   }
 
   #look(): void {
-    const { clock, leader: leaderOf, heardAt, direct, gone } = this.#parts;
+    const { clock, leader: leaderOf, heardAt, direct, gone } = this.#deps;
     const { suspicious, silenced } = this.#times;
     const leader = leaderOf();
     direct?.ask(leader);
@@ -94,15 +94,15 @@ export class LeaderProbe {
 
   async #probe(leader: string): Promise<void> {
     if (leader === "") return;
-    const { transport, clock } = this.#parts;
+    const { transport, clock } = this.#deps;
     this.#isProbing = true;
     try {
       for (let count = 0; count < 2; count++) {
         if (count > 0) await sleep(clock, PROBE_INTERVAL);
         const answer = await transport.probe(leader, PROBE_TIMEOUT);
-        if (answer.kind !== "no responders" || this.#stopped || this.#parts.leader() !== leader) return;
+        if (answer.kind !== "no responders" || this.#stopped || this.#deps.leader() !== leader) return;
       }
-      this.#parts.gone(leader);
+      this.#deps.gone(leader);
     } finally {
       this.#isProbing = false;
     }
@@ -110,15 +110,15 @@ export class LeaderProbe {
 
   /** Probes without waiting for earlier probes, which may have been routed to the dead process. */
   async #probeUrgently(leader: string): Promise<void> {
-    const { transport, clock } = this.#parts;
+    const { transport, clock } = this.#deps;
     this.#isUrgent = true;
     const end = clock.now() + URGENT_DURATION;
-    const isOver = () => !this.#isUrgent || this.#stopped || this.#parts.leader() !== leader;
+    const isOver = () => !this.#isUrgent || this.#stopped || this.#deps.leader() !== leader;
     while (clock.now() < end && !isOver()) {
       void transport.probe(leader, URGENT_DURATION).then((answer) => {
         if (answer.kind !== "no responders" || isOver()) return;
         this.#isUrgent = false;
-        this.#parts.gone(leader);
+        this.#deps.gone(leader);
       });
       await sleep(clock, URGENT_INTERVAL);
     }

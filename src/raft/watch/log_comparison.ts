@@ -27,20 +27,20 @@ const SURVEY_DURATION: Millis = 200;
 const ABSENCE_TIMEOUT: Millis = 30_000;
 
 export class LogComparison {
-  readonly #parts: LogComparisonDependencies;
+  readonly #deps: LogComparisonDependencies;
   readonly #startedAt: Millis;
   /** No log that is shorter than the longest may lead. */
   #mustBeLongest = false;
   #hasReportedWait = false;
 
-  constructor(parts: LogComparisonDependencies) {
-    this.#parts = parts;
-    this.#startedAt = parts.clock.now();
+  constructor(deps: LogComparisonDependencies) {
+    this.#deps = deps;
+    this.#startedAt = deps.clock.now();
   }
 
   /** For a node that does not trust its log; does nothing while there is a leader. */
   async run(): Promise<void> {
-    const { node, discovery, stopped } = this.#parts;
+    const { node, discovery, stopped } = this.#deps;
     if (node.raft.leader !== "") return;
     const found = await discovery.survey(SURVEY_DURATION);
     if (stopped() || node.raft.leader !== "" || !node.raft.distrustsLog) return;
@@ -50,7 +50,7 @@ export class LogComparison {
 
   /** The node with the longest log may be gone for good. */
   endWaiting(): void {
-    const { node, clock, directory } = this.#parts;
+    const { node, clock, directory } = this.#deps;
     if (directory.member.lostSynced === true) return;
     if (!this.#mustBeLongest || clock.now() - this.#startedAt < 2 * ABSENCE_TIMEOUT) return;
     this.#mustBeLongest = false;
@@ -58,7 +58,7 @@ export class LogComparison {
   }
 
   #compare(voters: readonly string[], others: readonly Presence[]): void {
-    const { node, clock, log, directory } = this.#parts;
+    const { node, clock, log, directory } = this.#deps;
     // Who does not know the cluster cannot vote for one that does.
     const trusted = others.filter((one) => !one.distrusted && one.identity !== "").length;
     const present = others.length + 1;
@@ -83,7 +83,7 @@ export class LogComparison {
   #reportWait(voters: readonly string[], others: readonly Presence[]): void {
     if (this.#hasReportedWait) return;
     this.#hasReportedWait = true;
-    const { log, directory } = this.#parts;
+    const { log, directory } = this.#deps;
     const present = [directory.member.nodeId, ...others.map(({ nodeId }) => nodeId)];
     const absent = voters.filter((voter) => !present.includes(voter));
     log.error(

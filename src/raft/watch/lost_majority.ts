@@ -23,12 +23,12 @@ export function lostState(everybody: readonly Presence[]): LostState | undefined
   const empty = everybody.filter((one) => one.identity === "");
   const replaced = empty.filter((one) => isReplaced(one, best)).map((one) => one.nodeId);
   // Replaced containers may have new names.
-  const strangers = empty.filter((one) => listedIncarnation(best.members, one.nodeId) === undefined).map((one) =>
+  const unlisted = empty.filter((one) => listedIncarnation(best.members, one.nodeId) === undefined).map((one) =>
     one.nodeId
   );
-  if (replaced.length === 0 && (strangers.length === 0 || silent.length === 0)) return undefined;
+  if (replaced.length === 0 && (unlisted.length === 0 || silent.length === 0)) return undefined;
   return {
-    text: [...losses([...replaced, ...strangers]), ...remains(left), ...wayOut(left, silent)].join(". "),
+    text: [...losses([...replaced, ...unlisted]), ...remains(left), ...wayOut(left, silent)].join(". "),
     isFinal: voters.length - replaced.length <= voters.length / 2,
   };
 }

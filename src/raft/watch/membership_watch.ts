@@ -39,7 +39,7 @@ const BUSY_ROUNDS = 30;
 const NOBODY: ReadonlyMap<string, Presence> = new Map();
 
 export class MembershipWatch {
-  readonly #parts: MembershipWatchDependencies;
+  readonly #deps: MembershipWatchDependencies;
   #cancel: Cancel = () => {};
   #warnedAt: Millis;
   #isJoining = false;
@@ -52,10 +52,10 @@ export class MembershipWatch {
   #commit = 0;
   #busyRounds = 0;
 
-  constructor(parts: MembershipWatchDependencies) {
-    this.#parts = parts;
-    this.#warnedAt = parts.clock.now();
-    this.#logComparison = new LogComparison(parts);
+  constructor(deps: MembershipWatchDependencies) {
+    this.#deps = deps;
+    this.#warnedAt = deps.clock.now();
+    this.#logComparison = new LogComparison(deps);
   }
 
   start(): void {
@@ -68,11 +68,11 @@ export class MembershipWatch {
 
   /** Why there is no leader, if waiting will not help. */
   get lostState(): string | undefined {
-    return this.#parts.node.raft.leader === "" ? this.#lost?.text : undefined;
+    return this.#deps.node.raft.leader === "" ? this.#lost?.text : undefined;
   }
 
   async #round(first: boolean): Promise<void> {
-    const { clock, stopped, node, directory } = this.#parts;
+    const { clock, stopped, node, directory } = this.#deps;
     if (this.#mustJoin()) void this.#join();
     if (node.raft.distrustsLog) await this.#logComparison.run();
     const leaderless = node.raft.leader === "";
@@ -81,8 +81,8 @@ export class MembershipWatch {
     const found = looksAround ? await this.#survey(isSettled) : NOBODY;
     if (stopped()) return;
     if (looksAround) this.#checkPlace(found);
-    this.#noteLoss(found);
-    if (directory.member.doubtful && this.#hasCaughtUp()) void this.#parts.endDoubt();
+    this.#recordLoss(found);
+    if (directory.member.doubtful && this.#hasCaughtUp()) void this.#deps.endDoubt();
     this.#growReserve();
     this.#warnWithoutLeader();
     this.#logComparison.endWaiting();
@@ -91,12 +91,12 @@ export class MembershipWatch {
 
   /** A stable leader asks only once, because a node that misses the request receives the next round's. */
   #survey(isSettled: boolean): Promise<Map<string, Presence>> {
-    return this.#parts.discovery.survey(SURVEY_DURATION, undefined, isSettled ? SURVEY_DURATION : undefined);
+    return this.#deps.discovery.survey(SURVEY_DURATION, undefined, isSettled ? SURVEY_DURATION : undefined);
   }
 
   /** The reserve grows while the disk is idle, so that its writes do not delay publishers. */
   #growReserve(): void {
-    const { node, directory } = this.#parts;
+    const { node, directory } = this.#deps;
     if (directory.reserve.isWhole || node.isDiskFull) return;
     const { commit } = node.raft.status();
     this.#busyRounds = commit === this.#commit ? 0 : this.#busyRounds + 1;
@@ -106,25 +106,25 @@ export class MembershipWatch {
 
   /** This node has applied its own promotion to voter, which happens only when it has caught up. */
   #hasCaughtUp(): boolean {
-    const { node, directory } = this.#parts;
+    const { node, directory } = this.#deps;
     const { membership, applied } = node.raft.status();
     const self = memberOf(membership.membership, directory.member.nodeId);
     return self?.voter === true && self.incarnation === directory.member.incarnation && applied >= membership.index;
   }
 
   #hasPlace(): boolean {
-    return this.#parts.directory.member.identity !== "" && this.#parts.isMember();
+    return this.#deps.directory.member.identity !== "" && this.#deps.isMember();
   }
 
   /** Whether this node is neither a founder nor a member, and was not removed. */
   #mustJoin(): boolean {
-    const { directory, node } = this.#parts;
-    return !this.#parts.isMember() && directory.member.removedAt === 0 && !node.raft.isBeingRemoved;
+    const { directory, node } = this.#deps;
+    return !this.#deps.isMember() && directory.member.removedAt === 0 && !node.raft.isBeingRemoved;
   }
 
   /** Checks only this node's own membership. The notices handle an older cluster with the same name. */
   #checkPlace(found: ReadonlyMap<string, Presence>): void {
-    const { directory, isMember } = this.#parts;
+    const { directory, isMember } = this.#deps;
     const { nodeId, incarnation, identity, removedAt } = directory.member;
     if (removedAt > 0) return;
     if (identity !== "" && isMember()) return this.#joinIfReplaced(found.values());
@@ -139,7 +139,7 @@ export class MembershipWatch {
    * This node's log lists it as a member, but the leader's has another incarnation, because an old disk was restored.
    */
   #joinIfReplaced(found: Iterable<Presence>): void {
-    const { node, directory } = this.#parts;
+    const { node, directory } = this.#deps;
     const { nodeId, incarnation, identity } = directory.member;
     if (node.raft.leader !== "") return;
     for (const presence of found) {
@@ -154,7 +154,7 @@ export class MembershipWatch {
   async #join(enough = () => this.#hasPlace()): Promise<void> {
     if (this.#isJoining) return;
     this.#isJoining = true;
-    const { bus, clock, log, directory, boot, die, stopped } = this.#parts;
+    const { bus, clock, log, directory, boot, die, stopped } = this.#deps;
     const { clusterId, nodeId, incarnation } = directory.member;
     const applicant = () => ({ nodeId, incarnation, boot, identity: directory.member.identity });
     const refusal = await joinCluster({ bus, clock, log, clusterId }, applicant, () => stopped() || enough());
@@ -163,15 +163,15 @@ export class MembershipWatch {
   }
 
   /** Nodes that are just starting may briefly appear lost. */
-  #noteLoss(found: ReadonlyMap<string, Presence>): void {
-    const { node, discovery } = this.#parts;
+  #recordLoss(found: ReadonlyMap<string, Presence>): void {
+    const { node, discovery } = this.#deps;
     this.#lost = node.raft.leader === "" ? lostState([discovery.self, ...found.values()]) : undefined;
     this.#finalRounds = this.#lost?.isFinal === true ? this.#finalRounds + 1 : 0;
   }
 
   /** Logs a periodic warning while there is no leader. */
   #warnWithoutLeader(): void {
-    const { clock, log, node, directory } = this.#parts;
+    const { clock, log, node, directory } = this.#deps;
     const now = clock.now();
     if (node.raft.leader !== "" && this.#hasPlace()) this.#warnedAt = now;
     if (now - this.#warnedAt < WARNING_INTERVAL && this.#finalRounds !== CERTAIN_ROUNDS) return;

@@ -31,38 +31,38 @@ const REMOVAL_GRACE: Millis = 50;
 const AGE_TOLERANCE: Millis = 200;
 
 export class Notices {
-  readonly #parts: NoticesDependencies;
+  readonly #deps: NoticesDependencies;
   readonly #logged = new Set<string>();
   readonly #contacts = new Map<string, { readonly incarnation: string; readonly at: Millis }>();
   #members = "";
   #isConfirming = false;
 
-  constructor(parts: NoticesDependencies) {
-    this.#parts = parts;
+  constructor(deps: NoticesDependencies) {
+    this.#deps = deps;
   }
 
   /** A message was dropped because it is malformed or not for this node. */
   dropped(reason: string): void {
-    this.#once(`dropped a message: ${reason}`, (text) => this.#parts.log.warn(text));
+    this.#once(`dropped a message: ${reason}`, (text) => this.#deps.log.warn(text));
   }
 
-  /** Handles another process's presence. `isAnswer` is true if it replies to a current survey and so is alive. */
-  heard(other: Presence, isAnswer: boolean): void {
-    const self = this.#parts.self();
-    if (other.nodeId === self.nodeId) return this.#sameName(other, self, isAnswer);
+  /** Handles another process's presence. `isResponse` is true if it replies to a current survey and so is alive. */
+  heard(other: Presence, isResponse: boolean): void {
+    const self = this.#deps.self();
+    if (other.nodeId === self.nodeId) return this.#sameName(other, self, isResponse);
     if (other.identity !== "" && self.identity !== "" && other.identity !== self.identity) {
       return this.#otherCluster(other.nodeId, other.identity, self.identity);
     }
     if (other.identity === "" && self.identity === "") {
       this.#compareFounders(other.nodeId, other.founders, self.founders);
     }
-    if (!this.#parts.isMember(other.nodeId, other.incarnation)) this.#remember(other);
+    if (!this.#deps.isMember(other.nodeId, other.incarnation)) this.#remember(other);
   }
 
   /** Returns the incarnation with which a non-member was recently seen. */
   contacted(nodeId: string): string | undefined {
     const contact = this.#contacts.get(nodeId);
-    return contact !== undefined && this.#parts.clock.now() - contact.at < CONTACT_LIFETIME
+    return contact !== undefined && this.#deps.clock.now() - contact.at < CONTACT_LIFETIME
       ? contact.incarnation
       : undefined;
   }
@@ -71,12 +71,12 @@ export class Notices {
     const line = membership.members.map((member) => member.voter ? member.id : `${member.id} (learner)`).join(", ");
     if (line === this.#members || line === "") return;
     this.#members = line;
-    this.#parts.log.notice(`cluster members: ${line}`);
-    for (const warning of evenVotersWarning(membership)) this.#once(warning, (text) => this.#parts.log.warn(text));
+    this.#deps.log.notice(`cluster members: ${line}`);
+    for (const warning of evenVotersWarning(membership)) this.#once(warning, (text) => this.#deps.log.warn(text));
   }
 
   fromCore(notice: Notice): void {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     switch (notice.kind) {
       case "other identity":
         if (notice.ours !== "") this.#otherCluster(notice.peer, notice.theirs, notice.ours);
@@ -88,7 +88,7 @@ export class Notices {
       case "removed":
         return this.#removed(notice.index);
       case "check leader":
-        return this.#parts.checkLeader();
+        return this.#deps.checkLeader();
       case "transfer aborted":
         return log.warn(`leadership could not be handed to node ${JSON.stringify(notice.target)}`);
       case "learner too slow":
@@ -100,41 +100,41 @@ export class Notices {
 
   /** Handles this node's removal once. After a restart, the node waits to be added again. */
   #removed(index: number): void {
-    const { directory, clock, die } = this.#parts;
+    const { directory, clock, die } = this.#deps;
     if (directory.member.removedAt > 0) return;
     directory.updateMember({ removedAt: index });
     clock.wakeAt(clock.now() + REMOVAL_GRACE, () => die("this node was removed from the cluster", 0));
   }
 
   #logLost(peer: string, last: number, acknowledged: number): void {
-    const { log, directory } = this.#parts;
+    const { log, directory } = this.#deps;
     const what =
       `the log ends at entry ${last} although entry ${acknowledged} had been acknowledged: the disk went back in time`;
     if (peer === directory.member.nodeId) log.error(`${what}; this node does not vote before it has caught up`);
     else log.error(`node ${JSON.stringify(peer)}: ${what}`);
   }
 
-  #sameName(other: Presence, self: Presence, isAnswer: boolean): void {
+  #sameName(other: Presence, self: Presence, isResponse: boolean): void {
     const difference = self.age - other.age;
     const weAreYounger = Math.abs(difference) > AGE_TOLERANCE ? difference < 0 : self.boot > other.boot;
     const text = `node ID ${JSON.stringify(self.nodeId)} is in use by another process of this cluster`;
     if (weAreYounger) {
       const remedy = "if that is another node, start this one with an ID of its own and an empty store";
-      return isAnswer ? this.#parts.die(`${text}: ${remedy}`) : void this.#confirm(other.boot);
+      return isResponse ? this.#deps.die(`${text}: ${remedy}`) : void this.#confirm(other.boot);
     }
-    this.#once(text, (line) => this.#parts.log.error(`${line}; it has to stop`));
+    this.#once(text, (line) => this.#deps.log.error(`${line}; it has to stop`));
   }
 
   /** A message from an earlier process of this node may arrive late, so only a process that replies is a duplicate. */
   async #confirm(boot: string): Promise<void> {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
-    await this.#parts.confirm(boot);
+    await this.#deps.confirm(boot);
     this.#isConfirming = false;
   }
 
   #otherCluster(peer: string, theirs: string, ours: string): void {
-    const { clusterId, log, die } = this.#parts;
+    const { clusterId, log, die } = this.#deps;
     const text = `node ${JSON.stringify(peer)} belongs to another cluster with the ID ${JSON.stringify(clusterId)} ` +
       `(identity ${theirs}, ours is ${ours})`;
     if (younger(ours, theirs)) return die(`${text}, which is older: this node stops. Its data is untouched`);
@@ -143,7 +143,7 @@ export class Notices {
 
   #compareFounders(peer: string, theirs: string, ours: string): void {
     if (theirs === "" || ours === "" || theirs === ours) return;
-    this.#parts.die(
+    this.#deps.die(
       `the cluster peers of node ${JSON.stringify(peer)} are ${theirs}, those of this node are ${ours}: ` +
         `give the same list to all nodes`,
     );
@@ -151,7 +151,7 @@ export class Notices {
 
   #remember(other: Presence): void {
     if (this.#contacts.size >= MAX_CONTACTS) this.#contacts.delete(this.#contacts.keys().next().value!);
-    this.#contacts.set(other.nodeId, { incarnation: other.incarnation, at: this.#parts.clock.now() });
+    this.#contacts.set(other.nodeId, { incarnation: other.incarnation, at: this.#deps.clock.now() });
   }
 
   #once(text: string, say: (text: string) => void): void {

@@ -14,5 +14,5 @@ export {
   nodeToken,
   removeSubject,
 } from "./subjects.ts";
-export { type ShortWay, Transport } from "./transport.ts";
+export { type DirectPath, Transport } from "./transport.ts";
 export { entryFrom, entryKind, entryPayload, kindNumber, readMark, writeMark } from "./wire_format.ts";

@@ -4,7 +4,7 @@
  * It neither encrypts nor prevents replays, which Raft tolerates.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import type { Answer, BusSubscription, Handler, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
+import type { BusReply, BusSubscription, Handler, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /** The length of the authentication code. */
@@ -47,7 +47,7 @@ export class SignedBus implements MessageBus {
   }
 
   /** A reply without a valid code is ignored. */
-  async request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  async request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     const answer = await this.#bus.request(subject, this.#signed(payload), timeout);
     if (answer.kind !== "reply" || answer.payload.length === 0) return answer;
     const end = answer.payload.length - CODE_BYTES;

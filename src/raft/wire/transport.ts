@@ -4,7 +4,7 @@
  * and may be out of order.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Answer, BusSubscription, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
+import type { BusReply, BusSubscription, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Message } from "../core/mod.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
@@ -21,7 +21,7 @@ export interface TransportEvents {
 }
 
 /** An optional direct path to other nodes. */
-export interface ShortWay {
+export interface DirectPath {
   /** Queues a message for the next {@link push}. Returns false if there is no path. */
   send(to: string, message: Uint8Array): boolean;
   push(): void;
@@ -39,7 +39,7 @@ export interface TransportOptions {
   /** A node from which NATS has carried nothing for this long is sent everything over NATS. */
   readonly silence: Millis;
   /** Absent if direct links are disabled. */
-  readonly shortWay?: ShortWay | undefined;
+  readonly directPath?: DirectPath | undefined;
 }
 
 interface Peer {
@@ -110,7 +110,7 @@ export class Transport {
     const onControl = CONTROL_MESSAGES.has(message.kind);
     const bus = onControl ? control : bulk;
     const bytes = encodeMessage(message, { clusterId, fromBoot: boot, toBoot: peer.boot, maxPayload: bus.maxPayload });
-    if (!onControl && this.#isHeard(peer) && this.#options.shortWay?.send(message.to, bytes)) return;
+    if (!onControl && this.#isHeard(peer) && this.#options.directPath?.send(message.to, bytes)) return;
     const subject = peer.subjects[onControl ? "c" : "d"];
     const limit = Math.min(bus.maxPayload, peer.maxPayload) - REPLY_OVERHEAD_BYTES;
     if (bytes.length <= limit) return void bus.publish(subject, bytes);
@@ -122,7 +122,7 @@ export class Transport {
 
   /** Flushes the sent messages. */
   push(): void {
-    this.#options.shortWay?.push();
+    this.#options.directPath?.push();
     this.#options.control.push?.();
     this.#options.bulk.push?.();
   }
@@ -133,7 +133,7 @@ export class Transport {
   }
 
   /** Sends a request to a node's bulk service. */
-  ask(id: string, request: Uint8Array, timeout: Millis): Promise<Answer> {
+  ask(id: string, request: Uint8Array, timeout: Millis): Promise<BusReply> {
     return this.#options.bulk.request(nodeSubject(this.#options.clusterId, id, "s"), request, timeout);
   }
 
@@ -141,7 +141,7 @@ export class Transport {
    * Checks whether the node `id` is subscribed. It sends an empty request, which a node ignores and NATS refuses if
    * there are no responders.
    */
-  probe(id: string, timeout: Millis): Promise<Answer> {
+  probe(id: string, timeout: Millis): Promise<BusReply> {
     return this.#options.control.request(nodeSubject(this.#options.clusterId, id, "c"), new Uint8Array(0), timeout);
   }
 

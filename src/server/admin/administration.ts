@@ -6,7 +6,7 @@ import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import type { AnswerHead, ChannelServer } from "../../protocol/administration.ts";
+import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { replyTo } from "../requests/mod.ts";
 import { backupCommands } from "./backups.ts";
 import { channelCommands } from "./channels.ts";
@@ -36,20 +36,20 @@ const PART_BYTES = 256 * 1024;
 const encoder = new TextEncoder();
 
 export class Administration {
-  readonly #parts: AdministrationDependencies;
+  readonly #deps: AdministrationDependencies;
   readonly #commands: ReadonlyMap<string, AdminHandler>;
 
-  constructor(parts: AdministrationDependencies) {
-    this.#parts = parts;
+  constructor(deps: AdministrationDependencies) {
+    this.#deps = deps;
     const commands: AdminHandlers = {
-      ...channelCommands(parts),
-      ...deadLetterCommands(parts),
-      ...subscriptionCommands(parts),
-      ...clientCommands(parts),
-      ...clusterCommands(parts),
-      ...backupCommands(parts),
-      ...restoreCommands(parts),
-      ...moveCommands(parts),
+      ...channelCommands(deps),
+      ...deadLetterCommands(deps),
+      ...subscriptionCommands(deps),
+      ...clientCommands(deps),
+      ...clusterCommands(deps),
+      ...backupCommands(deps),
+      ...restoreCommands(deps),
+      ...moveCommands(deps),
     };
     this.#commands = new Map(Object.entries(commands));
   }
@@ -60,7 +60,7 @@ export class Administration {
     const result = await this.#execute(command, message);
     if (result === undefined || result.kind === "elsewhere") return;
     // Without the lease, another server may be leader and have newer state.
-    this.#parts.outbound.replyWhenLeased(() => {
+    this.#deps.outbound.replyWhenLeased(() => {
       try {
         this.#reply(reply, result);
       } catch (error) {
@@ -70,7 +70,7 @@ export class Administration {
   }
 
   async #execute(command: string, message: Inbound): Promise<Result | undefined> {
-    const { log, clustered } = this.#parts;
+    const { log, clustered } = this.#deps;
     try {
       const handler = this.#commands.get(command);
       if (handler === undefined) {
@@ -91,8 +91,8 @@ export class Administration {
   /** Logs and refuses instead of throwing: an admin command must not be able to crash the server. */
   #bug(command: string, error: unknown): Refusal {
     const what = error instanceof Error ? error.stack ?? error.message : String(error);
-    this.#parts.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
-    return { kind: "refused", text: `this order failed in server ${this.#parts.serverId}: its log says more` };
+    this.#deps.log.error(`Order ${command} failed. This is a bug, please report it: ${what}`);
+    return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
   }
 
   #reply(reply: Uint8Array | undefined, result: Exclude<Result, { kind: "elsewhere" }>): void {
@@ -103,7 +103,7 @@ export class Administration {
   }
 
   get #partSize(): number {
-    return Math.max(1, Math.min(PART_BYTES, this.#parts.maxPayload() - HEAD_BYTES));
+    return Math.max(1, Math.min(PART_BYTES, this.#deps.maxPayload() - HEAD_BYTES));
   }
 
   #replyWithBytes(reply: Uint8Array | undefined, what: object, bytes: Uint8Array): void {
@@ -118,13 +118,13 @@ export class Administration {
 
   /** Splits the list into as many parts as needed. With partitioning, the reply also lists each server's channels. */
   #replyWithList(reply: Uint8Array | undefined, { name, items }: Extract<Result, { kind: "list" }>): void {
-    const { partitions } = this.#parts;
+    const { partitions } = this.#deps;
     const lists: Record<string, readonly object[]> = { [name]: items };
     if (partitions !== undefined) lists["servers"] = partitions.servers.flatMap(rowsOf);
     const rows = Object.entries(lists).flatMap(([list, all]) =>
       all.map((item) => ({ list, item, length: encoder.encode(JSON.stringify(item)).length + 1 }))
     );
-    const limit = this.#parts.maxPayload() - HEAD_BYTES;
+    const limit = this.#deps.maxPayload() - HEAD_BYTES;
     const tooLong = rows.find(({ length }) => length > limit);
     if (tooLong !== undefined) {
       const error = `an entry of the answer has ${tooLong.length} bytes, NATS takes ${limit}: raise its max_payload`;
@@ -148,8 +148,8 @@ export class Administration {
   }
 
   #send(reply: Uint8Array | undefined, what: object, bytes?: Uint8Array): void {
-    const { serverId: server, partitions, outbound } = this.#parts;
-    const head: AnswerHead = { server, part: 0, ...(partitions === undefined ? {} : { shared: true }) };
+    const { serverId: server, partitions, outbound } = this.#deps;
+    const head: ReplyHead = { server, part: 0, ...(partitions === undefined ? {} : { shared: true }) };
     const text = encoder.encode(JSON.stringify({ ...head, ...what }) + (bytes === undefined ? "" : "\n"));
     if (bytes === undefined) return outbound.answer(reply, text);
     const whole = new Uint8Array(text.length + bytes.length);

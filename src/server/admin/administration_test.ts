@@ -6,7 +6,7 @@ import { Administration, type AdministrationDependencies } from "./administratio
 const encoder = new TextEncoder();
 
 /** Returns the reply to a command without arguments, from a server whose state is `state`. */
-async function answerTo(
+async function replyFor(
   command: string,
   state: object,
 ): Promise<{ answer: Record<string, unknown>; log: RecordingLog }> {
@@ -28,7 +28,7 @@ async function answerTo(
 
 Deno.test("a command named like an Object.prototype member is unknown", async () => {
   for (const name of ["valueOf", "toString", "constructor", "hasOwnProperty", "__proto__", ""]) {
-    const { answer } = await answerTo(name, {});
+    const { answer } = await replyFor(name, {});
     assert.deepEqual(answer, { server: "S", part: 0, error: `there is no admin command ${JSON.stringify(name)}` });
   }
 });
@@ -47,7 +47,7 @@ Deno.test("a command that throws unexpectedly is refused, and logged with its st
       "BigInt",
     ]] as const
   ) {
-    const { answer, log } = await answerTo(command, state);
+    const { answer, log } = await replyFor(command, state);
     assert.deepEqual(answer, { server: "S", part: 0, error: "this order failed in server S: its log says more" });
     assert.match(
       log.lines.join(),

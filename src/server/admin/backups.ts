@@ -17,24 +17,24 @@ import type { AdminRequest } from "./admin_request.ts";
 /** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;
 
-export function backupCommands(parts: AdminDependencies): AdminHandlers {
+export function backupCommands(deps: AdminDependencies): AdminHandlers {
   return {
     "backup.state": (request) => {
       const patterns = request.texts("channels");
-      const items = [...parts.machine.state.channels.values()]
+      const items = [...deps.machine.state.channels.values()]
         .filter(({ name }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, name)))
-        .flatMap((channel) => [channelCopy(parts, channel), ...subscriptionCopies(channel)]);
+        .flatMap((channel) => [channelCopy(deps, channel), ...subscriptionCopies(channel)]);
       return Promise.resolve({ kind: "list", name: "items", items });
     },
-    "backup.read": (request) => read(parts, request),
+    "backup.read": (request) => read(deps, request),
     // The same read under another name, so that permissions can allow viewing messages without allowing backups.
-    "channel.messages": (request) => request.has("view") ? browse(parts, request) : read(parts, request),
+    "channel.messages": (request) => request.has("view") ? browse(deps, request) : read(deps, request),
   };
 }
 
-function channelCopy(parts: AdminDependencies, channel: Channel): CopiedChannel {
+function channelCopy(deps: AdminDependencies, channel: Channel): CopiedChannel {
   const { name, incarnation, last, stream } = channel;
-  const first = Math.min(firstOf(parts, channel), last + 1);
+  const first = Math.min(firstOf(deps, channel), last + 1);
   return {
     ...{ kind: "channel", name, incarnation, first_seq: first, last_seq: last },
     ...(stream === undefined ? {} : { stream: stream.config }),
@@ -77,26 +77,26 @@ export function subscriptionCopy(members: readonly Subscription[]): CopiedSubscr
  * length prefix. The run may be empty. Missing messages below `begins` were removed; other missing ones are lost.
  * `busy` is the time that the read took, in milliseconds.
  */
-async function read(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const channel = findChannel(parts, request);
+async function read(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const from = request.whole("from", 1);
   const to = Math.min(request.whole("to", 1), channel.last);
   const row = new Row();
-  const begun = parts.clock.now();
-  const reading = parts.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
+  const begun = deps.clock.now();
+  const reading = deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
     // A message that an indexed stream has removed is returned empty, so that it keeps its sequence.
     const isLeft = channel.stream?.index === undefined || channel.stream.index.subjectAt(sequence) !== undefined;
     return row.add(sequence, buffer, start, isLeft ? end : start);
   });
   const until = isLater(reading) ? await reading : reading;
   if (isLater(reading)) {
-    const present = findChannel(parts, request);
+    const present = findChannel(deps, request);
     if ("kind" in present) return present;
   }
   const { first, next } = row.bytes.length === 0 ? { first: until, next: until } : row;
-  const busy = parts.clock.now() - begun;
-  return { kind: "bytes", what: { first, next, begins: firstOf(parts, channel), busy }, bytes: row.bytes };
+  const busy = deps.clock.now() - begun;
+  return { kind: "bytes", what: { first, next, begins: firstOf(deps, channel), busy }, bytes: row.bytes };
 }
 
 /** A contiguous run of length-prefixed messages. */

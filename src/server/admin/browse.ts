@@ -57,12 +57,12 @@ const NAMINGS = new Map<string, (subject: string) => string | undefined>([
 ]);
 
 /** Throws BadAdminRequest. */
-export async function browse(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const channel = findChannel(parts, request);
+export async function browse(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const view = request.text("view");
   const optional = (name: string) => request.has(name) ? request.text(name) : "";
-  const pacer = new Pacer(parts.clock);
+  const pacer = new Pacer(deps.clock);
   const nameOf = NAMINGS.get(view);
   const index = channel.stream?.index;
   let found: Found;
@@ -70,7 +70,7 @@ export async function browse(parts: AdminDependencies, request: AdminRequest): P
     const to = Math.min(request.wholeIfAny("to") ?? Infinity, channel.last);
     const filter = optional("filter") || ">";
     found = index === undefined
-      ? newestOfChannel(parts, channel, filter, to)
+      ? newestOfChannel(deps, channel, filter, to)
       : await newestOfIndex(index, filter, to, pacer);
   } else if (nameOf === undefined || index === undefined) {
     throw new BadAdminRequest(
@@ -80,7 +80,7 @@ export async function browse(parts: AdminDependencies, request: AdminRequest): P
     const after = request.has("after") ? nameOf(request.text("after")) ?? "" : undefined;
     found = await subjectsAfter(index, nameOf, optional("filter"), after, pacer);
   }
-  return await readRows(parts, channel, found, pacer);
+  return await readRows(deps, channel, found, pacer);
 }
 
 function newestOfChannel({ recorder }: AdminDependencies, channel: Channel, filter: string, to: Sequence): Found {

@@ -13,32 +13,32 @@ import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 const REMOVAL_TRIES = 5;
 const NANOS = 1_000_000_000;
 
-export function channelCommands(parts: AdminDependencies): AdminHandlers {
-  const { machine: { state } } = parts;
+export function channelCommands(deps: AdminDependencies): AdminHandlers {
+  const { machine: { state } } = deps;
   return {
     "channel.ls": () => {
       const channels = [...state.channels.values()].sort((a, b) => a.name < b.name ? -1 : 1);
       return Promise.resolve({
         kind: "list",
         name: "channels",
-        items: channels.map((channel) => viewOf(parts, channel)),
+        items: channels.map((channel) => viewOf(deps, channel)),
       });
     },
     "channel.info": async (request) => {
-      const channel = findChannel(parts, request);
+      const channel = findChannel(deps, request);
       if ("kind" in channel) return channel;
-      const asked = await sequenceAt(parts, channel, request);
-      return { kind: "done", what: { channel: viewOf(parts, channel), ...asked } };
+      const asked = await sequenceAt(deps, channel, request);
+      return { kind: "done", what: { channel: viewOf(deps, channel), ...asked } };
     },
     "channel.purge": async (request) => {
-      const channel = findChannel(parts, request);
+      const channel = findChannel(deps, request);
       if ("kind" in channel) return channel;
       const expire = admitPurge(channel, request.whole("before", 1));
       if (isRefusal(expire)) return expire;
-      const [outcome] = await commit(parts, [expire]);
-      return isRefusal(outcome!) ? { kind: "gone" } : { kind: "done", what: { channel: viewOf(parts, channel) } };
+      const [outcome] = await commit(deps, [expire]);
+      return isRefusal(outcome!) ? { kind: "gone" } : { kind: "done", what: { channel: viewOf(deps, channel) } };
     },
-    "channel.rm": (request) => remove(parts, request),
+    "channel.rm": (request) => remove(deps, request),
   };
 }
 
@@ -107,13 +107,13 @@ function timeOf(text: string): bigint {
 }
 
 /** A concurrent publish prevents the deletion, which is then retried. */
-async function remove(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
+async function remove(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   for (let i = 0; i < REMOVAL_TRIES; i++) {
-    const channel = findChannel(parts, request);
+    const channel = findChannel(deps, request);
     if ("kind" in channel) return channel;
     const operations = admitChannelRemoval(channel, request.flag("force"));
     if ("kind" in operations) return operations;
-    const outcomes = await commit(parts, operations);
+    const outcomes = await commit(deps, operations);
     if (outcomes.at(-1)!.kind === "channel deleted") return { kind: "done" };
   }
   const name = JSON.stringify(request.text("channel"));

@@ -5,8 +5,8 @@ import type { AdminHandlers } from "./handlers.ts";
 import { commit } from "../requests/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 
-export function clientCommands(parts: AdminDependencies): AdminHandlers {
-  const { state } = parts.machine;
+export function clientCommands(deps: AdminDependencies): AdminHandlers {
+  const { state } = deps.machine;
   return {
     "client.ls": () => {
       const clients = [...state.clients.values()].sort((a, b) => a.id < b.id ? -1 : 1);
@@ -23,7 +23,7 @@ export function clientCommands(parts: AdminDependencies): AdminHandlers {
       const disconnect = admitEviction(state, request.text("client"), inbox);
       if (disconnect === "gone") return { kind: "list", name: "evicted", items: [] };
       if (disconnect.kind === "refused") return disconnect;
-      await commit(parts, [disconnect]);
+      await commit(deps, [disconnect]);
       return { kind: "list", name: "evicted", items: [{ id: disconnect.clientId }] };
     },
   };

@@ -16,12 +16,12 @@ import type { AdminHandlers, Result } from "./handlers.ts";
 const AT_ONCE = 64;
 const BYTES_AT_ONCE = 256 * 1024;
 
-export function deadLetterCommands(parts: AdminDependencies): AdminHandlers {
+export function deadLetterCommands(deps: AdminDependencies): AdminHandlers {
   // Commands are serialized: a retry must not find dead letters whose requeue is still in flight.
   let before: Promise<unknown> = Promise.resolve();
   return {
     "channel.requeue": (request) => {
-      const done = before.then(() => requeue(parts, request));
+      const done = before.then(() => requeue(deps, request));
       before = done.catch(() => {});
       return done;
     },
@@ -36,23 +36,23 @@ interface Returning {
 }
 
 /** Returns the number of requeued messages and the next sequence, which exceeds `up_to` when none are left. */
-async function requeue(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const channel = findChannel(parts, request);
+async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
-  const [outdated] = parts.journal.outdatedMembers ?? [];
+  const [outdated] = deps.journal.outdatedMembers ?? [];
   if (outdated !== undefined) {
     return refused(
       `node ${JSON.stringify(outdated)} is of an earlier release, which knows no dead letters: replace it`,
     );
   }
   const upTo = Math.min(request.whole("up_to", 1), channel.last);
-  const letters = await lettersOf(parts, channel, upTo);
+  const letters = await lettersOf(deps, channel, upTo);
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
-  const outcomes = await commit(parts, [
-    ...creation(parts, first.to),
-    ...letters.map((each) => publish(parts, channel, each)),
+  const outcomes = await commit(deps, [
+    ...creation(deps, first.to),
+    ...letters.map((each) => publish(deps, channel, each)),
   ]);
   const refusal = outcomes.find(isRefusal);
   return refusal ??
@@ -64,15 +64,15 @@ async function requeue(parts: AdminDependencies, request: AdminRequest): Promise
  * order, so a crash leaves a prefix of the batch.
  */
 async function lettersOf(
-  parts: AdminDependencies,
+  deps: AdminDependencies,
   channel: Channel,
   upTo: Sequence,
 ): Promise<readonly Returning[] | Refusal> {
-  const first = Math.max(parts.recorder.channels.get(channel.name)?.messages.first ?? 0, channel.expiredBefore, 1);
+  const first = Math.max(deps.recorder.channels.get(channel.name)?.messages.first ?? 0, channel.expiredBefore, 1);
   const letters: Returning[] = [];
   let odd: Sequence | undefined;
   if (first > upTo) return letters;
-  await parts.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
+  await deps.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
     if (channel.stream?.deletions.has(sequence) === true) return true;
     const letter = returning(channel.name, sequence, buffer.subarray(start, end));
     if (letter === undefined) odd = sequence;
@@ -88,9 +88,9 @@ async function lettersOf(
 }
 
 function returning(channel: string, sequence: Sequence, stored: Uint8Array): Returning | undefined {
-  const parts = new MessageParts();
-  parts.find(stored, 0, stored.length);
-  const headers = stored.subarray(parts.headersStart, parts.headersEnd);
+  const deps = new MessageParts();
+  deps.find(stored, 0, stored.length);
+  const headers = stored.subarray(deps.headersStart, deps.headersEnd);
   const letter = readLetter(headers);
   if (letter === undefined) return undefined;
   const { fieldsStart, fieldsEnd } = splitStored(stored, 0, stored.length);

@@ -21,29 +21,29 @@ import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 const TRIES = 5;
 const NAME = /^[^\s.*>]+$/;
 
-export function moveCommands(parts: AdminDependencies): AdminHandlers {
+export function moveCommands(deps: AdminDependencies): AdminHandlers {
   return {
-    "sub.move": (request) => move(parts, request),
-    "sub.return": (request) => bringBack(parts, request),
+    "sub.move": (request) => move(deps, request),
+    "sub.return": (request) => bringBack(deps, request),
   };
 }
 
 /** Stops deliveries to the durable, and returns its position. */
-async function move(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const { machine: { state } } = parts;
+async function move(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const { machine: { state } } = deps;
   const consumer = consumerIn(request);
   let refusal: Result = BUSY;
   for (let tries = 0;; tries++) {
-    const channel = findChannel(parts, request);
+    const channel = findChannel(deps, request);
     if ("kind" in channel) return channel;
     const members = membersIn(channel, request);
     const obstacle = obstacleToMove(members, consumer, request.flag("force"));
     if (obstacle !== undefined) return obstacle;
     if (isAt(members, consumer)) return { kind: "done", what: { subscription: subscriptionCopy(members) } };
     if (tries === TRIES) return refusal;
-    const outcomes = await commit(parts, removalToJetStream(state, members, consumer, newInbox(parts)));
+    const outcomes = await commit(deps, removalToJetStream(state, members, consumer, newInbox(deps)));
     // Wait for subscribe requests that were admitted earlier but are committed after the move.
-    await settle(parts, channel);
+    await settle(deps, channel);
     refusal = outcomes.find(isRefusal) ?? BUSY;
   }
 }
@@ -72,9 +72,9 @@ function obstacleToMove(members: readonly Subscription[], consumer: Destination,
 }
 
 /** Makes the durable available to its clients again, at the position that the consumer reached. */
-async function bringBack(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const { machine: { state } } = parts;
-  const channel = findChannel(parts, request);
+async function bringBack(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const { machine: { state } } = deps;
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const members = membersIn(channel, request);
   if (!isAt(members, consumerIn(request))) return { kind: "gone" };
@@ -86,8 +86,8 @@ async function bringBack(parts: AdminDependencies, request: AdminRequest): Promi
   const pending = request.runs("pending").filter((each) => each >= channel.expiredBefore && each <= lastSent);
   // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;
-  const operations = repositioning(state, members[0]!, start, newInbox(parts));
-  return await placeDurable(parts, channel, operations, { lastSent, pending });
+  const operations = repositioning(state, members[0]!, start, newInbox(deps));
+  return await placeDurable(deps, channel, operations, { lastSent, pending });
 }
 
 function consumerIn(request: AdminRequest): Destination {

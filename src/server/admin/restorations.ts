@@ -28,13 +28,13 @@ import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 /** Another 2^52 messages can follow before sequences stop being exact. */
 const LAST_MAX = 2 ** 52;
 
-export function restoreCommands(parts: AdminDependencies): AdminHandlers {
+export function restoreCommands(deps: AdminDependencies): AdminHandlers {
   const busy = new Set<string>();
   /** A client may repeat a command that is still in flight, and both would append the same messages. */
   const exclusive =
     (command: (request: AdminRequest) => Promise<Result>) => async (request: AdminRequest): Promise<Result> => {
       const name = request.text("channel");
-      if (busy.has(name) || parts.partitions?.owns(name) === false) return { kind: "elsewhere" };
+      if (busy.has(name) || deps.partitions?.owns(name) === false) return { kind: "elsewhere" };
       busy.add(name);
       try {
         return await command(request);
@@ -43,25 +43,25 @@ export function restoreCommands(parts: AdminDependencies): AdminHandlers {
       }
     };
   return {
-    "restore.channel": exclusive((request) => create(parts, request)),
-    "restore.messages": exclusive((request) => append(parts, request)),
-    "restore.durable": exclusive((request) => subscribe(parts, request)),
+    "restore.channel": exclusive((request) => create(deps, request)),
+    "restore.messages": exclusive((request) => append(deps, request)),
+    "restore.durable": exclusive((request) => subscribe(deps, request)),
   };
 }
 
 /** Creates the channel, whose messages will be numbered from `after` + 1 on. */
-async function create(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const { machine: { state }, recorder } = parts;
+async function create(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const { machine: { state }, recorder } = deps;
   const name = request.text("channel");
   const last = request.whole("after");
   if (!isChannelName(name)) return { kind: "refused", text: `${JSON.stringify(name)} is no channel's name` };
   if (last > LAST_MAX) return { kind: "refused", text: `no channel's messages are numbered up to ${last}` };
-  const [outdated] = request.has("stream") ? parts.journal.outdatedMembers ?? [] : [];
+  const [outdated] = request.has("stream") ? deps.journal.outdatedMembers ?? [] : [];
   if (outdated !== undefined) {
     return { kind: "refused", text: `node ${JSON.stringify(outdated)} is of an older release, which has no streams` };
   }
   const config = request.has("stream") ? valid(readStoredStreamConfig(request.json("stream"))) : undefined;
-  const setting = config && versionOf(parts) < STRICT_STREAMS_VERSION
+  const setting = config && versionOf(deps) < STRICT_STREAMS_VERSION
     ? settingOfNewerRelease(config, undefined)
     : undefined;
   if (setting !== undefined) {
@@ -70,16 +70,16 @@ async function create(parts: AdminDependencies, request: AdminRequest): Promise<
   const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };
   if (!state.channels.has(name)) {
-    const outcomes = await commit(parts, [
+    const outcomes = await commit(deps, [
       { kind: "create channel", channel: name, ...last > 0 ? { last } : {} },
-      ...config === undefined ? [] : streamCreation(parts, name, config),
+      ...config === undefined ? [] : streamCreation(deps, name, config),
     ]);
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) return refusal;
   }
   const channel = state.channels.get(name);
   // A repeated command finds the channel that it created.
-  if (channel !== undefined && channel.last === last && channel.subscriptions.size === 0 && isEmpty(parts, channel)) {
+  if (channel !== undefined && channel.last === last && channel.subscriptions.size === 0 && isEmpty(deps, channel)) {
     return { kind: "done", what: { incarnation: channel.incarnation } };
   }
   return { kind: "refused", text: `there is a channel ${JSON.stringify(name)} already` };
@@ -97,16 +97,16 @@ function versionOf({ journal }: AdminDependencies): number {
   return journal.operationsVersion ?? OPERATIONS_VERSION;
 }
 
-function setStream(parts: AdminDependencies, channel: string, config: StreamConfig): Operation {
-  const version = versionOf(parts);
-  return { kind: "set stream", channel, config: JSON.stringify(config), created: parts.clock.wall(), version };
+function setStream(deps: AdminDependencies, channel: string, config: StreamConfig): Operation {
+  const version = versionOf(deps);
+  return { kind: "set stream", channel, config: JSON.stringify(config), created: deps.clock.wall(), version };
 }
 
 /** Sealing sets `discard: new`, with which a new stream would not be the channel that it was. */
-function streamCreation(parts: AdminDependencies, channel: string, config: StreamConfig): Operation[] {
+function streamCreation(deps: AdminDependencies, channel: string, config: StreamConfig): Operation[] {
   const isSealedChannel = config.sealed && !channel.startsWith(STREAM_CHANNEL_PREFIX) &&
-    versionOf(parts) >= STRICT_STREAMS_VERSION;
-  return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(parts, channel, each));
+    versionOf(deps) >= STRICT_STREAMS_VERSION;
+  return [...isSealedChannel ? [unsealed(config)] : [], config].map((each) => setStream(deps, channel, each));
 }
 
 /** A sealed stream may hold more than its limits allow. */
@@ -116,12 +116,12 @@ function unsealed(config: StreamConfig): StreamConfig {
 
 /** A sealed stream refuses every message, so one log entry unseals it, appends and seals it again. */
 function despiteSeal(
-  parts: AdminDependencies,
+  deps: AdminDependencies,
   { name, stream }: Channel,
   operations: readonly Operation[],
 ): readonly Operation[] {
   if (stream?.config.sealed !== true || stream.version < STRICT_STREAMS_VERSION) return operations;
-  return [setStream(parts, name, unsealed(stream.config)), ...operations, setStream(parts, name, stream.config)];
+  return [setStream(deps, name, unsealed(stream.config)), ...operations, setStream(deps, name, stream.config)];
 }
 
 function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
@@ -129,8 +129,8 @@ function isEmpty({ recorder }: AdminDependencies, { name }: Channel): boolean {
 }
 
 /** Appends the messages after `last_seq` that the channel does not have yet. */
-async function append(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const channel = findChannel(parts, request);
+async function append(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const after = request.whole("last_seq");
   const copied = messagesIn(request.bytes);
@@ -142,7 +142,7 @@ async function append(parts: AdminDependencies, request: AdminRequest): Promise<
     (time === 0n || drift <= (channel.stream === undefined ? 0 : channel.last));
   if (!isOurs) return { kind: "done", what: { shared_since: after } };
   const operations = publishes(channel, copied.slice(present));
-  const outcomes = operations.length === 0 ? [] : await commit(parts, despiteSeal(parts, channel, operations));
+  const outcomes = operations.length === 0 ? [] : await commit(deps, despiteSeal(deps, channel, operations));
   const refusal = outcomes.find(isRefusal);
   if (refusal !== undefined) return refusal;
   const first = outcomes.find((outcome) => outcome.kind === "published");
@@ -201,8 +201,8 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
 }
 
 /** Restores an offline durable with its unacknowledged messages. */
-async function subscribe(parts: AdminDependencies, request: AdminRequest): Promise<Result> {
-  const channel = findChannel(parts, request);
+async function subscribe(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
+  const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const lastSent = Math.min(request.whole("last_sent"), channel.last);
   const pending = request.runs("pending").filter((each) => each >= channel.expiredBefore && each <= lastSent);
@@ -217,25 +217,25 @@ async function subscribe(parts: AdminDependencies, request: AdminRequest): Promi
   const clientId = request.has("client_id") ? request.text("client_id") : "";
   // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;
-  const operations = durableRestoration(parts.machine.state, clientId, shape, start, newInbox(parts));
-  const placed = await placeDurable(parts, channel, operations, { lastSent, pending });
+  const operations = durableRestoration(deps.machine.state, clientId, shape, start, newInbox(deps));
+  const placed = await placeDurable(deps, channel, operations, { lastSent, pending });
   if (placed.kind !== "done" || config === undefined) return placed;
   const consumer: Operation = {
     ...{ kind: "set consumer", channel: channel.name, consumer: request.text("consumer") },
-    ...{ group: request.text("group"), config: JSON.stringify(config), start, created: parts.clock.wall() },
+    ...{ group: request.text("group"), config: JSON.stringify(config), start, created: deps.clock.wall() },
   };
-  return (await commit(parts, [consumer])).find(isRefusal) ?? placed;
+  return (await commit(deps, [consumer])).find(isRefusal) ?? placed;
 }
 
 /** Commits the operations that create an offline durable, and then sets its position and its pending messages. */
 export async function placeDurable(
-  parts: AdminDependencies,
+  deps: AdminDependencies,
   channel: Channel,
   operations: readonly Operation[],
   { lastSent, pending }: { readonly lastSent: Sequence; readonly pending: readonly Sequence[] },
 ): Promise<Result> {
-  const { machine, outbound } = parts;
-  const outcomes = await commit(parts, operations);
+  const { machine, outbound } = deps;
+  const outcomes = await commit(deps, operations);
   const outcome = outcomes[operations.findLastIndex(({ kind }) => kind === "subscribe")]!;
   if (outcome.kind !== "subscribed") {
     assert(isRefusal(outcome), "a subscription is made or refused");
@@ -246,5 +246,5 @@ export async function placeDurable(
   machine.restorePending(subscription, lastSent, pending);
   outbound.perform(machine.takeEffects());
   // This entry follows the delivery report, so the followers have the report once it commits.
-  return await settle(parts, channel) ? { kind: "done" } : { kind: "gone" };
+  return await settle(deps, channel) ? { kind: "done" } : { kind: "gone" };
 }

@@ -23,26 +23,26 @@ import type { AdminRequest } from "./admin_request.ts";
 /** The attempts of a command while the subscription's client connects or disconnects. */
 const TRIES = 3;
 
-export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
-  const { state } = parts.machine;
+export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
+  const { state } = deps.machine;
   return {
     "sub.ls": (request) => {
-      const channel = request.has("channel") ? findChannel(parts, request) : undefined;
+      const channel = request.has("channel") ? findChannel(deps, request) : undefined;
       if (channel !== undefined && "kind" in channel) return Promise.resolve(channel);
       const channels = channel === undefined ? [...state.channels.values()] : [channel];
-      return Promise.resolve(listOf(parts, channels.flatMap(({ subscriptions }) => [...subscriptions.values()])));
+      return Promise.resolve(listOf(deps, channels.flatMap(({ subscriptions }) => [...subscriptions.values()])));
     },
     "sub.info": (request) => {
-      const channel = findChannel(parts, request);
+      const channel = findChannel(deps, request);
       if ("kind" in channel) return Promise.resolve(channel);
       const name = request.text("subscription");
       const found = [...channel.subscriptions.values()].filter((each) => isNamed(each, name));
       const text = `channel ${JSON.stringify(channel.name)} has no subscription ${JSON.stringify(name)}`;
-      return Promise.resolve(found.length === 0 ? { kind: "refused", text } : listOf(parts, found));
+      return Promise.resolve(found.length === 0 ? { kind: "refused", text } : listOf(deps, found));
     },
     "sub.rm": (request) =>
       change(
-        parts,
+        deps,
         request,
         (_channel, subscriptions) => {
           const inUse = subscriptions.find(({ consumer }) =>
@@ -50,7 +50,7 @@ export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
           );
           if (inUse !== undefined) return refused(consumerInUse(inUse.consumer!));
           const consumersLast = subscriptions.toSorted((a, b) => Number(isConsumerSub(a)) - Number(isConsumerSub(b)));
-          return consumersLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(parts)));
+          return consumersLast.flatMap((each) => subscriptionRemoval(state, each, newInbox(deps)));
         },
       ),
     "sub.reset": (request) => {
@@ -58,10 +58,10 @@ export function subscriptionCommands(parts: AdminDependencies): AdminHandlers {
         kind: "new",
       };
       return change(
-        parts,
+        deps,
         request,
         (channel, [subscription]) =>
-          refusalToStart(channel, start) ?? repositioning(state, subscription!, start, newInbox(parts)),
+          refusalToStart(channel, start) ?? repositioning(state, subscription!, start, newInbox(deps)),
       );
     },
   };
@@ -78,8 +78,8 @@ function isNamed({ id, durableName, group }: Subscription, name: string): boolea
   return group !== undefined && (group.name === name || group.name.endsWith(`:${name}`));
 }
 
-function listOf(parts: AdminDependencies, subscriptions: readonly Subscription[]): Result {
-  return { kind: "list", name: "subscriptions", items: subscriptions.map((each) => viewOf(parts, each)) };
+function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[]): Result {
+  return { kind: "list", name: "subscriptions", items: subscriptions.map((each) => viewOf(deps, each)) };
 }
 
 function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscription): SubscriptionView {
@@ -109,19 +109,19 @@ function viewOf({ recorder, clock }: AdminDependencies, subscription: Subscripti
 
 /** Commits a change to those subscriptions in the request's `ids` that still exist. */
 async function change(
-  parts: AdminDependencies,
+  deps: AdminDependencies,
   request: AdminRequest,
   admit: (channel: Channel, subscriptions: readonly Subscription[]) => readonly Operation[] | Result,
 ): Promise<Result> {
   for (let i = 0; i < TRIES; i++) {
-    const channel = findChannel(parts, request);
+    const channel = findChannel(deps, request);
     if ("kind" in channel) return channel;
     const subscriptions = request.numbers("ids").flatMap((id) => channel.subscriptions.get(id) ?? []);
     if (subscriptions.length === 0) return { kind: "gone" };
     const operations = admit(channel, subscriptions);
     if ("kind" in operations) return operations;
-    const outcomes = await commit(parts, operations);
-    begin(parts, channel, outcomes);
+    const outcomes = await commit(deps, operations);
+    begin(deps, channel, outcomes);
     if (operations.every((operation, i) => isHandled(operation, outcomes[i]!))) return { kind: "done" };
   }
   return { kind: "refused", text: "its client came or went at this moment: look again" };
@@ -133,8 +133,8 @@ function isHandled({ kind }: Operation, outcome: Outcome): boolean {
 }
 
 /** Starts deliveries at once: the clients already know these subscriptions, so no reply has to come first. */
-function begin(parts: AdminDependencies, channel: Channel, outcomes: readonly Outcome[]): void {
-  const { machine, outbound, deliverer, clock } = parts;
+function begin(deps: AdminDependencies, channel: Channel, outcomes: readonly Outcome[]): void {
+  const { machine, outbound, deliverer, clock } = deps;
   for (const outcome of outcomes) {
     const subscription = outcome.kind === "subscribed" && channel.subscriptions.get(outcome.subscriptionId);
     if (!subscription) continue;

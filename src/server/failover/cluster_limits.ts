@@ -19,27 +19,27 @@ export interface ClusterLimitsDependencies {
 }
 
 export class ClusterLimits {
-  readonly #parts: ClusterLimitsDependencies;
+  readonly #deps: ClusterLimitsDependencies;
   /** The limits in force at the last check. */
   #inForceBefore: unknown;
   #compared: unknown;
 
-  constructor(parts: ClusterLimitsDependencies) {
-    this.#parts = parts;
+  constructor(deps: ClusterLimitsDependencies) {
+    this.#deps = deps;
     // The state's initial limits were never committed.
-    this.#compared = parts.machine.state.limits;
+    this.#compared = deps.machine.state.limits;
   }
 
   /** Proposes this node's limits, which then apply on all nodes. */
   propose(): void {
-    const { journal, configured } = this.#parts;
-    const agreed = journal.commit([{ kind: "set limits", ...configured }]);
-    if (isLater(agreed)) agreed.catch(() => {});
+    const { journal, configured } = this.#deps;
+    const committed = journal.commit([{ kind: "set limits", ...configured }]);
+    if (isLater(committed)) committed.catch(() => {});
   }
 
   /** Warns once when other limits than this node's have been in force for a while. Called periodically. */
   compare(): void {
-    const { log, machine, configured } = this.#parts;
+    const { log, machine, configured } = this.#deps;
     const inForce = machine.state.limits;
     const stands = inForce === this.#inForceBefore;
     this.#inForceBefore = inForce;

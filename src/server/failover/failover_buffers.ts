@@ -39,7 +39,7 @@ export class FailoverBuffers {
 
   /** `keptBytes` limits the buffer of publishes. */
   constructor(
-    parts: {
+    deps: {
       bus: MessageBus;
       clock: Clock;
       handlers: RequestHandlers;
@@ -48,7 +48,7 @@ export class FailoverBuffers {
       keptBytes?: number | undefined;
     },
   ) {
-    const { bus, clock, handlers, machine, recent } = parts;
+    const { bus, clock, handlers, machine, recent } = deps;
     const { publisher } = handlers;
     const { ledger } = publisher.replies;
     this.#bus = bus;
@@ -58,7 +58,7 @@ export class FailoverBuffers {
     this.#ledger = ledger;
     this.#startedAt = clock.now();
     this.#decisions = new DecisionTracker(ledger, clock);
-    this.#publishes = new PublishBuffer({ clock, publisher, machine, ledger, maxBytes: parts.keptBytes });
+    this.#publishes = new PublishBuffer({ clock, publisher, machine, ledger, maxBytes: deps.keptBytes });
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
     this.#requests = new RequestBuffer({ clock, recent, ledger, connectionOf });
   }
@@ -88,10 +88,10 @@ export class FailoverBuffers {
   /** Buffers a JetStream publish while another server leads. */
   readonly keepPublish = (message: Inbound, stream: TakeLate): void => this.#publishes.keep(message, stream);
 
-  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
-  spare(spared: boolean): void {
-    this.#decisions.receivesPublishes = !spared;
-    if (!spared) this.#publishing ??= this.#subscribeToPublishes();
+  /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
+  spare(skipsPublishes: boolean): void {
+    this.#decisions.receivesPublishes = !skipsPublishes;
+    if (!skipsPublishes) this.#publishing ??= this.#subscribeToPublishes();
     else {
       this.#publishing?.unsubscribe();
       this.#publishing = undefined;

@@ -13,7 +13,7 @@ import { FailoverBuffers } from "./failover_buffers.ts";
 const SETTINGS = { heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
 const encoder = new TextEncoder();
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
@@ -55,48 +55,48 @@ class World {
 }
 
 Deno.test("the leader executes requests at once, and a follower buffers them until it leads", async () => {
-  const world = new World();
-  await world.ask("one");
-  assert.deepEqual(world.told(), []);
-  world.buffers.lead();
-  assert.deepEqual(world.told(), ["late publish one", "close one"]);
-  await world.ask("two");
-  assert.deepEqual(world.told(), ["publish two", "close two"]);
-  world.buffers.follow();
-  await world.ask("three");
-  assert.deepEqual(world.told(), []);
-  world.buffers.lead();
-  assert.deepEqual(world.told(), ["late publish three", "close three"]);
+  const fixture = new Fixture();
+  await fixture.ask("one");
+  assert.deepEqual(fixture.told(), []);
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told(), ["late publish one", "close one"]);
+  await fixture.ask("two");
+  assert.deepEqual(fixture.told(), ["publish two", "close two"]);
+  fixture.buffers.follow();
+  await fixture.ask("three");
+  assert.deepEqual(fixture.told(), []);
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told(), ["late publish three", "close three"]);
 });
 
 Deno.test("a follower that skips publishes still buffers other requests, and resumes buffering publishes later", async () => {
-  const world = new World();
-  await world.ask("one");
-  world.buffers.spare(true);
-  await world.ask("two");
-  world.buffers.spare(false);
-  await world.ask("three");
-  world.buffers.lead();
-  assert.deepEqual(world.told(), ["late publish three", "close one", "close two", "close three"]);
+  const fixture = new Fixture();
+  await fixture.ask("one");
+  fixture.buffers.spare(true);
+  await fixture.ask("two");
+  fixture.buffers.spare(false);
+  await fixture.ask("three");
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told(), ["late publish three", "close one", "close two", "close three"]);
 });
 
 Deno.test("requests that an installed snapshot may include are not replayed", async () => {
-  const world = new World();
-  await world.ask("before");
-  world.machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
-  world.machine.state.channels.get("foo")!.lastTimestamp = world.clock.wall();
-  world.buffers.replaced();
-  await world.clock.advance(1_100);
-  await world.ask("after");
-  world.buffers.lead();
-  assert.deepEqual(world.told(), ["late publish after", "close after"]);
+  const fixture = new Fixture();
+  await fixture.ask("before");
+  fixture.machine.apply({ kind: "create channel", channel: "foo" }, 1, 0);
+  fixture.machine.state.channels.get("foo")!.lastTimestamp = fixture.clock.wall();
+  fixture.buffers.replaced();
+  await fixture.clock.advance(1_100);
+  await fixture.ask("after");
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told(), ["late publish after", "close after"]);
 });
 
 Deno.test("stopped buffers receive and hold nothing", async () => {
-  const world = new World();
-  await world.ask("one");
-  world.buffers.stop();
-  await world.ask("two");
-  world.buffers.lead();
-  assert.deepEqual(world.told(), []);
+  const fixture = new Fixture();
+  await fixture.ask("one");
+  fixture.buffers.stop();
+  await fixture.ask("two");
+  fixture.buffers.lead();
+  assert.deepEqual(fixture.told(), []);
 });

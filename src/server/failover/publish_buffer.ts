@@ -51,7 +51,7 @@ export class PublishBuffer {
   #lastStart = 0;
 
   constructor(
-    parts: {
+    deps: {
       clock: Clock;
       publisher: Publisher;
       machine: Machine;
@@ -59,11 +59,11 @@ export class PublishBuffer {
       maxBytes?: number | undefined;
     },
   ) {
-    this.#clock = parts.clock;
-    this.#publisher = parts.publisher;
-    this.#machine = parts.machine;
-    this.#ledger = parts.ledger;
-    this.#maxBytes = parts.maxBytes ?? bufferSizes().keptPublishes;
+    this.#clock = deps.clock;
+    this.#publisher = deps.publisher;
+    this.#machine = deps.machine;
+    this.#ledger = deps.ledger;
+    this.#maxBytes = deps.maxBytes ?? bufferSizes().keptPublishes;
   }
 
   /**

@@ -9,7 +9,7 @@ import { PublishBuffer } from "./publish_buffer.ts";
 
 const encoder = new TextEncoder();
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
@@ -67,25 +67,25 @@ class World {
 }
 
 Deno.test("buffered publishes are replayed once and in order, and release() resolves when they have replies", async () => {
-  const world = new World();
-  assert.equal(world.buffer.release(false), undefined);
-  await world.publish("one");
-  await world.publish("two", "other");
-  assert.deepEqual(world.told, []);
-  assert.equal(world.buffer.release(false), world.answered);
-  assert.deepEqual(world.told, ["one r", "two other", "flush"]);
-  assert.deepEqual(world.release(), []);
+  const fixture = new Fixture();
+  assert.equal(fixture.buffer.release(false), undefined);
+  await fixture.publish("one");
+  await fixture.publish("two", "other");
+  assert.deepEqual(fixture.told, []);
+  assert.equal(fixture.buffer.release(false), fixture.answered);
+  assert.deepEqual(fixture.told, ["one r", "two other", "flush"]);
+  assert.deepEqual(fixture.release(), []);
 });
 
 Deno.test("a buffered JetStream publish keeps its subject, also across slabs", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const taken: string[] = [];
   const text = ({ buffer }: Inbound, start: number, end: number) =>
     new TextDecoder().decode(buffer.subarray(start, end));
-  world.net.connect("node").subscribe(
+  fixture.net.connect("node").subscribe(
     "orders.>",
     (message) =>
-      world.buffer.keep(message, {
+      fixture.buffer.keep(message, {
         keyOf: () => 4,
         replay(late) {
           const { subjectStart, subjectEnd, replyStart, replyEnd, payloadStart, payloadEnd } = late;
@@ -96,90 +96,90 @@ Deno.test("a buffered JetStream publish keeps its subject, also across slabs", a
   );
   const numbers = Array.from({ length: 1_100 }, (_, i) => i);
   for (const i of numbers) {
-    world.client.publishRequest(encoder.encode(`orders.${i}`), encoder.encode(`r${i}`), encoder.encode(`${i}`));
+    fixture.client.publishRequest(encoder.encode(`orders.${i}`), encoder.encode(`r${i}`), encoder.encode(`${i}`));
   }
-  await world.clock.settle();
-  assert.deepEqual(world.release(), ["flush"]);
+  await fixture.clock.settle();
+  assert.deepEqual(fixture.release(), ["flush"]);
   assert.deepEqual(taken, numbers.map((i) => `orders.${i} r${i} ${i}`));
 });
 
 Deno.test("expired publishes are not replayed, publishes without a reply subject are", async () => {
-  const world = new World();
-  await world.publish("old");
-  await world.clock.advance(5_001);
-  await world.publish("silent", "");
-  await world.publish("young");
-  assert.deepEqual(world.release(), ["silent ", "young r", "flush"]);
+  const fixture = new Fixture();
+  await fixture.publish("old");
+  await fixture.clock.advance(5_001);
+  await fixture.publish("silent", "");
+  await fixture.publish("young");
+  assert.deepEqual(fixture.release(), ["silent ", "young r", "flush"]);
 });
 
 Deno.test("expired publishes are freed while no others arrive", async () => {
-  const world = new World();
-  await world.publish("old");
-  world.buffer.maintain();
-  assert.deepEqual(world.release(), ["old r", "flush"]);
-  await world.publish("older");
-  await world.clock.advance(5_001);
-  world.buffer.maintain();
-  assert.deepEqual(world.release(), [], "nothing is left to be looked through");
+  const fixture = new Fixture();
+  await fixture.publish("old");
+  fixture.buffer.maintain();
+  assert.deepEqual(fixture.release(), ["old r", "flush"]);
+  await fixture.publish("older");
+  await fixture.clock.advance(5_001);
+  fixture.buffer.maintain();
+  assert.deepEqual(fixture.release(), [], "nothing is left to be looked through");
 });
 
 Deno.test("publishes whose decisions may have been forgotten are not replayed", async () => {
-  const world = new World();
-  await world.publish("uncertain");
-  await world.clock.advance(1_500);
-  world.known = { ...world.known, since: world.clock.now() - 1_000 };
-  await world.publish("certain");
-  assert.deepEqual(world.release(), ["certain r", "flush"]);
+  const fixture = new Fixture();
+  await fixture.publish("uncertain");
+  await fixture.clock.advance(1_500);
+  fixture.known = { ...fixture.known, since: fixture.clock.now() - 1_000 };
+  await fixture.publish("certain");
+  assert.deepEqual(fixture.release(), ["certain r", "flush"]);
 });
 
 Deno.test("after a recent snapshot, publishes from before and just after it are not replayed", async () => {
-  const world = new World();
-  await world.publish("before");
-  world.ledger.missedDecisions(world.clock.now());
-  await world.publish("just after");
-  await world.clock.advance(1_001);
-  await world.publish("later");
-  assert.deepEqual(world.release(), ["later r", "flush"]);
+  const fixture = new Fixture();
+  await fixture.publish("before");
+  fixture.ledger.missedDecisions(fixture.clock.now());
+  await fixture.publish("just after");
+  await fixture.clock.advance(1_001);
+  await fixture.publish("later");
+  assert.deepEqual(fixture.release(), ["later r", "flush"]);
 });
 
 Deno.test("after an older snapshot, only the publishes that it may include are skipped", async () => {
-  const world = new World();
-  await world.publish("may be in it");
-  await world.clock.advance(500);
-  world.ledger.missedDecisions(world.clock.now() - 2_000);
-  await world.publish("after it");
-  assert.deepEqual(world.release(), ["may be in it r", "after it r", "flush"]);
+  const fixture = new Fixture();
+  await fixture.publish("may be in it");
+  await fixture.clock.advance(500);
+  fixture.ledger.missedDecisions(fixture.clock.now() - 2_000);
+  await fixture.publish("after it");
+  assert.deepEqual(fixture.release(), ["may be in it r", "after it r", "flush"]);
 });
 
 Deno.test("large requests and many of them come back whole", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const texts = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(i * 10, "."));
   texts.push("x".repeat(200_000));
-  for (const text of texts) await world.publish(text);
-  assert.deepEqual(world.release(), [...texts.map((text) => `${text} r`), "flush"]);
+  for (const text of texts) await fixture.publish(text);
+  assert.deepEqual(fixture.release(), [...texts.map((text) => `${text} r`), "flush"]);
 });
 
 Deno.test("the buffer is bounded and evicts the oldest requests first", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const large = "x".repeat(1_000_000);
-  for (let i = 0; i < 100; i++) await world.publish(`${i} ${large}`);
-  const taken = world.release().filter((each) => each !== "flush").map((each) => Number(each.split(" ")[0]));
+  for (let i = 0; i < 100; i++) await fixture.publish(`${i} ${large}`);
+  const taken = fixture.release().filter((each) => each !== "flush").map((each) => Number(each.split(" ")[0]));
   assert.ok(taken.length >= 60 && taken.length <= 70, `${taken.length} of 1 MB in 64 MB`);
   assert.equal(taken.at(-1), 99);
   assert.equal(taken[0], 100 - taken.length);
 });
 
 Deno.test("retries are expected unless no publisher can have missed an ack", async () => {
-  const world = new World();
-  world.buffer.release(true);
-  assert.deepEqual(world.expected, []);
-  world.buffer.release(false);
-  assert.deepEqual(world.expected, [world.known]);
-  world.remembers = true;
-  world.buffer.release(true);
-  assert.equal(world.expected.length, 2);
-  world.remembers = false;
-  await world.publish("kept");
-  world.buffer.release(true);
-  assert.equal(world.expected.length, 3);
+  const fixture = new Fixture();
+  fixture.buffer.release(true);
+  assert.deepEqual(fixture.expected, []);
+  fixture.buffer.release(false);
+  assert.deepEqual(fixture.expected, [fixture.known]);
+  fixture.remembers = true;
+  fixture.buffer.release(true);
+  assert.equal(fixture.expected.length, 2);
+  fixture.remembers = false;
+  await fixture.publish("kept");
+  fixture.buffer.release(true);
+  assert.equal(fixture.expected.length, 3);
 });

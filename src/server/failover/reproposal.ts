@@ -31,10 +31,10 @@ const STORE_RETRY_INTERVAL: Millis = 1000;
 /** Commits the channels' surplus messages again. `stopped` returns true once this server no longer leads. */
 export async function repropose(
   names: readonly string[],
-  parts: ReproposalDependencies,
+  deps: ReproposalDependencies,
   stopped: () => boolean,
 ): Promise<void> {
-  const { machine, recorder, log } = parts;
+  const { machine, recorder, log } = deps;
   for (const name of names) {
     const messages = recorder.channels.get(name)?.messages;
     if (messages === undefined) continue;
@@ -48,8 +48,8 @@ export async function repropose(
     }
     log.warn(`${what}not in the log, which must have lost its end: they are committed again`);
     const create: Operation = { kind: "create channel", channel: name, ...first > 1 ? { last: first - 1 } : {} };
-    if (known === undefined && !await commitWithRetry([create], parts, stopped)) continue;
-    await reproposeFrom(name, from, messages, parts, stopped);
+    if (known === undefined && !await commitWithRetry([create], deps, stopped)) continue;
+    await reproposeFrom(name, from, messages, deps, stopped);
   }
 }
 
@@ -57,7 +57,7 @@ async function reproposeFrom(
   channel: string,
   from: Sequence,
   messages: MessageLog,
-  parts: ReproposalDependencies,
+  deps: ReproposalDependencies,
   stopped: () => boolean,
 ): Promise<void> {
   const { last } = messages;
@@ -74,11 +74,11 @@ async function reproposeFrom(
       if (next > toldUntil) {
         const which = to === next ? `message ${next}` : `messages ${next} to ${to}`;
         const end = time === undefined ? "" : ". Those behind it are kept";
-        parts.log.error(`channel ${JSON.stringify(channel)}: ${which} cannot be read: ${error.message}${end}`);
+        deps.log.error(`channel ${JSON.stringify(channel)}: ${which} cannot be read: ${error.message}${end}`);
         toldUntil = to;
       }
     }
-    if (batch.next === next || !await commitWithRetry(batch.publishes, parts, stopped)) return;
+    if (batch.next === next || !await commitWithRetry(batch.publishes, deps, stopped)) return;
     next = batch.next;
   }
 }

@@ -33,17 +33,17 @@ export class RequestBuffer {
   #bytes = 0;
 
   constructor(
-    parts: {
+    deps: {
       clock: Clock;
       recent: RecentRequests;
       ledger: RequestLedger;
       connectionOf(clientId: string): unknown;
     },
   ) {
-    this.#clock = parts.clock;
-    this.#recent = parts.recent;
-    this.#ledger = parts.ledger;
-    this.#connectionOf = parts.connectionOf;
+    this.#clock = deps.clock;
+    this.#recent = deps.recent;
+    this.#ledger = deps.ledger;
+    this.#connectionOf = deps.connectionOf;
   }
 
   /** Replays the buffered requests in arrival order. */

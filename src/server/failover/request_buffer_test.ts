@@ -12,7 +12,7 @@ import { RequestBuffer } from "./request_buffer.ts";
 
 const encoder = new TextEncoder();
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly client = new MemoryNet(this.clock);
   readonly bus = this.client.connect("client");
@@ -68,105 +68,105 @@ class World {
 }
 
 Deno.test("buffered requests are executed once and in order", async () => {
-  const world = new World();
-  await world.ask("discover", "a");
-  await world.ask("close", "b");
-  assert.deepEqual(world.told, []);
-  assert.deepEqual(world.release(), ["connect a", "close b"]);
-  assert.deepEqual(world.release(), []);
+  const fixture = new Fixture();
+  await fixture.ask("discover", "a");
+  await fixture.ask("close", "b");
+  assert.deepEqual(fixture.told, []);
+  assert.deepEqual(fixture.release(), ["connect a", "close b"]);
+  assert.deepEqual(fixture.release(), []);
 });
 
 Deno.test("expired requests and requests without a reply subject are not executed", async () => {
-  const world = new World();
-  await world.ask("discover", "old");
-  await world.ask("discover", "silent", "");
-  await world.clock.advance(1_501);
-  await world.ask("discover", "young");
-  assert.deepEqual(world.release(), ["connect young"]);
+  const fixture = new Fixture();
+  await fixture.ask("discover", "old");
+  await fixture.ask("discover", "silent", "");
+  await fixture.clock.advance(1_501);
+  await fixture.ask("discover", "young");
+  assert.deepEqual(fixture.release(), ["connect young"]);
 });
 
 Deno.test("an executed request only gets its reply again, and a second identical one is executed", async () => {
-  const world = new World();
-  await world.ask("close", "a");
-  await world.ask("close", "a");
-  world.recent.note({ kind: "disconnect", clientId: "a" }, world.clock.now());
-  assert.deepEqual(world.release(), ["closed before a", "close a"]);
+  const fixture = new Fixture();
+  await fixture.ask("close", "a");
+  await fixture.ask("close", "a");
+  fixture.recent.note({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  assert.deepEqual(fixture.release(), ["closed before a", "close a"]);
 });
 
 Deno.test("a request from before its client reconnected is not executed", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const connId = new Uint8Array(0);
-  await world.ask("close", "a");
-  await world.ask("close", "b");
-  await world.ask("discover", "a");
-  await world.ask("sub", "a");
-  await world.ask("close", "b");
-  world.recent.note({
+  await fixture.ask("close", "a");
+  await fixture.ask("close", "b");
+  await fixture.ask("discover", "a");
+  await fixture.ask("sub", "a");
+  await fixture.ask("close", "b");
+  fixture.recent.note({
     ...{ kind: "connect", clientId: "a", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: true },
-  }, world.clock.now());
-  assert.deepEqual(world.release(), ["close b", "connected before a", "subscribe a", "close b"]);
+  }, fixture.clock.now());
+  assert.deepEqual(fixture.release(), ["close b", "connected before a", "subscribe a", "close b"]);
 });
 
 Deno.test("a close that was executed without a reply gets one", async () => {
-  const world = new World();
-  world.connections.set("a", {});
-  await world.ask("close", "a");
-  world.recent.note({ kind: "disconnect", clientId: "a" }, world.clock.now());
-  world.connections.delete("a");
-  assert.deepEqual(world.release(), ["closed before a"]);
+  const fixture = new Fixture();
+  fixture.connections.set("a", {});
+  await fixture.ask("close", "a");
+  fixture.recent.note({ kind: "disconnect", clientId: "a" }, fixture.clock.now());
+  fixture.connections.delete("a");
+  assert.deepEqual(fixture.release(), ["closed before a"]);
 });
 
 Deno.test("a request from a replaced connection is not executed, even if the new connect was not received", async () => {
-  const world = new World();
-  for (const client of ["a", "b"]) world.connections.set(client, {});
-  for (const client of ["a", "b", "c"]) await world.ask("close", client);
-  world.connections.set("a", {});
+  const fixture = new Fixture();
+  for (const client of ["a", "b"]) fixture.connections.set(client, {});
+  for (const client of ["a", "b", "c"]) await fixture.ask("close", client);
+  fixture.connections.set("a", {});
   // Connected before, but not here yet.
-  world.connections.set("c", {});
-  assert.deepEqual(world.release(), ["close b", "close c"]);
+  fixture.connections.set("c", {});
+  assert.deepEqual(fixture.release(), ["close b", "close c"]);
 });
 
 Deno.test("a request that precedes an executed request of the same client stays refused", async () => {
-  const world = new World();
-  await world.ask("sub", "a");
-  await world.ask("sub", "b");
-  await world.ask("unsub", "a");
-  await world.ask("close", "a");
-  world.recent.note(
+  const fixture = new Fixture();
+  await fixture.ask("sub", "a");
+  await fixture.ask("sub", "b");
+  await fixture.ask("unsub", "a");
+  await fixture.ask("close", "a");
+  fixture.recent.note(
     { kind: "unsubscribe", clientId: "a", channel: "", inbox: "", remove: false },
-    world.clock.now(),
+    fixture.clock.now(),
   );
-  assert.deepEqual(world.release(), ["subscribe b", "ended before a", "close a"]);
+  assert.deepEqual(fixture.release(), ["subscribe b", "ended before a", "close a"]);
 });
 
 Deno.test("a repeated connect request is executed once", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const connId = new Uint8Array(0);
-  for (let i = 0; i < 3; i++) await world.ask("discover", "a");
-  for (let i = 0; i < 2; i++) await world.ask("discover", "b");
-  world.recent.note({
+  for (let i = 0; i < 3; i++) await fixture.ask("discover", "a");
+  for (let i = 0; i < 2; i++) await fixture.ask("discover", "b");
+  fixture.recent.note({
     ...{ kind: "connect", clientId: "b", heartbeatInbox: "", connId, protocol: 1 },
     ...{ pingInterval: 5, pingMaxOut: 3, replace: false },
-  }, world.clock.now());
-  assert.deepEqual(world.release(), ["connect a", "connected before b", "connected before b"]);
+  }, fixture.clock.now());
+  assert.deepEqual(fixture.release(), ["connect a", "connected before b", "connected before b"]);
 });
 
 Deno.test("requests that a snapshot may include are not executed", async () => {
-  const world = new World();
-  await world.ask("close", "before");
-  world.buffer.replaced();
-  await world.clock.advance(500);
-  await world.ask("close", "perhaps");
-  await world.clock.advance(600);
-  await world.ask("close", "after");
-  assert.deepEqual(world.release(), ["close after"]);
+  const fixture = new Fixture();
+  await fixture.ask("close", "before");
+  fixture.buffer.replaced();
+  await fixture.clock.advance(500);
+  await fixture.ask("close", "perhaps");
+  await fixture.clock.advance(600);
+  await fixture.ask("close", "after");
+  assert.deepEqual(fixture.release(), ["close after"]);
 });
 
 Deno.test("the buffer is bounded and evicts the oldest requests first", async () => {
-  const world = new World();
-  for (let i = 0; i < 20; i++) await world.ask("close", `c${i}`, "r", 500_000);
-  const taken = world.release();
+  const fixture = new Fixture();
+  for (let i = 0; i < 20; i++) await fixture.ask("close", `c${i}`, "r", 500_000);
+  const taken = fixture.release();
   assert.ok(taken.length >= 15 && taken.length <= 17, `${taken.length} of half a megabyte in 8`);
   assert.equal(taken.at(-1), "close c19");
 });

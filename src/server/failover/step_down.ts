@@ -34,18 +34,18 @@ export function stepDown(
 }
 
 /** Returns the reply to `$JS.API.META.LEADER.STEPDOWN`. Only the leader of a cluster replies. */
-export function metaStepDown(dependencies: StepDownDependencies, request: string): string | undefined {
-  const { journal } = dependencies;
+export function metaStepDown(deps: StepDownDependencies, request: string): string | undefined {
+  const { journal } = deps;
   if (!isClusterJournal(journal) || journal.role !== "Leader") return undefined;
-  const result = stepDownOrError(dependencies, request.trim());
+  const result = stepDownOrError(deps, request.trim());
   const type = "io.nats.jetstream.api.v1.meta_leader_stepdown_response";
   return JSON.stringify("err_code" in result ? { type, error: result } : { type, ...result });
 }
 
-function stepDownOrError(dependencies: StepDownDependencies, request: string): ReturnType<typeof stepDown> {
+function stepDownOrError(deps: StepDownDependencies, request: string): ReturnType<typeof stepDown> {
   try {
     // The nats command sends `null` for a request without a placement.
-    return stepDown(dependencies, new JsonFields(/^[[{]/.test(request) ? parseClientJson(request) : {}));
+    return stepDown(deps, new JsonFields(/^[[{]/.test(request) ? parseClientJson(request) : {}));
   } catch (error) {
     if (error instanceof WrongField || error instanceof SyntaxError) return invalidJson(error);
     throw error;

@@ -27,7 +27,7 @@ export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" 
 }
 
 export class Acks {
-  readonly #parts: AckDependencies;
+  readonly #deps: AckDependencies;
   readonly #subject: AckSubjectReader;
   readonly #consumers = new ByteTable<Consumer>(TABLE_ENTRIES);
   /** The reply subjects of the acks that await confirmation. */
@@ -38,15 +38,15 @@ export class Acks {
   readonly #held = new HeldAcks();
   readonly #sampler = new AckSampler();
 
-  constructor(parts: AckDependencies) {
-    this.#parts = parts;
-    this.#subject = new AckSubjectReader(parts.domain);
-    this.#confirmation = new AtTurnEnd(parts.clock, () => this.#confirm());
+  constructor(deps: AckDependencies) {
+    this.#deps = deps;
+    this.#subject = new AckSubjectReader(deps.domain);
+    this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());
   }
 
   /** Subscribes to acks. A follower buffers them. */
   listen(): void {
-    const { bus, machine, clock, domain } = this.#parts;
+    const { bus, machine, clock, domain } = this.#deps;
     this.#subscriptions ??= new AckSubscriptions(bus, machine.state, domain, (message) => {
       if (this.#isLeading) this.#handle(message);
       else this.#held.keep(message, clock.now());
@@ -59,7 +59,7 @@ export class Acks {
   open(): void {
     this.listen();
     this.#isLeading = true;
-    this.#held.release(this.#parts.clock.now(), (message, at) => this.#replay(message, at));
+    this.#held.release(this.#deps.clock.now(), (message, at) => this.#replay(message, at));
   }
 
   /** Called when this server stops leading. */
@@ -97,7 +97,7 @@ export class Acks {
   }
 
   #handle(message: Inbound): void {
-    const { machine, services, deliverer, clock } = this.#parts;
+    const { machine, services, deliverer, clock } = this.#deps;
     if (!this.#subject.read(message.buffer, message.subjectStart, message.subjectEnd)) return;
     const consumer = this.#consumerOf(message.buffer);
     const reply = replyTo(message);
@@ -106,7 +106,7 @@ export class Acks {
       const isOurs = !this.#mayBeForeign && !this.#isHeardAfar(message);
       if (reply === undefined || !isOurs) return;
       const subject = decoder.decode(message.buffer.subarray(message.subjectStart, message.subjectEnd));
-      return sendNoResponders(this.#parts.bus, reply, subject);
+      return sendNoResponders(this.#deps.bus, reply, subject);
     }
     const ack = ackIn(message);
     if (ack === undefined || this.#isForeign(consumer, message)) return;
@@ -127,7 +127,7 @@ export class Acks {
 
   /** Whether a consumer of another domain can have the ack subject that was read last. */
   get #mayBeForeign(): boolean {
-    return this.#parts.domain !== "" && !this.#subject.isScoped;
+    return this.#deps.domain !== "" && !this.#subject.isScoped;
   }
 
   /**
@@ -136,18 +136,18 @@ export class Acks {
    */
   #isForeign(consumer: Consumer, message: Inbound): boolean {
     if (!this.#mayBeForeign) return false;
-    const timestamp = this.#parts.services.sentTimestamp(consumer, this.#subject.sequence);
+    const timestamp = this.#deps.services.sentTimestamp(consumer, this.#subject.sequence);
     return timestamp === undefined
       ? this.#isHeardAfar(message)
       : !this.#subject.hasTimestamp(message.buffer, timestamp);
   }
 
   #isHeardAfar({ buffer, subjectStart, subjectEnd }: Inbound): boolean {
-    return this.#parts.bus.isHeardAfar?.(buffer.subarray(subjectStart, subjectEnd)) === true;
+    return this.#deps.bus.isHeardAfar?.(buffer.subarray(subjectStart, subjectEnd)) === true;
   }
 
   #apply(consumer: Consumer, ack: Ack): void {
-    const { machine, clock, advisories } = this.#parts;
+    const { machine, clock, advisories } = this.#deps;
     const { sequence, deliveries, number } = this.#subject;
     if (ack.kind === "progress") return machine.postpone(consumer, sequence, undefined, clock.now());
     if (ack.kind === "nak") {
@@ -168,7 +168,7 @@ export class Acks {
 
   /** Replies once the acks are durable: in a cluster, on a quorum. */
   #confirm(): void {
-    const { machine, outbound } = this.#parts;
+    const { machine, outbound } = this.#deps;
     outbound.perform(machine.takeEffects());
     for (const [channel, replies] of this.#unconfirmed) void this.#confirmOn(channel, replies);
     this.#unconfirmed = new Map();
@@ -176,13 +176,13 @@ export class Acks {
 
   async #confirmOn(channel: Channel, replies: readonly Uint8Array[]): Promise<void> {
     try {
-      if (!await settle(this.#parts, channel)) return;
+      if (!await settle(this.#deps, channel)) return;
     } catch (error) {
       // A client that gets no reply repeats its ack.
       if (error instanceof NotCommitted) return;
       throw error;
     }
-    for (const reply of replies) this.#parts.outbound.answer(reply, NONE);
+    for (const reply of replies) this.#deps.outbound.answer(reply, NONE);
   }
 
   #consumerOf(buffer: Uint8Array): Consumer | undefined {
@@ -190,7 +190,7 @@ export class Acks {
     const known = this.#consumers.get(buffer, namesStart, namesEnd);
     if (known !== undefined) return known;
     const [stream = "", name = ""] = decoder.decode(buffer.subarray(namesStart, namesEnd)).split(".");
-    const consumer = this.#parts.machine.state.streams.get(stream)?.consumers.get(name);
+    const consumer = this.#deps.machine.state.streams.get(stream)?.consumers.get(name);
     if (consumer !== undefined) this.#consumers.add(buffer, namesStart, namesEnd, consumer);
     return consumer;
   }

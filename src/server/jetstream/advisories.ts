@@ -43,10 +43,10 @@ export interface AuditedRequest {
 const encoder = new TextEncoder();
 
 export class Advisories {
-  readonly #parts: AdvisoryDependencies;
+  readonly #deps: AdvisoryDependencies;
 
-  constructor(parts: AdvisoryDependencies) {
-    this.#parts = parts;
+  constructor(deps: AdvisoryDependencies) {
+    this.#deps = deps;
   }
 
   /** The bus does not say who sent a request, so `client` is empty. */
@@ -99,7 +99,7 @@ export class Advisories {
   }
 
   #publish(subject: string, type: string, content: object, kind: "advisory" | "metric" = "advisory"): void {
-    const { bus, clock, nuid, domain } = this.#parts;
+    const { bus, clock, nuid, domain } = this.#deps;
     const to = encoder.encode(`$JS.EVENT.${kind.toUpperCase()}.${subject}`);
     if (!bus.isHeard!(to)) return;
     const timestamp = new Date(millisFromNanos(clock.wall())).toISOString();

@@ -99,7 +99,7 @@ interface Rejection {
 }
 
 export class Api {
-  readonly #parts: ApiDependencies;
+  readonly #deps: ApiDependencies;
   readonly #operations: ReadonlyMap<string, ApiOperation>;
   readonly #held: HeldRequests;
   readonly #advisories: Advisories;
@@ -111,19 +111,19 @@ export class Api {
   total = 0;
   errors = 0;
 
-  constructor(parts: ApiDependencies, operations: ApiOperations) {
-    this.#parts = parts;
+  constructor(deps: ApiDependencies, operations: ApiOperations) {
+    this.#deps = deps;
     this.#operations = new Map(Object.entries(operations));
     this.#held = new HeldRequests(
-      parts.clustered ? { replies: parts.publisher.replies, clock: parts.clock } : undefined,
+      deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock } : undefined,
     );
-    this.#advisories = new Advisories(parts);
-    this.#failures = new LimitedLog(parts.log, parts.clock, "failed JetStream requests");
+    this.#advisories = new Advisories(deps);
+    this.#failures = new LimitedLog(deps.log, deps.clock, "failed JetStream requests");
   }
 
   listen(): void {
     if (this.#subscriptions.length > 0) return;
-    const { bus, domain } = this.#parts;
+    const { bus, domain } = this.#deps;
     const prefixes = domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
     this.#subscriptions = prefixes.map((prefix) =>
       bus.subscribe(`${prefix}>`, (message) => this.#receive(message, prefix))
@@ -134,7 +134,7 @@ export class Api {
   open(): void {
     this.listen();
     this.#isLeading = true;
-    const { others, pulls } = this.#held.take(this.#parts.clock.now());
+    const { others, pulls } = this.#held.take(this.#deps.clock.now());
     for (const { operation, request } of others) void this.#handle(operation, request);
     for (const pull of pulls) pull.operation.lasting!.resume(pull);
   }
@@ -146,10 +146,10 @@ export class Api {
 
   /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */
   maintain(hasLeader: boolean): void {
-    const overdue = this.#held.overdue(this.#parts.clock.now());
+    const overdue = this.#held.overdue(this.#deps.clock.now());
     if (hasLeader || overdue.length === 0) return;
     this.#held.drop(overdue);
-    const { bus } = this.#parts;
+    const { bus } = this.#deps;
     for (const { operation: { answer }, request: { reply } } of overdue) {
       if (answer === "") sendStatus(bus, reply, "503");
       else bus.publish(reply, encoder.encode(this.#jsonOf(answer, ApiErrors.notLeader)));
@@ -189,15 +189,15 @@ export class Api {
   }
 
   #keep(operation: ApiOperation, request: ApiRequest): void {
-    const held = { operation, request, at: this.#parts.clock.now() };
+    const held = { operation, request, at: this.#deps.clock.now() };
     const { lasting } = operation;
-    if (!this.#parts.clustered) this.#held.keepOnly(held);
+    if (!this.#deps.clustered) this.#held.keepOnly(held);
     else if (lasting === undefined) this.#held.keep(held);
     else this.#held.keepPull(latin1(request.reply), { ...held, position: lasting.position(request) });
   }
 
   async #handle(operation: ApiOperation, request: ApiRequest): Promise<void> {
-    const { publisher, journal, settle, clustered } = this.#parts;
+    const { publisher, journal, settle, clustered } = this.#deps;
     if (this.#held.takeAnswered(operation, request)) return;
     this.total++;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
@@ -243,11 +243,11 @@ export class Api {
 
   #sendRejection(type: string, request: ApiRequest, { error, status }: Rejection): void {
     if (type !== "") this.#send(type, request, error);
-    else if (this.#parts.outbound.leading) sendStatus(this.#parts.bus, request.reply, status);
+    else if (this.#deps.outbound.leading) sendStatus(this.#deps.bus, request.reply, status);
   }
 
   #send(type: string, { reply, subject = "", text }: ApiRequest, answer: object): void {
-    const { bus, outbound, journal } = this.#parts;
+    const { bus, outbound, journal } = this.#deps;
     if (!outbound.leading) return;
     const response = this.#jsonOf(type, answer);
     const bytes = encoder.encode(response);

@@ -45,7 +45,7 @@ export class ConsumerService {
   activeAt: Millis;
   sentAt: Millis | undefined;
   ackedAt: Millis | undefined;
-  readonly #dependencies: ServiceDependencies;
+  readonly #deps: ServiceDependencies;
   readonly #envelope: Envelope;
   readonly #pacer: Pacer;
   /** A pass waits for the store or for a slow receiver. Invariant: at most one pass runs at a time. */
@@ -56,35 +56,35 @@ export class ConsumerService {
   #wakeAt: Millis = Infinity;
   #isClosed = false;
 
-  constructor(dependencies: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
+  constructor(deps: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
     const { channel } = consumer.sub;
     const { max_msg_size: largest } = channel.stream!.config;
-    this.#dependencies = dependencies;
+    this.#deps = deps;
     this.consumer = consumer;
     this.receivers = receivers;
-    this.timestamps = dependencies.domain === "" ? undefined : new SentTimestamps();
-    this.activeAt = dependencies.clock.now();
+    this.timestamps = deps.domain === "" ? undefined : new SentTimestamps();
+    this.activeAt = deps.clock.now();
     this.#envelope = envelopeOf(consumer);
-    this.#pacer = new Pacer(channel.last, largest > 0 ? largest : dependencies.bus.maxPayload);
+    this.#pacer = new Pacer(channel.last, largest > 0 ? largest : deps.bus.maxPayload);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#dependencies.timers.cancel(this.#timerKey);
+    this.#deps.timers.cancel(this.#timerKey);
   }
 
   /** Sends what the receivers can take now. */
   dispatch(): void {
-    const { machine, recorder, clock } = this.#dependencies;
+    const { machine, recorder, clock } = this.#deps;
     const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
     if (this.#isBusy || this.#isClosed || log === undefined) return;
     const limit = Math.min(this.#demand(clock.now()), DELIVERY_BATCH);
     const sequences = machine.nextDeliveries(this.consumer, limit, log.first);
     const offer = (sequence: Sequence, prior: number, stored: Uint8Array, start: Offset, end: Offset) => {
-      this.#dependencies.message.set(this.#envelope, sequence, stored, start, end, prior, log);
+      this.#deps.message.set(this.#envelope, sequence, stored, start, end, prior, log);
       return this.#offer(end - start);
     };
-    const pass = new DispatchPass(this.#dependencies, this.consumer, sequences, offer);
+    const pass = new DispatchPass(this.#deps, this.consumer, sequences, offer);
     const end = pass.run();
     const isCutShort = sequences.length === limit && limit > 0;
     if (!isLater(end)) return this.#endPass(end, pass.bytes, isCutShort);
@@ -98,7 +98,7 @@ export class ConsumerService {
   }
 
   #offer(storedSize: number): boolean {
-    const { machine, deliverer, message, clock } = this.#dependencies;
+    const { machine, deliverer, message, clock } = this.#deps;
     const { consumer } = this;
     const now = clock.now();
     const paced = isPaced(consumer.config);
@@ -114,7 +114,7 @@ export class ConsumerService {
 
   /** `mayHaveMore`: more messages may be waiting than the pass was given. */
   #endPass(end: PassEnd, bytes: number, mayHaveMore: boolean): void {
-    const { machine, outbound, bus, clock, log, schedule, maxBytes } = this.#dependencies;
+    const { machine, outbound, bus, clock, log, schedule, maxBytes } = this.#deps;
     this.#isBusy = false;
     if (this.#isClosed) return outbound.perform(machine.takeEffects());
     const now = clock.now();
@@ -143,7 +143,7 @@ export class ConsumerService {
 
   #pauseLeft(): Millis {
     const { config } = this.consumer;
-    return config.pause_until === undefined ? 0 : millisFromNanos(pauseLeft(config, this.#dependencies.clock.wall()));
+    return config.pause_until === undefined ? 0 : millisFromNanos(pauseLeft(config, this.#deps.clock.wall()));
   }
 
   #arm(now: Millis): void {
@@ -152,15 +152,15 @@ export class ConsumerService {
     // A timer that fires early finds nothing to do.
     if (at >= this.#wakeAt) return;
     this.#wakeAt = at;
-    this.#dependencies.timers.set(this.#timerKey, at, () => this.#wake());
+    this.#deps.timers.set(this.#timerKey, at, () => this.#wake());
   }
 
   #wake(): void {
-    const now = this.#dependencies.clock.now();
+    const now = this.#deps.clock.now();
     this.#wakeAt = Infinity;
     this.#checkActivity(now);
     this.receivers.wake(now);
-    this.#dependencies.schedule(this);
+    this.#deps.schedule(this);
     this.#arm(now);
   }
 
@@ -186,7 +186,7 @@ export class ConsumerService {
     if (now < this.activeAt + threshold) return;
     // If the deletion fails, it is proposed again after another threshold.
     this.activeAt = now;
-    this.#dependencies.abandoned(this.consumer);
+    this.#deps.abandoned(this.consumer);
   }
 
   get #inactiveThreshold(): Millis {

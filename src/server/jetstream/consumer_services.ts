@@ -24,20 +24,20 @@ export interface ServicesDependencies extends Omit<ServiceDependencies, "message
 const TURN_MAX: Millis = 10;
 
 export class ConsumerServices {
-  readonly #parts: ServicesDependencies & ServiceDependencies;
+  readonly #deps: ServicesDependencies & ServiceDependencies;
   readonly #services = new Map<Consumer, ConsumerService>();
   /** The services whose next pass is due, in the order in which they run. */
   readonly #due = new Set<ConsumerService>();
   readonly #turnEnd: AtTurnEnd;
 
-  constructor(parts: ServicesDependencies) {
-    this.#parts = {
-      ...parts,
-      message: new OutgoingMessage(parts.bus),
+  constructor(deps: ServicesDependencies) {
+    this.#deps = {
+      ...deps,
+      message: new OutgoingMessage(deps.bus),
       maxBytes: bufferSizes().deliveries,
       schedule: (service) => this.#schedule(service),
     };
-    this.#turnEnd = new AtTurnEnd(parts.clock, this.#runPasses);
+    this.#turnEnd = new AtTurnEnd(deps.clock, this.#runPasses);
   }
 
   /** The consumer was deleted. */
@@ -63,16 +63,16 @@ export class ConsumerServices {
   }
 
   /** A pull request that arrived at `at`. Its messages and its final status go to `inbox`. */
-  ask(consumer: Consumer, inbox: Uint8Array, text: string, at: Millis = this.#parts.clock.now()): void {
+  ask(consumer: Consumer, inbox: Uint8Array, text: string, at: Millis = this.#deps.clock.now()): void {
     const { receivers } = this.#serviceOf(consumer);
-    if (!(receivers instanceof PullReceivers)) return sendStatus(this.#parts.bus, inbox, "409 Consumer is push based");
+    if (!(receivers instanceof PullReceivers)) return sendStatus(this.#deps.bus, inbox, "409 Consumer is push based");
     receivers.add(inbox, text, at);
     this.changed(consumer);
   }
 
   /** A reply to a flow-control request. With ack policy `flow_control` it acknowledges up to `lastStored`. */
   flowReplied(consumer: Consumer, subject: string, lastStored: Sequence | undefined): void {
-    const { machine, deliverer } = this.#parts;
+    const { machine, deliverer } = this.#deps;
     const { receivers } = this.#serviceOf(consumer);
     if (!(receivers instanceof PushReceivers) || !receivers.flowReplied(subject)) return;
     if (lastStored !== undefined && receivers.acksByFlowControl) {
@@ -93,7 +93,7 @@ export class ConsumerServices {
   }
 
   #wallAt(time: Millis | undefined): Nanos | undefined {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     return time === undefined ? undefined : clock.wall() - nanosFromMillis(clock.now() - time);
   }
 
@@ -110,17 +110,17 @@ export class ConsumerServices {
 
   /** A client has shown activity. */
   used(consumer: Consumer): void {
-    this.#serviceOf(consumer).activeAt = this.#parts.clock.now();
+    this.#serviceOf(consumer).activeAt = this.#deps.clock.now();
   }
 
   acknowledged(consumer: Consumer): void {
     const service = this.#serviceOf(consumer);
-    service.activeAt = service.ackedAt = this.#parts.clock.now();
+    service.activeAt = service.ackedAt = this.#deps.clock.now();
   }
 
   /** A pending message has left the stream. That moves the ack floor, but is no activity of a client. */
   terminated(consumer: Consumer): void {
-    this.#serviceOf(consumer).ackedAt = this.#parts.clock.now();
+    this.#serviceOf(consumer).ackedAt = this.#deps.clock.now();
   }
 
   /** The consumer is new or updated, or a client can take more messages. */
@@ -137,14 +137,14 @@ export class ConsumerServices {
   #serviceOf(consumer: Consumer): ConsumerService {
     let service = this.#services.get(consumer);
     if (service !== undefined) return service;
-    service = new ConsumerService(this.#parts, consumer, this.#receiversOf(consumer));
+    service = new ConsumerService(this.#deps, consumer, this.#receiversOf(consumer));
     this.#services.set(consumer, service);
     this.#schedule(service);
     return service;
   }
 
   #receiversOf(consumer: Consumer): Receivers {
-    const { bus, nuid, clock, recorder, pinChanged } = this.#parts;
+    const { bus, nuid, clock, recorder, pinChanged } = this.#deps;
     const uniqueId = () => nuid.next();
     if (consumer.config.deliver_subject !== undefined) return new PushReceivers(bus, consumer, uniqueId, clock.now());
     return new PullReceivers({
@@ -167,7 +167,7 @@ export class ConsumerServices {
 
   /** A field, so that it waits for the lease only once however often it is passed. */
   readonly #runPasses = (): void => {
-    const { outbound, clock } = this.#parts;
+    const { outbound, clock } = this.#deps;
     if (!outbound.holdsLease) return outbound.whenLeased(this.#runPasses);
     const until = clock.now() + TURN_MAX;
     // A service that becomes due again goes to the end, and runs in the next turn.

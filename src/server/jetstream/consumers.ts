@@ -47,46 +47,46 @@ export interface ConsumerDependencies extends StreamDependencies {
 const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 
-export function consumerOperations(parts: ConsumerDependencies): ApiOperations {
+export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
   const named = (handle: (channel: StreamChannel, consumer: ShownConsumer) => Awaitable<ApiReply>) => {
     return (request: ApiRequest) =>
-      onStream(parts, request, (channel) => {
+      onStream(deps, request, (channel) => {
         const consumer = findConsumer(channel, request.names[1] ?? "");
         return consumer === undefined ? ApiErrors.consumerNotFound : handle(channel, consumer);
       });
   };
   const serialized = (handle: (request: ApiRequest) => Awaitable<ApiReply>) => (request: ApiRequest) =>
-    parts.mutations.run(keyOf(request.names[0] ?? "", request.names[1] ?? ""), () => handle(request));
+    deps.mutations.run(keyOf(request.names[0] ?? "", request.names[1] ?? ""), () => handle(request));
   return {
     "CONSUMER.CREATE": {
       answer: "consumer_create_response",
       isRepeatable: true,
-      handle: (request) => create(parts, request, false),
+      handle: (request) => create(deps, request, false),
     },
     "CONSUMER.DURABLE.CREATE": {
       answer: "consumer_create_response",
       isRepeatable: true,
-      handle: (request) => create(parts, request, true),
+      handle: (request) => create(deps, request, true),
     },
     "CONSUMER.INFO": {
       answer: "consumer_info_response",
       isRepeatable: true,
-      handle: named((channel, consumer) => infoOf(parts, channel, consumer)),
+      handle: named((channel, consumer) => infoOf(deps, channel, consumer)),
     },
     "CONSUMER.DELETE": {
       answer: "consumer_delete_response",
-      handle: serialized(named((channel, consumer) => remove(parts, channel, consumer))),
+      handle: serialized(named((channel, consumer) => remove(deps, channel, consumer))),
     },
     "CONSUMER.PAUSE": {
       answer: "consumer_pause_response",
       isRepeatable: true,
-      handle: serialized((request) => named((channel, consumer) => pause(parts, channel, consumer, request))(request)),
+      handle: serialized((request) => named((channel, consumer) => pause(deps, channel, consumer, request))(request)),
     },
     "CONSUMER.NAMES": {
       answer: "consumer_names_response",
       isRepeatable: true,
       handle: (request) =>
-        onStream(parts, request, (channel) => {
+        onStream(deps, request, (channel) => {
           const { items, ...page } = pageOf(request, consumersOf(channel), NAMES_MAX);
           return { ...page, consumers: items.map(({ name }) => name) };
         }),
@@ -95,9 +95,9 @@ export function consumerOperations(parts: ConsumerDependencies): ApiOperations {
       answer: "consumer_list_response",
       isRepeatable: true,
       handle: (request) =>
-        onStream(parts, request, (channel) => {
+        onStream(deps, request, (channel) => {
           const { items, ...page } = pageOf(request, consumersOf(channel), LIST_MAX);
-          return { ...page, consumers: items.map((consumer) => infoOf(parts, channel, consumer)) };
+          return { ...page, consumers: items.map((consumer) => infoOf(deps, channel, consumer)) };
         }),
     },
   };
@@ -117,12 +117,12 @@ export function consumersOf(channel: StreamChannel): ShownConsumer[] {
   return [...channel.consumers.values(), ...sharedGroups(channel).values()].sort((a, b) => a.name < b.name ? -1 : 1);
 }
 
-function infoOf(parts: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
+function infoOf(deps: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
   const consumer = channel.consumers.get(shown.name);
-  const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
-  const cluster = clusterInfo(parts.journal.describe?.(), parts.clusterName);
-  const now = parts.clock.wall();
-  const info = { ...consumerInfo(channel, shown, messagesOf(parts, channel), use, cluster), ts: apiTime(now) };
+  const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
+  const cluster = clusterInfo(deps.journal.describe?.(), deps.clusterName);
+  const now = deps.clock.wall();
+  const info = { ...consumerInfo(channel, shown, messagesOf(deps, channel), use, cluster), ts: apiTime(now) };
   const left = pauseLeft(shown.config, now);
   return left > 0n ? { ...info, paused: true, pause_remaining: Number(left) } : info;
 }
@@ -135,7 +135,7 @@ interface Asked {
 }
 
 /** `durably`: the request is the legacy `CONSUMER.DURABLE.CREATE`. */
-function create(parts: ConsumerDependencies, request: ApiRequest, durably: boolean): ApiReply | Promise<ApiReply> {
+function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolean): ApiReply | Promise<ApiReply> {
   const fields = fieldsOf(request);
   const [stream, name = "", ...filter] = request.names;
   const action = fields.text("action") ?? "";
@@ -145,54 +145,54 @@ function create(parts: ConsumerDependencies, request: ApiRequest, durably: boole
   const { unknown } = fields;
   if (unknown !== undefined) return invalidConsumer(`this server does not support "${unknown}"`);
   const problem = consumerNamesProblem(name, filter.join("."), new JsonFields(given), durably);
-  return problem ?? onStream(parts, request, (channel) => {
+  return problem ?? onStream(deps, request, (channel) => {
     const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
     if (changed !== undefined) return changed;
-    const config = readConsumerConfig(given, channel.stream.config, parts.journal.describe !== undefined);
-    return isApiError(config) ? config : createOn(parts, channel, { name, action, config });
+    const config = readConsumerConfig(given, channel.stream.config, deps.journal.describe !== undefined);
+    return isApiError(config) ? config : createOn(deps, channel, { name, action, config });
   });
 }
 
-function createOn(parts: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
+function createOn(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { config: stream } = channel.stream;
-  const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => parts.nuid.next());
+  const config = sourcingConfig(asked.config, asked.name || asked.config.name || "", stream, () => deps.nuid.next());
   const { name } = config;
-  return parts.mutations.run(
+  return deps.mutations.run(
     keyOf(stream.name, name),
     () =>
       isDurableSourcing(config)
-        ? createOrReset(parts, channel, config)
-        : createOrUpdate(parts, channel, { ...asked, name, config }),
+        ? createOrReset(deps, channel, config)
+        : createOrUpdate(deps, channel, { ...asked, name, config }),
   );
 }
 
 /** Handles a mirror or source that connects to an interest stream or a work queue. */
 async function createOrReset(
-  parts: ConsumerDependencies,
+  deps: ConsumerDependencies,
   channel: StreamChannel,
   wanted: NamedConfig,
 ): Promise<ApiReply> {
   const { name } = wanted;
-  const requested = await startOf(parts, channel, wanted);
-  if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  const requested = await startOf(deps, channel, wanted);
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
   if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
   const plan = planSourcing(wanted, requested.kind === "sequence" ? requested.sequence : channel.last + 1, present);
   const start: Start = { kind: "sequence", sequence: plan.start };
   const group = present?.group ?? { name: consumerGroup(name, true) };
-  const setting = settingOf(parts, channel, { name, config: plan.config, group }, start);
+  const setting = settingOf(deps, channel, { name, config: plan.config, group }, start);
   const reset: Operation = { kind: "restart consumer", channel: channel.name, consumer: name, start };
-  const refusal = await commitOn(parts, present === undefined ? [setting] : [setting, reset]);
+  const refusal = await commitOn(deps, present === undefined ? [setting] : [setting, reset]);
   if (refusal !== undefined) return refusal;
-  if (present === undefined) parts.advisories.consumer(channel.stream.config.name, name, "create");
+  if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
-  return infoOf(parts, channel, asBegun({ ...consumer, begunAt: Math.min(plan.start - 1, channel.last) }));
+  return infoOf(deps, channel, asBegun({ ...consumer, begunAt: Math.min(plan.start - 1, channel.last) }));
 }
 
-async function createOrUpdate(parts: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
+async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel, asked: Asked): Promise<ApiReply> {
   const { name } = asked;
-  if (parts.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
   // Only a pause request changes the pause of an existing consumer.
   const { pause_until: askedPause, ...settings } = asked.config;
@@ -200,24 +200,24 @@ async function createOrUpdate(parts: ConsumerDependencies, channel: StreamChanne
   const config = { ...settings, name, ...(pause === undefined ? {} : { pause_until: pause }) };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
-    if (isSameConsumer(present.config, config)) return infoOf(parts, channel, present);
+    if (isSameConsumer(present.config, config)) return infoOf(deps, channel, present);
     if (asked.action === "create") return ApiErrors.consumerExists;
     const refusal = refusalOfOverlap(channel, config) ?? refusalToChangeConsumer(present.config, config);
     if (refusal !== undefined) return refusal;
     // Queue workers that start together each bring an inbox. The first one wins, and the others must join it.
     const { deliver_subject: subject } = present.config;
     const isMoved = subject !== undefined && subject !== config.deliver_subject;
-    if (isMoved && parts.bus.isHeard!(new TextEncoder().encode(subject))) return ApiErrors.consumerNameExists;
+    if (isMoved && deps.bus.isHeard!(new TextEncoder().encode(subject))) return ApiErrors.consumerNameExists;
   }
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
-  const start = present === undefined ? await startOf(parts, channel, config) : undefined;
-  const refusal = await commitOn(parts, [settingOf(parts, channel, { name, config, group: { name: group } }, start)]);
+  const start = present === undefined ? await startOf(deps, channel, config) : undefined;
+  const refusal = await commitOn(deps, [settingOf(deps, channel, { name, config, group: { name: group } }, start)]);
   if (refusal !== undefined) return refusal;
-  if (present === undefined) parts.advisories.consumer(channel.stream.config.name, name, "create");
+  if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
-  return infoOf(parts, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
+  return infoOf(deps, channel, present === undefined && shared === undefined ? asBegun(consumer) : consumer);
 }
 
 /**
@@ -243,12 +243,12 @@ function asBegun({ begunAt: lastSent, ...consumer }: Consumer): ShownConsumer {
 
 /** Returns the consumer. A STAN durable that is only listed as a consumer is converted into one first. */
 export async function adopt(
-  parts: ConsumerDependencies,
+  deps: ConsumerDependencies,
   channel: StreamChannel,
   shown: ShownConsumer,
 ): Promise<Consumer | undefined> {
-  await parts.mutations.run(keyOf(channel.stream.config.name, shown.name), async () => {
-    if (!channel.consumers.has(shown.name)) await commitOn(parts, [settingOf(parts, channel, shown)]);
+  await deps.mutations.run(keyOf(channel.stream.config.name, shown.name), async () => {
+    if (!channel.consumers.has(shown.name)) await commitOn(deps, [settingOf(deps, channel, shown)]);
   });
   return channel.consumers.get(shown.name);
 }
@@ -271,17 +271,17 @@ function settingOf(
   };
 }
 
-async function commitOn(parts: ConsumerDependencies, operations: readonly Operation[]): Promise<ApiError | undefined> {
-  const outdated = refusalByAge(parts.journal);
+async function commitOn(deps: ConsumerDependencies, operations: readonly Operation[]): Promise<ApiError | undefined> {
+  const outdated = refusalByAge(deps.journal);
   if (outdated !== undefined) return outdated;
-  const refusal = (await commit(parts, operations)).find(isRefusal);
+  const refusal = (await commit(deps, operations)).find(isRefusal);
   return refusal === undefined ? undefined : errorOf(refusal, invalidConsumer);
 }
 
-async function startOf(parts: ConsumerDependencies, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
+async function startOf(deps: ConsumerDependencies, channel: StreamChannel, config: ConsumerConfig): Promise<Start> {
   // Messages that were removed before the consumer existed do not count as missed.
   const from = (sequence: Sequence): Start => {
-    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(parts, channel)).first) };
+    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(deps, channel)).first) };
   };
   switch (config.deliver_policy) {
     case "all":
@@ -292,7 +292,7 @@ async function startOf(parts: ConsumerDependencies, channel: StreamChannel, conf
       return from(config.opt_start_seq!);
     case "by_start_time": {
       const time = parseApiTime(config.opt_start_time!)!;
-      const first = await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall());
+      const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
       return from(first);
     }
     case "last":
@@ -303,19 +303,19 @@ async function startOf(parts: ConsumerDependencies, channel: StreamChannel, conf
 
 /** Pauses deliveries until `pause_until`. A time in the past resumes them. */
 async function pause(
-  parts: ConsumerDependencies,
+  deps: ConsumerDependencies,
   channel: StreamChannel,
   shown: ShownConsumer,
   request: ApiRequest,
 ): Promise<ApiReply> {
   const until = fieldsOf(request).time("pause_until");
   const { pause_until: before, ...rest } = shown.config;
-  const left = pauseLeft({ ...(until && { pause_until: until }) }, parts.clock.wall());
+  const left = pauseLeft({ ...(until && { pause_until: until }) }, deps.clock.wall());
   const config: ConsumerConfig = left > 0n ? { ...rest, pause_until: until! } : rest;
-  const refusal = await commitOn(parts, [settingOf(parts, channel, { ...shown, config })]);
+  const refusal = await commitOn(deps, [settingOf(deps, channel, { ...shown, config })]);
   if (refusal !== undefined) return refusal;
   if (config.pause_until !== before) {
-    parts.advisories.pause(channel.stream.config.name, shown.name, left > 0n, until ?? apiTime(0n));
+    deps.advisories.pause(channel.stream.config.name, shown.name, left > 0n, until ?? apiTime(0n));
   }
   return {
     paused: left > 0n,
@@ -325,20 +325,20 @@ async function pause(
 }
 
 /** Deletes the consumer, unless its group currently has STAN members. */
-async function remove(parts: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): Promise<ApiReply> {
+async function remove(deps: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): Promise<ApiReply> {
   const { name } = shown;
-  const adoption = channel.consumers.has(name) ? [] : [settingOf(parts, channel, shown)];
+  const adoption = channel.consumers.has(name) ? [] : [settingOf(deps, channel, shown)];
   const deletion: Operation = { kind: "delete consumer", channel: channel.name, consumer: name };
-  const refusal = await commitOn(parts, [...adoption, deletion]);
+  const refusal = await commitOn(deps, [...adoption, deletion]);
   if (refusal !== undefined) return refusal;
-  parts.advisories.consumer(channel.stream.config.name, name, "delete");
+  deps.advisories.consumer(channel.stream.config.name, name, "delete");
   return { success: true };
 }
 
 /** Deletes a consumer that has been inactive for too long, unless another one has taken its name meanwhile. */
-export function removeInactive(parts: ConsumerDependencies, consumer: Consumer): Promise<unknown> {
+export function removeInactive(deps: ConsumerDependencies, consumer: Consumer): Promise<unknown> {
   const channel = consumer.sub.channel as StreamChannel;
-  const isPresent = () => parts.machine.state.channels.get(channel.name)?.consumers.get(consumer.name) === consumer;
+  const isPresent = () => deps.machine.state.channels.get(channel.name)?.consumers.get(consumer.name) === consumer;
   const key = keyOf(channel.stream.config.name, consumer.name);
-  return parts.mutations.run(key, () => isPresent() ? remove(parts, channel, consumer) : undefined);
+  return deps.mutations.run(key, () => isPresent() ? remove(deps, channel, consumer) : undefined);
 }

@@ -44,18 +44,18 @@ interface Batch {
 }
 
 /** Throws WrongField and SyntaxError. */
-export async function getDirectly(parts: StreamDependencies, request: ApiRequest): Promise<undefined> {
-  const { bus, machine } = parts;
+export async function getDirectly(deps: StreamDependencies, request: ApiRequest): Promise<undefined> {
+  const { bus, machine } = deps;
   const { reply } = request;
   const channel = responderOf(machine, request);
   if (channel === undefined) return sendStatus(bus, reply, "503");
   const wanted = wantedBy(request);
   if (typeof wanted === "string") return sendStatus(bus, reply, wanted);
   if (wanted.multiLast.length > 0 || wanted.batch > 0) {
-    const batch = await (wanted.multiLast.length > 0 ? lastMessages : nextMessages)(parts, channel, wanted);
-    return typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(parts, channel, reply, wanted, batch);
+    const batch = await (wanted.multiLast.length > 0 ? lastMessages : nextMessages)(deps, channel, wanted);
+    return typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch);
   }
-  const message = await findMessage(parts, channel, wanted);
+  const message = await findMessage(deps, channel, wanted);
   if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
   send(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
 }
@@ -82,12 +82,12 @@ function wantedBy(request: ApiRequest): GetRequest | string {
 }
 
 async function lastMessages(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   channel: StreamChannel,
   wanted: GetRequest,
 ): Promise<Batch | string> {
   const { multiLast, upToSequence, upToTime, sequence: from, batch } = wanted;
-  const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(parts, channel, upToTime) - 1;
+  const upTo = upToTime === undefined ? upToSequence || channel.last : await sequenceAt(deps, channel, upToTime) - 1;
   const found = new Set<Sequence>();
   for (const sequence of lastSequences(channel, multiLast, upTo)) {
     if (sequence > 0 && found.add(sequence).size > MULTI_LAST_MAX) return "413 Too Many Results";
@@ -114,9 +114,9 @@ function* lastSequences(
   }
 }
 
-async function nextMessages(parts: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
+async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
   const { sequence, startTime, nextBySubject, batch } = wanted;
-  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
+  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(deps, channel, startTime);
   const { stream, last } = channel;
   const most = Math.min(batch, BATCH_MAX);
   const sequences: Sequence[] = [];
@@ -130,7 +130,7 @@ async function nextMessages(parts: StreamDependencies, channel: StreamChannel, w
       return true;
     });
   } else if (subjectFilter(nextBySubject || ">")(stream.config.subjects[0]!)) {
-    const messages = messagesOf(parts, channel);
+    const messages = messagesOf(deps, channel);
     let next = Math.max(messages.first, from);
     for (; next <= last && sequences.length < most; next++) if (isLeft(stream, next)) sequences.push(next);
     more = messagesAfter(channel, messages, next - 1);
@@ -139,21 +139,21 @@ async function nextMessages(parts: StreamDependencies, channel: StreamChannel, w
 }
 
 async function sendBatch(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   channel: StreamChannel,
   reply: Uint8Array,
   { maxBytes, omitsHeaders }: GetRequest,
   { sequences, more, upTo }: Batch,
 ): Promise<undefined> {
-  const { bus, clock } = parts;
+  const { bus, clock } = deps;
   let bytesLeft = Math.min(maxBytes || Infinity, BATCH_BYTES_MAX);
   let previous: Sequence = 0;
   let pending = sequences.length + more;
   for (const [i, sequence] of sequences.entries()) {
     if (i > 0 && i % SLICE === 0) await (bus.caughtUp?.(reply) ?? new Promise<void>((resolve) => clock.soon(resolve)));
     // The stream was deleted meanwhile, and another one may have its name.
-    if (parts.machine.state.channels.get(channel.name) !== channel) break;
-    const message = await readStored(parts, channel, sequence);
+    if (deps.machine.state.channels.get(channel.name) !== channel) break;
+    const message = await readStored(deps, channel, sequence);
     pending--;
     if (message === undefined) continue;
     const position = `Nats-Num-Pending: ${pending}\r\nNats-Last-Sequence: ${previous}\r\n`;

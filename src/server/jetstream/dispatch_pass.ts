@@ -27,7 +27,7 @@ export type Offer = (sequence: Sequence, prior: number, stored: Uint8Array, star
 export class DispatchPass {
   /** The bytes that were read and sent. */
   bytes = 0;
-  readonly #dependencies: PassDependencies;
+  readonly #deps: PassDependencies;
   readonly #consumer: Consumer;
   /** The consumer as it was when the messages were chosen. */
   readonly #chosenFor: Pick<Consumer, "dispatch" | "config">;
@@ -38,8 +38,8 @@ export class DispatchPass {
   #end: PassEnd | undefined;
 
   /** `sequences`: what {@link Machine.nextDeliveries} has just returned. */
-  constructor(dependencies: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
-    this.#dependencies = dependencies;
+  constructor(deps: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
+    this.#deps = deps;
     this.#consumer = consumer;
     this.#chosenFor = { dispatch: consumer.dispatch, config: consumer.config };
     this.#sequences = sequences;
@@ -49,7 +49,7 @@ export class DispatchPass {
   /** Synchronous unless the store is not. */
   run(): Awaitable<PassEnd> {
     while (this.#end === undefined && this.#next < this.#sequences.length) {
-      if (this.bytes >= this.#dependencies.maxBytes) return { kind: "interrupted" };
+      if (this.bytes >= this.#deps.maxBytes) return { kind: "interrupted" };
       const read = this.#readRun();
       if (isLater(read)) return read.then(() => this.run());
     }
@@ -58,7 +58,7 @@ export class DispatchPass {
 
   /** Reads adjacent sequences with one call. */
   #readRun(): Awaitable<void> {
-    const { reader, maxBytes } = this.#dependencies;
+    const { reader, maxBytes } = this.#deps;
     const sequences = this.#sequences;
     let last = this.#next;
     while (sequences[last + 1] === sequences[last]! + 1) last++;
@@ -83,7 +83,7 @@ export class DispatchPass {
       return false;
     }
     while (this.#next < runEnd && this.#sequences[this.#next]! < sequence) {
-      this.#dependencies.machine.skipMissing(this.#consumer, this.#sequences[this.#next++]!);
+      this.#deps.machine.skipMissing(this.#consumer, this.#sequences[this.#next++]!);
     }
     return true;
   }
@@ -101,7 +101,7 @@ export class DispatchPass {
 
   /** The lease, the consumer and the stream can all change during an asynchronous read. */
   #isCurrent(): boolean {
-    const { machine, outbound } = this.#dependencies;
+    const { machine, outbound } = this.#deps;
     const { name, dispatch, config, sub: { channel } } = this.#consumer;
     return outbound.holdsLease && dispatch === this.#chosenFor.dispatch && config === this.#chosenFor.config &&
       channel.consumers.get(name) === this.#consumer && machine.state.channels.get(channel.name) === channel;

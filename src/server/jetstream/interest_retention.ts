@@ -17,18 +17,18 @@ interface Settled {
   /** Every message of the stream must be checked. */
   checksAll: boolean;
   /** Messages that reached `max_deliver`. They stay in the stream. */
-  readonly spared: Set<Sequence>;
+  readonly exhausted: Set<Sequence>;
 }
 
 export class AckedMessageRemover {
-  readonly #parts: StreamDependencies;
+  readonly #deps: StreamDependencies;
   readonly #round: AtTurnEnd;
   #settled = new Map<Channel, Settled>();
   #inFlight: Promise<void> | undefined;
 
-  constructor(parts: StreamDependencies) {
-    this.#parts = parts;
-    this.#round = new AtTurnEnd(parts.clock, () => void this.flush());
+  constructor(deps: StreamDependencies) {
+    this.#deps = deps;
+    this.#round = new AtTurnEnd(deps.clock, () => void this.flush());
   }
 
   /** A consumer no longer needs the message. */
@@ -38,7 +38,7 @@ export class AckedMessageRemover {
 
   /** The message reached `max_deliver`. It stays, although its consumer has passed it. */
   spare(channel: Channel, sequence: Sequence): void {
-    this.#of(channel)?.spared.add(sequence);
+    this.#of(channel)?.exhausted.add(sequence);
   }
 
   /** Any message may have become removable: a consumer was deleted, or this server became leader. */
@@ -66,20 +66,20 @@ export class AckedMessageRemover {
   async #commit(operations: readonly Operation[]): Promise<void> {
     if (operations.length === 0) return;
     // If the commit fails, the next leader checks every message.
-    await commit(this.#parts, operations).catch((error: unknown) => {
+    await commit(this.#deps, operations).catch((error: unknown) => {
       if (!(error instanceof NotCommitted)) throw error;
     });
   }
 
   #operationsOf(channel: Channel, settled: Settled): Operation[] {
-    const { spared } = settled;
+    const { exhausted } = settled;
     const { name, incarnation, stream } = channel;
-    if (this.#parts.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
+    if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
     const gone = removable(channel, settled);
     const operations: Operation[] = [];
     const base = { kind: "settle messages", channel: name, incarnation } as const;
-    if (spared.size > 0) {
-      operations.push({ ...base, removed: [], spared: runsOf([...spared].sort((a, b) => a - b)) });
+    if (exhausted.size > 0) {
+      operations.push({ ...base, removed: [], exhausted: runsOf([...exhausted].sort((a, b) => a - b)) });
     }
     for (let i = 0; i < gone.length; i += AT_ONCE) {
       operations.push(this.#removal(channel, gone.slice(i, i + AT_ONCE)));
@@ -88,14 +88,14 @@ export class AckedMessageRemover {
   }
 
   #removal({ name, incarnation }: Channel, sequences: readonly Sequence[]): Operation {
-    return { kind: "settle messages", channel: name, incarnation, removed: runsOf(sequences), spared: [] };
+    return { kind: "settle messages", channel: name, incarnation, removed: runsOf(sequences), exhausted: [] };
   }
 
   #of(channel: Channel): Settled | undefined {
     if (!removesAcked(channel)) return undefined;
     let settled = this.#settled.get(channel);
     if (settled === undefined) {
-      this.#settled.set(channel, settled = { done: new Set(), checksAll: false, spared: new Set() });
+      this.#settled.set(channel, settled = { done: new Set(), checksAll: false, exhausted: new Set() });
     }
     this.#round.schedule();
     return settled;
@@ -103,9 +103,10 @@ export class AckedMessageRemover {
 }
 
 /** Returns the messages to delete, ascending. */
-function removable(channel: Channel, { done, checksAll, spared }: Settled): Sequence[] {
+function removable(channel: Channel, { done, checksAll, exhausted }: Settled): Sequence[] {
   const { config, index } = channel.stream!;
-  const check = (candidates?: Set<Sequence>) => findRemovable(channel, candidates).filter((each) => !spared.has(each));
+  const check = (candidates?: Set<Sequence>) =>
+    findRemovable(channel, candidates).filter((each) => !exhausted.has(each));
   if (config.retention !== "workqueue") return check(checksAll ? undefined : done);
   // In a work queue an ack is final, even if the message once reached `max_deliver` or the consumer's filter has changed.
   const acknowledged = [...done].filter((sequence) => index!.has(sequence));

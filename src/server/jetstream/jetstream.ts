@@ -47,7 +47,7 @@ export interface JetStreamDependencies
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
 export class JetStream {
-  readonly #parts: JetStreamDependencies;
+  readonly #deps: JetStreamDependencies;
   readonly #advisories: Advisories;
   readonly #services: ConsumerServices;
   readonly #publishes: StreamPublishes;
@@ -60,19 +60,19 @@ export class JetStream {
   readonly #ready = Promise.withResolvers<void>();
   #flow: BusSubscription | undefined;
 
-  constructor(parts: JetStreamDependencies) {
-    this.#parts = parts;
-    const advisories = this.#advisories = new Advisories(parts);
+  constructor(deps: JetStreamDependencies) {
+    this.#deps = deps;
+    const advisories = this.#advisories = new Advisories(deps);
     const services = this.#services = new ConsumerServices({
-      ...parts,
+      ...deps,
       abandoned: (consumer) => void this.#remove(consumer),
       pinChanged: (consumer, change) => advisories.pin(consumer, change),
     });
-    this.#publishes = new StreamPublishes(parts);
-    this.#acks = new Acks({ ...parts, services, advisories });
-    const mirrors = this.#mirrors = new Mirrors(parts);
+    this.#publishes = new StreamPublishes(deps);
+    this.#acks = new Acks({ ...deps, services, advisories });
+    const mirrors = this.#mirrors = new Mirrors(deps);
     const common = {
-      ...parts,
+      ...deps,
       mirrors,
       mutations: new KeyedQueue(),
       services,
@@ -82,7 +82,7 @@ export class JetStream {
     this.#common = common;
     this.#settled = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
-    this.#api = new Api({ ...parts, settle: () => this.#settled.flush() }, {
+    this.#api = new Api({ ...deps, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
       ...messageOperations(common),
@@ -90,7 +90,7 @@ export class JetStream {
       ...pullOperations(common),
       ...leadershipOperations(common),
     });
-    parts.publisher.answerPlain(this.#publishes);
+    deps.publisher.answerPlain(this.#publishes);
   }
 
   /** Resolves once this server receives client requests, as leader or as follower. */
@@ -113,18 +113,18 @@ export class JetStream {
   }
 
   /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
-  spare(spared: boolean): void {
-    this.#publishes.spare(spared);
+  spare(skipsPublishes: boolean): void {
+    this.#publishes.spare(skipsPublishes);
   }
 
   /** Called when this server becomes leader. */
   lead(): void {
-    for (const { consumers } of this.#parts.machine.state.streams.values()) {
+    for (const { consumers } of this.#deps.machine.state.streams.values()) {
       for (const consumer of consumers.values()) this.#services.changed(consumer);
     }
     this.#acks.open();
-    this.#flow ??= this.#parts.bus.subscribe(FLOW_SUBJECTS, (message) => this.#receiveFlowReply(message));
-    if (this.#parts.clustered) this.#serve();
+    this.#flow ??= this.#deps.bus.subscribe(FLOW_SUBJECTS, (message) => this.#receiveFlowReply(message));
+    if (this.#deps.clustered) this.#serve();
     else void this.#rebuildAndServe();
   }
 
@@ -132,13 +132,13 @@ export class JetStream {
     this.#publishes.open();
     this.#api.open();
     this.#mirrors.lead();
-    for (const channel of this.#parts.machine.state.streams.values()) this.#settled.lookAtAll(channel);
+    for (const channel of this.#deps.machine.state.streams.values()) this.#settled.lookAtAll(channel);
     void this.#times.watch();
   }
 
   /** Rebuilds the streams' indexes from the store, and then starts to serve publishes and requests. */
   async #rebuildAndServe(): Promise<void> {
-    const { outbound, log } = this.#parts;
+    const { outbound, log } = this.#deps;
     this.#api.listen();
     await rebuildStreams(this.#common, (stream, { message }) => {
       const harm = "it may take messages twice, or none, until the server starts again";
@@ -151,7 +151,7 @@ export class JetStream {
   /** Called when this server stops leading. */
   follow(): void {
     // A standalone server stops leading only when it shuts down.
-    if (!this.#parts.clustered) {
+    if (!this.#deps.clustered) {
       this.#services.shutDown();
       this.#checkpointAckStates(true);
     }
@@ -169,7 +169,7 @@ export class JetStream {
   stop(): void {
     this.follow();
     this.#ready.resolve();
-    const { machine, recorder, clustered } = this.#parts;
+    const { machine, recorder, clustered } = this.#deps;
     for (const channel of clustered ? [] : machine.state.streams.values()) {
       keepSummary(channel, recorder.channels.get(channel.name)?.messages);
     }
@@ -183,7 +183,7 @@ export class JetStream {
    * waiting pull requests.
    */
   page(account: string, options: PageQuery): Promise<object> {
-    const { outbound } = this.#parts;
+    const { outbound } = this.#deps;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
     return jetStreamPage({ ...this.#common, useOf, api: this.#api, account }, options);
@@ -197,7 +197,7 @@ export class JetStream {
   onStreams(effect: StreamEffect): void {
     switch (effect.kind) {
       case "stream changed":
-        this.#parts.publisher.streamsChanged();
+        this.#deps.publisher.streamsChanged();
         this.#mirrors.changed(effect.channel);
         this.#acks.streamsChanged(effect.channel);
         this.#retentionChanged(effect.channel);
@@ -227,7 +227,7 @@ export class JetStream {
    * rejects overdue requests.
    */
   maintain(): void {
-    const { clustered, outbound, journal } = this.#parts;
+    const { clustered, outbound, journal } = this.#deps;
     if (!clustered) this.#checkpointAckStates(false);
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
@@ -236,15 +236,15 @@ export class JetStream {
   }
 
   #checkpointAckStates(isFinal: boolean): void {
-    const { machine, outbound, clock } = this.#parts;
+    const { machine, outbound, clock } = this.#deps;
     machine.checkpointAckStates({ now: clock.now(), wall: clock.wall() }, isFinal);
     outbound.perform(machine.takeEffects());
   }
 
   /** An update to interest retention makes the messages that every consumer has acknowledged removable. */
   #retentionChanged(name: string): void {
-    const channel = this.#parts.machine.state.channels.get(name);
-    if (this.#parts.outbound.leading && channel?.stream?.config.retention === "interest") {
+    const channel = this.#deps.machine.state.channels.get(name);
+    if (this.#deps.outbound.leading && channel?.stream?.config.retention === "interest") {
       this.#settled.lookAtAll(channel);
     }
   }
@@ -253,7 +253,7 @@ export class JetStream {
   #receiveFlowReply({ buffer, subjectStart, subjectEnd, headersStart, payloadStart }: Inbound): void {
     const subject = new TextDecoder().decode(buffer.subarray(subjectStart, subjectEnd));
     const [, , stream = "", name = ""] = subject.split(".");
-    const consumer = this.#parts.machine.state.streams.get(stream)?.consumers.get(name);
+    const consumer = this.#deps.machine.state.streams.get(stream)?.consumers.get(name);
     const lastStored = /\r\nNats-Last-Stream: *(\d{1,15})\r\n/.exec(latin1(buffer, headersStart, payloadStart))?.[1];
     if (consumer !== undefined) {
       this.#services.flowReplied(consumer, subject, lastStored ? Number(lastStored) : undefined);

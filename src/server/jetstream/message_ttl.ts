@@ -27,15 +27,15 @@ const MARKER = "Nats-Marker-Reason: MaxAge";
 const encoder = new TextEncoder();
 
 export class MessageExpirer {
-  readonly #parts: StreamDependencies & { readonly timers: Timers };
+  readonly #deps: StreamDependencies & { readonly timers: Timers };
 
-  constructor(parts: StreamDependencies & { readonly timers: Timers }) {
-    this.#parts = parts;
+  constructor(deps: StreamDependencies & { readonly timers: Timers }) {
+    this.#deps = deps;
   }
 
   /** Runs rounds while this server leads. */
   async watch(): Promise<void> {
-    const { machine, timers, clock, outbound, journal } = this.#parts;
+    const { machine, timers, clock, outbound, journal } = this.#deps;
     let next = clock.now() + ROUND_INTERVAL_MAX;
     // A leader with a wrong clock would expire messages early.
     if (outbound.leading && journal.mayServe && journal.clocksAgree !== false) {
@@ -53,14 +53,14 @@ export class MessageExpirer {
 
   /** Once every member has announced a newer operations version, its rules apply to the existing streams too. */
   async #raiseVersions(): Promise<void> {
-    const { machine, journal: { operationsVersion: version } } = this.#parts;
+    const { machine, journal: { operationsVersion: version } } = this.#deps;
     if (version === undefined) return;
     const operations = [...machine.state.streams.values()].filter(({ stream }) => stream!.version < version)
       .slice(0, RAISED_AT_ONCE)
       .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
     if (operations.length === 0) return;
     try {
-      await commit(this.#parts, operations);
+      await commit(this.#deps, operations);
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
     }
@@ -74,8 +74,8 @@ export class MessageExpirer {
       const { markers, putOff } = await this.#markersFor(channel, due, wall);
       const { name, incarnation } = channel;
       const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
-      const removal: Operation = { kind: "settle messages", channel: name, incarnation, removed, spared: [] };
-      await commit(this.#parts, markers === undefined ? [removal] : [markers, removal]);
+      const removal: Operation = { kind: "settle messages", channel: name, incarnation, removed, exhausted: [] };
+      await commit(this.#deps, markers === undefined ? [removal] : [markers, removal]);
       return true;
     } catch (error) {
       // The next round or the next leader retries.
@@ -89,7 +89,7 @@ export class MessageExpirer {
     const { index, config } = stream!;
     if (index?.isComplete !== true) return [];
     const due = index.ending.due(millisFromNanos(wall), AT_ONCE);
-    const messages = this.#parts.recorder.channels.get(name)?.messages;
+    const messages = this.#deps.recorder.channels.get(name)?.messages;
     if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
     const first = await messages.sequenceAt(wall - BigInt(config.max_age) + 1n, wall);
     if (index.first === 0 || index.first >= first) return due;
@@ -126,7 +126,7 @@ export class MessageExpirer {
         continue;
       }
       const last = sequences.at(-1)!;
-      const stored = await readStored(this.#parts, channel, last);
+      const stored = await readStored(this.#deps, channel, last);
       if (stored === undefined || isEnd(new TextDecoder().decode(stored.headers))) continue;
       const headers = encoder.encode(
         `NATS/1.0\r\n${MARKER}\r\nNats-TTL: ${Math.round(ttl / SECOND)}s\r\nNats-Rollup: sub\r\n` +

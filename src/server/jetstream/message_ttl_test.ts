@@ -46,7 +46,7 @@ Deno.test("a message expires at its TTL, not half a second later", async () => {
     channel: "s",
     incarnation: 7,
     removed: [1, 1],
-    spared: [],
+    exhausted: [],
   }]);
 });
 

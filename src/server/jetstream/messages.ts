@@ -11,7 +11,7 @@ import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "./wanted_message.ts";
 
-export function messageOperations(parts: StreamDependencies): ApiOperations {
+export function messageOperations(deps: StreamDependencies): ApiOperations {
   return {
     "STREAM.MSG.GET": {
       answer: "stream_msg_get_response",
@@ -20,17 +20,17 @@ export function messageOperations(parts: StreamDependencies): ApiOperations {
         const wanted = readGetRequest(fieldsOf(request));
         const isBatch = wanted.batch > 0 || wanted.maxBytes > 0 || wanted.multiLast.length > 0;
         if (isBatch || selectsNothing(wanted) || isContradictory(wanted)) return ApiErrors.badRequest;
-        return onStream(parts, request, async (channel) => {
-          const message = await findMessage(parts, channel, wanted);
+        return onStream(deps, request, async (channel) => {
+          const message = await findMessage(deps, channel, wanted);
           return message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
         });
       },
     },
     "STREAM.MSG.DELETE": {
       answer: "stream_msg_delete_response",
-      handle: (request) => onStream(parts, request, (channel) => remove(parts, channel, request)),
+      handle: (request) => onStream(deps, request, (channel) => remove(deps, channel, request)),
     },
-    "DIRECT.GET": { answer: "", isRepeatable: true, handle: (request) => getDirectly(parts, request) },
+    "DIRECT.GET": { answer: "", isRepeatable: true, handle: (request) => getDirectly(deps, request) },
   };
 }
 
@@ -48,16 +48,16 @@ function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }
 
-async function remove(parts: StreamDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
+async function remove(deps: StreamDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
   const { sealed, deny_delete: isDenied } = channel.stream.config;
   if (request.text === "") return ApiErrors.badRequest;
   if (sealed) return ApiErrors.streamSealed;
   if (isDenied) return messageNotDeleted("message delete not permitted");
   const sequence = fieldsOf(request).sequence("seq") ?? 0;
   if (sequence > channel.last) return messageNotDeleted("stream store EOF");
-  if (sequence < contentsOf(channel, messagesOf(parts, channel)).first) return messageNotDeleted("no message found");
-  if (await readStored(parts, channel, sequence) === undefined) return sequenceNotFound(sequence);
+  if (sequence < contentsOf(channel, messagesOf(deps, channel)).first) return messageNotDeleted("no message found");
+  if (await readStored(deps, channel, sequence) === undefined) return sequenceNotFound(sequence);
   const { name, incarnation } = channel;
-  const [outcome] = await commit(parts, [{ kind: "delete message", channel: name, incarnation, sequence }]);
+  const [outcome] = await commit(deps, [{ kind: "delete message", channel: name, incarnation, sequence }]);
   return isRefusal(outcome!) ? sequenceNotFound(sequence) : { success: true };
 }

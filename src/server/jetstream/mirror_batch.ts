@@ -18,7 +18,7 @@ const LINE_END = 2;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const NO_HEADERS = encoder.encode("NATS/1.0\r\n\r\n");
-/** Conditions that the origin has checked; they would be wrong for whoever republishes the copy. */
+/** Conditions that the origin has checked; they would be wrong for a client that republishes the copy. */
 const CONDITIONS = ["Nats-Expected-", "Nats-Batch-"];
 const CONDITIONS_AND_SOURCE = [...CONDITIONS, `${SOURCE_HEADER}:`];
 

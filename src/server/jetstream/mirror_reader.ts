@@ -71,7 +71,7 @@ interface Session {
 }
 
 export class MirrorReader {
-  readonly #dependencies: ReaderDependencies;
+  readonly #deps: ReaderDependencies;
   readonly #origin: StreamSource;
   readonly #api: OriginApi;
   readonly #sink: MessageSink;
@@ -91,10 +91,10 @@ export class MirrorReader {
   /** Why nothing is being read. */
   error: ApiError | undefined;
 
-  constructor(dependencies: ReaderDependencies, origin: StreamSource, identity: ConsumerIdentity, sink: MessageSink) {
-    this.#dependencies = dependencies;
+  constructor(deps: ReaderDependencies, origin: StreamSource, identity: ConsumerIdentity, sink: MessageSink) {
+    this.#deps = deps;
     this.#origin = origin;
-    this.#api = new OriginApi(dependencies.bus, origin, identity);
+    this.#api = new OriginApi(deps.bus, origin, identity);
     this.#sink = sink;
   }
 
@@ -105,7 +105,7 @@ export class MirrorReader {
     this.error = externalProblem(this.#origin.external ?? {}) ?? this.error;
     if (!this.#isAddressable) return;
     const epoch = this.#epoch;
-    const { bus, clock, nuid } = this.#dependencies;
+    const { bus, clock, nuid } = this.#deps;
     const position = this.#lastPosition = this.#sink.position;
     if (this.#staleConsumer !== undefined) await this.#api.deleteConsumer(this.#staleConsumer);
     this.#staleConsumer = undefined;
@@ -144,7 +144,7 @@ export class MirrorReader {
     this.stop();
     this.error = error;
     const epoch = this.#epoch;
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     this.#sink.whenStored(() => {
       if (epoch !== this.#epoch) return;
       const hasProgressed = this.#sink.position > this.#lastPosition;
@@ -163,7 +163,7 @@ export class MirrorReader {
     this.stop();
     if (isEphemeral || !this.#isAddressable) return done();
     const epoch = this.#epoch;
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     const deadline = clock.now() + REMOVAL_TIMEOUT;
     const attempt = async () => {
       const isDecided = await this.#api.deleteConsumer();
@@ -179,7 +179,7 @@ export class MirrorReader {
   }
 
   #watch(): void {
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     this.#timer = clock.wakeAt(this.heardAt! + SILENCE_MAX, () => {
       if (clock.now() < this.heardAt! + SILENCE_MAX) return this.#watch();
       this.reconnect(failure(`no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`));
@@ -188,7 +188,7 @@ export class MirrorReader {
 
   #receive(session: Session, message: Inbound): void {
     const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
-    this.heardAt = this.#dependencies.clock.now();
+    this.heardAt = this.#deps.clock.now();
     const reply = decoder.decode(buffer.subarray(replyStart, replyEnd));
     if (!reply.startsWith("$JS.ACK.")) {
       return this.#handle(session, statusIn(decoder.decode(buffer.subarray(headersStart, payloadStart)), reply));
@@ -270,7 +270,7 @@ export class MirrorReader {
     this.#sink.whenStored(() => {
       if (session !== this.#session) return;
       if (session.openFlowSubject === flowSubject) session.openFlowSubject = undefined;
-      const { bus } = this.#dependencies;
+      const { bus } = this.#deps;
       const to = encoder.encode(flowSubject);
       if (!session.consumer.isDurable || last.sequence === 0) return void bus.publish(to, NONE);
       const headers = encoder.encode(ackHeaders(last));

@@ -48,7 +48,7 @@ export interface WriterDependencies extends CapacityDependencies {
 }
 
 export class MirrorWriter implements MessageSink {
-  readonly #dependencies: WriterDependencies;
+  readonly #deps: WriterDependencies;
   readonly #channel: string;
   readonly #origin: StreamSource;
   readonly #reader: MirrorReader;
@@ -67,16 +67,16 @@ export class MirrorWriter implements MessageSink {
   #isWriting = false;
   #isStopped = false;
 
-  constructor(dependencies: WriterDependencies, channel: string, origin: StreamSource) {
-    this.#dependencies = dependencies;
+  constructor(deps: WriterDependencies, channel: string, origin: StreamSource) {
+    this.#deps = deps;
     this.#channel = channel;
     this.#origin = origin;
-    const stream = dependencies.machine.state.channels.get(channel)!.stream!;
+    const stream = deps.machine.state.channels.get(channel)!.stream!;
     this.#created = stream.created;
     this.position = stream.origins.get(sourceKey(origin)) ?? 0;
-    const identity = consumerIdentity(stream, origin, dependencies.domain);
+    const identity = consumerIdentity(stream, origin, deps.domain);
     this.consumerName = identity.name;
-    this.#reader = new MirrorReader(dependencies, origin, identity, this);
+    this.#reader = new MirrorReader(deps, origin, identity, this);
   }
 
   start(): void {
@@ -98,7 +98,7 @@ export class MirrorWriter implements MessageSink {
     this.#queue.push(message);
     if (this.#isWriting) return;
     this.#isWriting = true;
-    this.#dependencies.clock.soon(() => void this.#write());
+    this.#deps.clock.soon(() => void this.#write());
   }
 
   whenStored(callback: () => void): void {
@@ -110,7 +110,7 @@ export class MirrorWriter implements MessageSink {
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
   status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
     const { heardAt, pending } = this.#reader;
-    const active = heardAt === undefined ? -1 : Math.round((this.#dependencies.clock.now() - heardAt) * MILLISECOND);
+    const active = heardAt === undefined ? -1 : Math.round((this.#deps.clock.now() - heardAt) * MILLISECOND);
     const status = { lag: pending + this.#queue.length, active };
     const error = this.#reader.error ?? this.#refusal;
     if (error === undefined) return status;
@@ -120,12 +120,12 @@ export class MirrorWriter implements MessageSink {
 
   /** Returns `undefined` once the stream is deleted, even if another one has taken its name. */
   get #stream(): Stream | undefined {
-    const stream = this.#dependencies.machine.state.channels.get(this.#channel)?.stream;
+    const stream = this.#deps.machine.state.channels.get(this.#channel)?.stream;
     return stream?.created === this.#created ? stream : undefined;
   }
 
   async #write(): Promise<void> {
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     let retryAfter = RETRY_FIRST;
     while (!this.#isStopped && this.#queue.length > 0) {
       const stream = this.#stream;
@@ -155,7 +155,7 @@ export class MirrorWriter implements MessageSink {
     return this.#builder.build(
       this.#queue.slice(0, count),
       this.position,
-      this.#dependencies.clock.wall(),
+      this.#deps.clock.wall(),
       timeStep(stream),
     );
   }
@@ -163,17 +163,17 @@ export class MirrorWriter implements MessageSink {
   /** Returns the first refusal. */
   async #commit(stream: Stream, operations: readonly Publish[]): Promise<ApiError | undefined> {
     const bytes = operations.reduce((sum, { messages }) => sum + messages.bytes.length, 0);
-    const overLimit = refusalToGrow(this.#dependencies, stream, bytes);
+    const overLimit = refusalToGrow(this.#deps, stream, bytes);
     if (overLimit !== undefined) return overLimit;
     let outcomes: readonly Outcome[];
     try {
-      outcomes = await this.#dependencies.journal.commit(operations);
+      outcomes = await this.#deps.journal.commit(operations);
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
       return error.code === "store" ? notStored(error.message) : undefined;
     }
     const { name, republish } = stream.config;
-    const republishing = republish && new Republishing(this.#dependencies.bus, name, republish);
+    const republishing = republish && new Republishing(this.#deps.bus, name, republish);
     let refusal: ApiError | undefined;
     for (const [place, operation] of operations.entries()) {
       const results = new PublishOutcomes(outcomes[place]!);

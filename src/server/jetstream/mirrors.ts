@@ -5,20 +5,20 @@ import { hasCycle, originsOf } from "./mirror_cycles.ts";
 import { consumerIdentity, MirrorWriter, type WriterDependencies } from "./mirror_writer.ts";
 
 export class Mirrors {
-  readonly #dependencies: WriterDependencies;
+  readonly #deps: WriterDependencies;
   /** By channel, then by origin key. */
   readonly #writers = new Map<string, Map<string, MirrorWriter>>();
   /** Writers that are deleting their consumer on the origin, by consumer name. */
   readonly #removing = new Map<string, MirrorWriter>();
   #isLeading = false;
 
-  constructor(dependencies: WriterDependencies) {
-    this.#dependencies = dependencies;
+  constructor(deps: WriterDependencies) {
+    this.#deps = deps;
   }
 
   lead(): void {
     this.#isLeading = true;
-    for (const { name } of this.#dependencies.machine.state.streams.values()) this.changed(name);
+    for (const { name } of this.#deps.machine.state.streams.values()) this.changed(name);
   }
 
   follow(): void {
@@ -44,7 +44,7 @@ export class Mirrors {
     for (const [consumerName, origin] of wanted) {
       this.#removing.get(consumerName)?.stop();
       this.#removing.delete(consumerName);
-      const writer = new MirrorWriter(this.#dependencies, channel, origin);
+      const writer = new MirrorWriter(this.#deps, channel, origin);
       writers.set(sourceKey(origin), writer);
       writer.start();
     }
@@ -54,7 +54,7 @@ export class Mirrors {
 
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string): object {
-    const { mirror, sources } = this.#dependencies.machine.state.channels.get(channel)?.stream?.config ?? {};
+    const { mirror, sources } = this.#deps.machine.state.channels.get(channel)?.stream?.config ?? {};
     const show = (origin: StreamSource) => {
       const { opt_start_seq: _sequence, opt_start_time: _time, ...shown } = origin;
       return { ...shown, ...this.#writers.get(channel)?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
@@ -65,7 +65,7 @@ export class Mirrors {
 
   /** Returns the origins to copy from, by consumer name. */
   #wantedOrigins(channel: string): Map<string, StreamSource> {
-    const { machine, domain } = this.#dependencies;
+    const { machine, domain } = this.#deps;
     const stream = machine.state.channels.get(channel)?.stream;
     // The position of a stream that could not be read at startup is unknown.
     if (stream === undefined || stream.config.sealed || stream.index?.isComplete === false) return new Map();

@@ -38,12 +38,12 @@ const SLICE: Millis = 5;
 const CONCURRENT_READS = 32;
 
 /** Returns the page without `server_id` and `now`. */
-export async function jetStreamPage(parts: PageDependencies, options: PageQuery): Promise<object> {
-  const { machine, journal, domain, api, account, outbound } = parts;
-  const channels = ([...machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(parts, each));
+export async function jetStreamPage(deps: PageDependencies, options: PageQuery): Promise<object> {
+  const { machine, journal, domain, api, account, outbound } = deps;
+  const channels = ([...machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(deps, each));
   const totals = { streams: channels.length, consumers: 0, messages: 0, bytes: 0 };
   for (const channel of channels) {
-    const { count, bytes } = contentsOf(channel, messagesOf(parts, channel));
+    const { count, bytes } = contentsOf(channel, messagesOf(deps, channel));
     totals.messages += count;
     totals.bytes += bytes;
     totals.consumers += channel.consumers.size + sharedGroups(channel).size;
@@ -60,12 +60,12 @@ export async function jetStreamPage(parts: PageDependencies, options: PageQuery)
   };
   const withStreams = options.streams || options.consumers;
   const isListed = withStreams && (options.streamLeaderOnly !== true || outbound.leading);
-  const details = isListed ? await streamDetails(parts, channels, cluster, options) : [];
+  const details = isListed ? await streamDetails(deps, channels, cluster, options) : [];
   return {
     config: { ...UNLIMITED, ...(domain === "" ? {} : { domain }) },
     ...usage,
     ...totals,
-    ...(cluster === undefined ? {} : { meta_cluster: metaCluster(parts, cluster) }),
+    ...(cluster === undefined ? {} : { meta_cluster: metaCluster(deps, cluster) }),
     ...(options.accounts || withStreams
       ? {
         account_details: [
@@ -93,12 +93,12 @@ function metaCluster({ clusterName, outbound }: PageDependencies, cluster: Clust
 }
 
 async function streamDetails(
-  parts: PageDependencies,
+  deps: PageDependencies,
   channels: readonly StreamChannel[],
   cluster: ClusterPage | undefined,
   options: PageQuery,
 ): Promise<object[]> {
-  const { clock, mirrors, outbound } = parts;
+  const { clock, mirrors, outbound } = deps;
   const pauses = new Pauses(clock);
   let sliceEnd = clock.now() + SLICE;
   const yieldIfDue = async () => {
@@ -106,27 +106,27 @@ async function streamDetails(
     await pauses.pause();
     sliceEnd = clock.now() + SLICE;
   };
-  const placement = clusterInfo(cluster, parts.clusterName);
+  const placement = clusterInfo(cluster, deps.clusterName);
   const details: object[] = [];
   let states: (object | undefined)[] = [];
   for (const [i, channel] of channels.entries()) {
     await yieldIfDue();
     if (i % CONCURRENT_READS === 0) {
-      states = await Promise.all(channels.slice(i, i + CONCURRENT_READS).map((each) => stateOf(parts, each)));
+      states = await Promise.all(channels.slice(i, i + CONCURRENT_READS).map((each) => stateOf(deps, each)));
     }
     const state = states[i % CONCURRENT_READS];
-    if (state === undefined || !exists(parts, channel)) continue;
+    if (state === undefined || !exists(deps, channel)) continue;
     const { config, created } = channel.stream;
     const consumers = options.consumers ? consumersOf(channel) : [];
     const consumerDetails: object[] = [];
     for (const shown of consumers) {
       await yieldIfDue();
-      if (!exists(parts, channel)) break;
+      if (!exists(deps, channel)) break;
       const consumer = channel.consumers.get(shown.name);
       // `useOf` would create a service for a consumer that was deleted meanwhile.
       if (consumer === undefined && "sub" in shown) continue;
-      const use = consumer === undefined ? { waiting: 0, isBound: undefined } : parts.useOf(consumer);
-      const info = consumerInfo(channel, consumer ?? shown, messagesOf(parts, channel), use, placement);
+      const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
+      const info = consumerInfo(channel, consumer ?? shown, messagesOf(deps, channel), use, placement);
       // Exporters add up `num_pending` over all servers, so only the leader reports it.
       consumerDetails.push(outbound.leading ? info : { ...info, num_pending: 0 });
     }
@@ -144,8 +144,8 @@ async function streamDetails(
   return details;
 }
 
-async function stateOf(parts: PageDependencies, channel: StreamChannel): Promise<object | undefined> {
-  return exists(parts, channel) ? (await streamInfo(parts, channel, undefined) as { state: object }).state : undefined;
+async function stateOf(deps: PageDependencies, channel: StreamChannel): Promise<object | undefined> {
+  return exists(deps, channel) ? (await streamInfo(deps, channel, undefined) as { state: object }).state : undefined;
 }
 
 /**

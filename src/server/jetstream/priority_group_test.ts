@@ -18,7 +18,7 @@ function preferring(priorities: Priorities) {
 }
 
 Deno.test("a pull request must name the group, and must not use the options of another policy", () => {
-  const refusals = (priorities: Priorities, ...wishes: object[]) => wishes.map(preferring(priorities).ask);
+  const refusals = (priorities: Priorities, ...options: object[]) => options.map(preferring(priorities).ask);
   const bad = (reason: string) => `400 Bad Request - ${reason}`;
   assert.deepEqual(refusals({ priority_policy: "overflow" }, { group: "" }, { group: "h" }, { id: "x" }), [
     bad("Priority Group missing"),

@@ -53,7 +53,7 @@ interface Endpoint {
 }
 
 export class StreamPublishes implements PlainReplies {
-  readonly #parts: PublishDependencies;
+  readonly #deps: PublishDependencies;
   /** By channel. */
   readonly #endpoints = new Map<string, Endpoint>();
   #ackBuffer = new Uint8Array(512);
@@ -61,13 +61,13 @@ export class StreamPublishes implements PlainReplies {
   /** True while only the preferred successor buffers publishes. */
   #isUnsubscribed = false;
 
-  constructor(parts: PublishDependencies) {
-    this.#parts = parts;
+  constructor(deps: PublishDependencies) {
+    this.#deps = deps;
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
   follow(channel: string): void {
-    const { machine, bus, publisher, clock } = this.#parts;
+    const { machine, bus, publisher, clock } = this.#deps;
     const { config, index } = machine.state.channels.get(channel)?.stream ?? {};
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const previous = this.#endpoints.get(channel);
@@ -98,13 +98,13 @@ export class StreamPublishes implements PlainReplies {
 
   /** Calls {@link follow} for every stream. */
   followAll(): void {
-    const channels = [...this.#parts.machine.state.streams.values()].map(({ name }) => name);
+    const channels = [...this.#deps.machine.state.streams.values()].map(({ name }) => name);
     for (const channel of new Set([...this.#endpoints.keys(), ...channels])) this.follow(channel);
   }
 
-  /** While `spared`, this follower does not buffer publishes; the preferred successor does. */
-  spare(spared: boolean): void {
-    this.#isUnsubscribed = spared;
+  /** While `skipsPublishes`, this follower does not buffer publishes; the preferred successor does. */
+  spare(skipsPublishes: boolean): void {
+    this.#isUnsubscribed = skipsPublishes;
     this.followAll();
   }
 
@@ -129,15 +129,15 @@ export class StreamPublishes implements PlainReplies {
   }
 
   #receive(channel: string, endpoint: Endpoint, message: Inbound): void {
-    if (!this.#isLeading) return this.#parts.keep?.(message, endpoint.buffered);
-    const { ledger } = this.#parts.publisher.replies;
+    if (!this.#isLeading) return this.#deps.keep?.(message, endpoint.buffered);
+    const { ledger } = this.#deps.publisher.replies;
     // The publish may have reached the previous leader sooner than this one.
-    if (!ledger.isEmpty && ledger.takeDecided(keyOf(endpoint, message), this.#parts.clock.now())) return;
+    if (!ledger.isEmpty && ledger.takeDecided(keyOf(endpoint, message), this.#deps.clock.now())) return;
     this.#admit(channel, message);
   }
 
   #admit(channel: string, received: Inbound): void {
-    const { machine: { state }, publisher } = this.#parts;
+    const { machine: { state }, publisher } = this.#deps;
     const known = state.channels.get(channel);
     const endpoint = this.#endpoints.get(channel);
     if (known?.stream === undefined || endpoint === undefined) return;
@@ -161,13 +161,13 @@ export class StreamPublishes implements PlainReplies {
     if (payloadStart - headersStart > MAX_HEADER_BYTES) return ApiErrors.headersTooLarge;
     // STAN clients can subscribe to a stream without an index, so the message must fit into a STAN delivery.
     const isDeliverable = index !== undefined ||
-      size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#parts.bus.maxPayload;
+      size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#deps.bus.maxPayload;
     if ((maxSize > 0 && size > maxSize) || !isDeliverable) return ApiErrors.messageTooLarge;
-    return refusalToGrow(this.#parts, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);
+    return refusalToGrow(this.#deps, stream, size + subjectEnd - subjectStart + RECORD_OVERHEAD_BYTES);
   }
 
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
-    const { channels } = this.#parts.machine.state;
+    const { channels } = this.#deps.machine.state;
     const messages = batch.packed();
     const results = outcomes.map((outcome) => new PublishOutcomes(outcome));
     for (let i = 0; i < messages.count; i++) {
@@ -189,13 +189,13 @@ export class StreamPublishes implements PlainReplies {
       const channel = batch.channels[batch.placeOf(i)]!;
       const subject = replySubjectOf(messages, i).slice();
       const key = packedStreamPublishKey(streamSeed(channel), messages, i);
-      this.#parts.publisher.replies.record(key, () => this.reply(channel, subject, error));
+      this.#deps.publisher.replies.record(key, () => this.reply(channel, subject, error));
     }
   }
 
   /** The outcome is committed, so a server that has just lost its leadership may send it too. */
   reply(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
-    const config = this.#parts.machine.state.channels.get(channel)?.stream?.config;
+    const config = this.#deps.machine.state.channels.get(channel)?.stream?.config;
     if (subject.length === 0 || config?.no_ack === true) return;
     if (!("sequence" in outcome)) return this.#sendError(subject, config?.name ?? "", outcome);
     const prefix = this.#endpoints.get(channel)?.ackPrefix ?? this.#ackPrefixOf(config?.name ?? "");
@@ -208,24 +208,24 @@ export class StreamPublishes implements PlainReplies {
       ack.set(DUPLICATE_SUFFIX, end);
       end += DUPLICATE_SUFFIX.length;
     } else ack[end++] = CLOSING_BRACE;
-    this.#parts.bus.publish(subject, ack, 0, end);
+    this.#deps.bus.publish(subject, ack, 0, end);
   }
 
   #ackPrefixOf(stream: string): Uint8Array {
-    const { domain } = this.#parts;
+    const { domain } = this.#deps;
     const domainField = domain === "" ? "" : `, "domain":${JSON.stringify(domain)}`;
     return encoder.encode(`{"stream":${JSON.stringify(stream)}${domainField}, "seq":`);
   }
 
   #refuse({ config }: Stream, endpoint: Endpoint, message: Inbound, error: ApiError): void {
     const subject = message.buffer.slice(message.replyStart, message.replyEnd);
-    this.#parts.publisher.replies.record(keyOf(endpoint, message), () => {
+    this.#deps.publisher.replies.record(keyOf(endpoint, message), () => {
       if (subject.length > 0 && config.no_ack !== true) this.#sendError(subject, config.name, error);
     });
   }
 
   #sendError(subject: Uint8Array, stream: string, error: ApiError): void {
-    this.#parts.bus.publish(subject, encoder.encode(JSON.stringify({ error, stream, seq: 0 })));
+    this.#deps.bus.publish(subject, encoder.encode(JSON.stringify({ error, stream, seq: 0 })));
   }
 }
 

@@ -20,17 +20,17 @@ export interface PullDependencies {
 
 export class PullReceivers implements Receivers {
   lastSubject: Uint8Array | undefined;
-  readonly #dependencies: PullDependencies;
+  readonly #deps: PullDependencies;
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
   readonly #requests = new PullRequests();
   readonly #priorityGroup: PriorityGroup;
 
-  constructor(dependencies: PullDependencies) {
-    this.#dependencies = dependencies;
-    this.#bus = dependencies.bus;
-    this.#consumer = dependencies.consumer;
-    this.#priorityGroup = new PriorityGroup(() => dependencies.consumer.config, dependencies.pinChanged);
+  constructor(deps: PullDependencies) {
+    this.#deps = deps;
+    this.#bus = deps.bus;
+    this.#consumer = deps.consumer;
+    this.#priorityGroup = new PriorityGroup(() => deps.consumer.config, deps.pinChanged);
   }
 
   /** Queues a request, or sends the status that refuses it to `inbox`. */
@@ -49,7 +49,7 @@ export class PullReceivers implements Receivers {
   /** A request that does not wait is refused if no message is there, or if earlier requests will take all. */
   #refusalOfNoWait({ isNoWait, until }: PullRequest): string | undefined {
     if (!isNoWait) return undefined;
-    const available = this.#dependencies.undelivered() + this.#consumer.dispatch.redeliveryQueue.size;
+    const available = this.#deps.undelivered() + this.#consumer.dispatch.redeliveryQueue.size;
     if (available === 0) return until === Infinity ? "404 No Messages" : undefined;
     this.#dropAbandoned();
     return available < this.#requests.left ? "408 Requests Pending" : undefined;
@@ -63,11 +63,11 @@ export class PullReceivers implements Receivers {
   send(message: OutgoingMessage, now: Millis): boolean {
     const { size } = message;
     for (let request = this.#nextRequest(); request !== undefined; request = this.#nextRequest()) {
-      const pin = this.#priorityGroup.isPinning ? this.#priorityGroup.pin?.id ?? this.#dependencies.uniqueId() : "";
+      const pin = this.#priorityGroup.isPinning ? this.#priorityGroup.pin?.id ?? this.#deps.uniqueId() : "";
       if (request.until <= now) this.#finish(request, "408 Request Timeout");
       else if (size > request.bytesLeft) this.#finish(request, "409 Message Size Exceeds MaxBytes");
       else if (message.sendTo(request.inbox, pin === "" ? "" : `Nats-Pin-Id: ${pin}`)) {
-        if (pin !== "") this.#priorityGroup.served(request, pin, this.#dependencies.wall(), now);
+        if (pin !== "") this.#priorityGroup.served(request, pin, this.#deps.wall(), now);
         this.#requests.served(size, now);
         this.lastSubject = request.inbox;
         const { left, bytesLeft } = request;
@@ -141,7 +141,7 @@ export class PullReceivers implements Receivers {
 
   get #load(): Load {
     const { sub, dispatch } = this.#consumer;
-    const waiting = this.#dependencies.undelivered() + dispatch.redeliveryQueue.size;
+    const waiting = this.#deps.undelivered() + dispatch.redeliveryQueue.size;
     return { waiting, unacknowledged: sub.pending.size };
   }
 

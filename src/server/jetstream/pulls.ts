@@ -15,34 +15,34 @@ export interface PullOperationDependencies extends ConsumerDependencies {
   readonly services: ConsumerServices;
 }
 
-export function pullOperations(parts: PullOperationDependencies): ApiOperations {
+export function pullOperations(deps: PullOperationDependencies): ApiOperations {
   return {
-    "CONSUMER.UNPIN": { answer: "consumer_unpin_response", handle: (request) => unpin(parts, request) },
+    "CONSUMER.UNPIN": { answer: "consumer_unpin_response", handle: (request) => unpin(deps, request) },
     "CONSUMER.MSG.NEXT": {
       answer: "",
       handle: async (request) => {
         const { names: [, name = ""], reply, text } = request;
-        const channel = findStream(parts.machine, request);
+        const channel = findStream(deps.machine, request);
         const shown = channel === undefined ? undefined : findConsumer(channel, name);
-        const consumer = channel?.consumers.get(name) ?? (shown && await adopt(parts, channel!, shown));
-        if (consumer === undefined) return sendNoResponders(parts.bus, reply, request.subject);
-        parts.services.ask(consumer, reply, text);
+        const consumer = channel?.consumers.get(name) ?? (shown && await adopt(deps, channel!, shown));
+        if (consumer === undefined) return sendNoResponders(deps.bus, reply, request.subject);
+        deps.services.ask(consumer, reply, text);
       },
       lasting: {
-        position: (request) => consumerOf(parts, request)?.group.lastSent ?? 0,
-        resume: (held) => resume(parts, held),
+        position: (request) => consumerOf(deps, request)?.group.lastSent ?? 0,
+        resume: (held) => resume(deps, held),
       },
     },
   };
 }
 
-function unpin(parts: PullOperationDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
+function unpin(deps: PullOperationDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
   const group = fieldsOf(request).text("group") ?? "";
-  return onStream(parts, request, () => {
-    const consumer = consumerOf(parts, request);
+  return onStream(deps, request, () => {
+    const consumer = consumerOf(deps, request);
     if (consumer === undefined) return ApiErrors.consumerNotFound;
     if (consumer.config.priority_groups?.includes(group) !== true) return ApiErrors.consumerPriorityGroupUnknown;
-    parts.services.unpin(consumer);
+    deps.services.unpin(consumer);
     return {};
   });
 }
@@ -55,10 +55,10 @@ function consumerOf({ machine }: PullOperationDependencies, request: ApiRequest)
  * Resumes a pull request that an earlier leader received. If the consumer has advanced since, it is unknown how much of
  * a batch was sent, so the request ends and the client pulls again.
  */
-function resume(parts: PullOperationDependencies, { request, at, position }: HeldPull): void {
-  const { bus, services, clock } = parts;
+function resume(deps: PullOperationDependencies, { request, at, position }: HeldPull): void {
+  const { bus, services, clock } = deps;
   const { reply, text } = request;
-  const consumer = consumerOf(parts, request);
+  const consumer = consumerOf(deps, request);
   if (consumer === undefined || !bus.isHeard!(reply)) return;
   const asked = readPullRequest(reply, text, consumer.config, at);
   if (typeof asked === "string" || asked.until <= clock.now()) return;

@@ -53,7 +53,7 @@ export class Republishing {
   readonly #stream: string;
   readonly #rewriting: SubjectRewriting;
   readonly #headersOnly: boolean;
-  readonly #parts = new MessageParts();
+  readonly #deps = new MessageParts();
 
   constructor(bus: MessageBus, stream: string, rule: RepublishRule) {
     this.#bus = bus;
@@ -64,18 +64,18 @@ export class Republishing {
 
   /** Republishes message `i`, which was stored at `time`. */
   send({ bytes, bounds }: PackedMessages, i: number, { sequence, previous = 0 }: Stored, time?: Nanos): void {
-    const parts = this.#parts;
-    parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
-    const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);
+    const deps = this.#deps;
+    deps.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+    const subject = bytes.subarray(deps.subjectStart, deps.subjectEnd);
     const to = this.#rewriting.apply(subject);
     if (to === undefined) return;
-    const headers = bytes.subarray(parts.headersStart, parts.headersEnd);
+    const headers = bytes.subarray(deps.headersStart, deps.headersEnd);
     if (headers.length > 0 && timesRepublishedBy(this.#stream, decoder.decode(headers)) >= REPUBLISHES_MAX) return;
     const lines = `Nats-Stream: ${this.#stream}\r\nNats-Subject: ${decoder.decode(subject)}\r\n` +
       `Nats-Sequence: ${sequence}\r\n${time === undefined ? "" : `Nats-Time-Stamp: ${apiTime(time)}\r\n`}` +
       `Nats-Last-Sequence: ${previous}\r\n` +
-      (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
-    const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
+      (this.#headersOnly ? `Nats-Msg-Size: ${deps.dataEnd - deps.dataStart}\r\n` : "");
+    const data = this.#headersOnly ? NONE : bytes.subarray(deps.dataStart, deps.dataEnd);
     const payload = withAddedHeaders(headers, lines, data);
     this.#bus.publishAs!(to, to, NONE, payload, 0, payload.length - data.length, payload.length);
   }

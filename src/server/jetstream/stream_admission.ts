@@ -29,17 +29,17 @@ const VOTERS_POLL_INTERVAL: Millis = 50;
 
 /** Returns the configuration to commit, or the reason to refuse the request. Throws SyntaxError. */
 export async function admitStream(
-  parts: AdmissionDependencies,
+  deps: AdmissionDependencies,
   request: ApiRequest,
   action: "create" | "update",
 ): Promise<StreamConfig | ApiError> {
-  const { machine, journal, clock } = parts;
+  const { machine, journal, clock } = deps;
   const given: unknown = JSON.parse(request.text || "null");
   const [name = ""] = request.names;
   const configOf = (name: string) => machine.state.streams.get(name)?.stream?.config;
   const read = (replicas: number) => {
     const isClustered = journal.describe !== undefined;
-    return readStreamConfig(given, { replicas, isClustered, clusterName: parts.clusterName, present: configOf(name) });
+    return readStreamConfig(given, { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) });
   };
   const config = read(Infinity);
   if (isApiError(config)) return config;

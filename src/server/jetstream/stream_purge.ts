@@ -23,7 +23,7 @@ interface PurgeRequest {
   readonly keep: number;
 }
 
-export async function purge(parts: CommitDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
+export async function purge(deps: CommitDependencies, channel: StreamChannel, request: ApiRequest): Promise<ApiReply> {
   const { name, incarnation, stream: { index, config } } = channel;
   if (config.sealed) return ApiErrors.streamSealed;
   if (config.deny_purge) return streamNotPurged("stream purge not permitted");
@@ -44,8 +44,8 @@ export async function purge(parts: CommitDependencies, channel: StreamChannel, r
     const { first, count } = purgedPrefix(channel, asked);
     operation = { kind: "expire", channel: name, incarnation, first, ordered: true };
     purged = count;
-  } else if (isLarge(channel, asked)) purged = await removeInSlices(parts, channel, asked);
-  const [outcome] = await commit(parts, [operation]);
+  } else if (isLarge(channel, asked)) purged = await removeInSlices(deps, channel, asked);
+  const [outcome] = await commit(deps, [operation]);
   if (isRefusal(outcome!)) return errorOf(outcome, () => ApiErrors.streamNotFound);
   return { success: true, purged: purged + (outcome!.kind === "purged" ? outcome!.count : 0) };
 }
@@ -74,13 +74,13 @@ function isLarge({ last, stream: { contents } }: StreamChannel, { filter, before
  * operation that follows removes what was published meanwhile, and moves the consumers.
  */
 async function removeInSlices(
-  parts: CommitDependencies,
+  deps: CommitDependencies,
   { name, incarnation, last, stream: { index } }: StreamChannel,
   { filter, before, keep }: PurgeRequest,
 ): Promise<number> {
   const isWanted = byteFilter(filter);
   const end = Math.min(before || Infinity, last + 1);
-  const pauses = new Pauses(parts.clock);
+  const pauses = new Pauses(deps.clock);
   /** Matching messages that are not removed yet: the newest `keep` of them may have to stay. */
   let found: Sequence[] = [];
   let count = 0;
@@ -98,8 +98,8 @@ async function removeInSlices(
       // A kept message may have been deleted meanwhile, and then an older one takes its place.
       found = found.filter((sequence) => index!.has(sequence));
       const removed = found.splice(0, Math.max(0, found.length - keep));
-      const [outcome] = await commit(parts, [
-        { kind: "settle messages", channel: name, incarnation, removed: runsOf(removed), spared: [] },
+      const [outcome] = await commit(deps, [
+        { kind: "settle messages", channel: name, incarnation, removed: runsOf(removed), exhausted: [] },
       ]);
       if (isRefusal(outcome!)) break;
       count += removed.length;

@@ -18,12 +18,12 @@ const BYTES_AT_ONCE = 1024 * 1024;
 
 /** `failed` is called for each stream that cannot be read. The other streams are not affected. */
 export async function rebuildStreams(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   failed: (stream: string, error: StoreFailed) => void,
 ): Promise<void> {
-  for (const { name, stream } of [...parts.machine.state.streams.values()]) {
+  for (const { name, stream } of [...deps.machine.state.streams.values()]) {
     try {
-      await rebuildStream(parts, name);
+      await rebuildStream(deps, name);
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
       failed(stream!.config.name, error);
@@ -31,17 +31,17 @@ export async function rebuildStreams(
   }
   // A publish must not follow checkpoints that are not durable. On a full disk the next flush writes them.
   try {
-    await parts.recorder.flushSubscriptions();
+    await deps.recorder.flushSubscriptions();
     // After a kill, recovered messages may be only in the page cache, and a duplicate ack would vouch for them.
-    await parts.recorder.settle();
+    await deps.recorder.settle();
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error;
   }
 }
 
 /** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
-async function rebuildStream(parts: StreamDependencies, name: string): Promise<void> {
-  const { machine, recorder, clock, outbound } = parts;
+async function rebuildStream(deps: StreamDependencies, name: string): Promise<void> {
+  const { machine, recorder, clock, outbound } = deps;
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined) return;
   const channel = machine.state.channels.get(name)!;
@@ -60,7 +60,7 @@ async function rebuildStream(parts: StreamDependencies, name: string): Promise<v
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
   while (next <= last) {
-    next = await parts.reader.read(name, next, last, BYTES_AT_ONCE, take);
+    next = await deps.reader.read(name, next, last, BYTES_AT_ONCE, take);
     await pauses.pause();
     // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;

@@ -60,7 +60,7 @@ const NAMES_MAX = 1_024;
 /** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
 
-export function streamOperations(parts: StreamDependencies & RetentionDependencies): ApiOperations {
+export function streamOperations(deps: StreamDependencies & RetentionDependencies): ApiOperations {
   // Requests that change a stream are decided one after the other, each on the state that the one before has committed. Only the
   // leader proposes them, so this is the order of the log. Names that differ in case compete for one folder.
   const queue = new KeyedQueue();
@@ -70,9 +70,9 @@ export function streamOperations(parts: StreamDependencies & RetentionDependenci
     "STREAM.CREATE": {
       answer: "stream_create_response",
       isRepeatable: true,
-      handle: inOrder((request) => create(parts, request)),
+      handle: inOrder((request) => create(deps, request)),
     },
-    "STREAM.UPDATE": { answer: "stream_update_response", handle: inOrder((request) => update(parts, request)) },
+    "STREAM.UPDATE": { answer: "stream_update_response", handle: inOrder((request) => update(deps, request)) },
     "STREAM.INFO": {
       answer: "stream_info_response",
       isRepeatable: true,
@@ -82,24 +82,24 @@ export function streamOperations(parts: StreamDependencies & RetentionDependenci
         const details = {
           deleted: fields.flag("deleted_details"),
           offset: Math.max(0, fields.whole("offset") ?? 0),
-          ...(subjects === "" ? {} : { subjects, room: parts.bus.maxPayload / 2 }),
+          ...(subjects === "" ? {} : { subjects, room: deps.bus.maxPayload / 2 }),
         };
-        return onStream(parts, request, (channel) => infoOf(parts, channel, details));
+        return onStream(deps, request, (channel) => infoOf(deps, channel, details));
       },
     },
     "STREAM.DELETE": {
       answer: "stream_delete_response",
-      handle: inOrder((request) => onStream(parts, request, (channel) => remove(parts, channel))),
+      handle: inOrder((request) => onStream(deps, request, (channel) => remove(deps, channel))),
     },
     "STREAM.PURGE": {
       answer: "stream_purge_response",
-      handle: inOrder((request) => onStream(parts, request, (channel) => purge(parts, channel, request))),
+      handle: inOrder((request) => onStream(deps, request, (channel) => purge(deps, channel, request))),
     },
     "STREAM.NAMES": {
       answer: "stream_names_response",
       isRepeatable: true,
       handle: (request) => {
-        const { items, ...page } = pageOf(request, streamsFor(parts, request), NAMES_MAX);
+        const { items, ...page } = pageOf(request, streamsFor(deps, request), NAMES_MAX);
         return { ...page, streams: items.length === 0 ? null : items.map(({ stream }) => stream.config.name) };
       },
     },
@@ -107,8 +107,8 @@ export function streamOperations(parts: StreamDependencies & RetentionDependenci
       answer: "stream_list_response",
       isRepeatable: true,
       handle: async (request) => {
-        const { items, ...page } = pageOf(request, streamsFor(parts, request), LIST_MAX);
-        return { ...page, streams: await Promise.all(items.map((channel) => infoOf(parts, channel))) };
+        const { items, ...page } = pageOf(request, streamsFor(deps, request), LIST_MAX);
+        return { ...page, streams: await Promise.all(items.map((channel) => infoOf(deps, channel))) };
       },
     },
   };
@@ -135,13 +135,13 @@ export function messagesOf({ recorder }: { readonly recorder: Recorder }, { name
 }
 
 async function infoOf(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   channel: StreamChannel,
   details: Parameters<typeof streamInfo>[3] = {},
 ): Promise<object> {
-  const { journal, domain, mirrors, machine, clusterName, clock } = parts;
+  const { journal, domain, mirrors, machine, clusterName, clock } = deps;
   const cluster = journal.describe?.();
-  const info = await streamInfo(parts, channel, cluster, details);
+  const info = await streamInfo(deps, channel, cluster, details);
   const alternates = cluster === undefined ? [] : [channel, ...mirrorsOf(machine.state, channel.stream.config.name)];
   return {
     ...info,
@@ -167,43 +167,43 @@ function streamsFor({ machine: { state } }: StreamDependencies, request: ApiRequ
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);
 }
 
-async function create(parts: StreamDependencies, request: ApiRequest): Promise<ApiReply> {
-  const config = await admitStream(parts, request, "create");
+async function create(deps: StreamDependencies, request: ApiRequest): Promise<ApiReply> {
+  const config = await admitStream(deps, request, "create");
   if (isApiError(config)) return config;
-  const { machine: { state }, recorder } = parts;
+  const { machine: { state }, recorder } = deps;
   const { name } = config;
-  const present = findStream(parts.machine, request);
+  const present = findStream(deps.machine, request);
   if (present !== undefined) {
-    return isSameStream(present.stream.config, config) ? createdInfo(parts, request) : ApiErrors.streamExists;
+    return isSameStream(present.stream.config, config) ? createdInfo(deps, request) : ApiErrors.streamExists;
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
-  const isStrict = versionOf(parts) >= STRICT_STREAMS_VERSION;
+  const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
   const place = isStrict ? channelNameFor(state, config) : channelOf(config);
   const overlapping = refusalToCapture(state, config, place);
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
   const obstacle = channel === undefined ? recorder.obstacleTo(place) : undefined;
   if (obstacle !== undefined) return invalidStream(obstacle);
-  const refusal = await set(parts, config, place, channel === undefined);
+  const refusal = await set(deps, config, place, channel === undefined);
   if (refusal !== undefined) {
-    await removeUnused(parts, place);
+    await removeUnused(deps, place);
     return refusal;
   }
-  parts.advisories.stream(name, "create");
-  return createdInfo(parts, request);
+  deps.advisories.stream(name, "create");
+  return createdInfo(deps, request);
 }
 
-function createdInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
-  return onStream(parts, request, async (channel) => ({ ...await infoOf(parts, channel), did_create: true }));
+function createdInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
+  return onStream(deps, request, async (channel) => ({ ...await infoOf(deps, channel), did_create: true }));
 }
 
 /** A create that lost a race for its subjects has already made its channel. */
-async function removeUnused(parts: StreamDependencies, name: string): Promise<void> {
-  const channel = parts.machine.state.channels.get(name);
+async function removeUnused(deps: StreamDependencies, name: string): Promise<void> {
+  const channel = deps.machine.state.channels.get(name);
   if (channel === undefined || channel.stream !== undefined || !name.startsWith(STREAM_CHANNEL_PREFIX)) return;
   const { incarnation, last, expiredBefore } = channel;
   if (last === 0 || last < expiredBefore) {
-    await commit(parts, [{ kind: "delete channel", channel: name, incarnation, last }]);
+    await commit(deps, [{ kind: "delete channel", channel: name, incarnation, last }]);
   }
 }
 
@@ -217,43 +217,43 @@ function sealedForOldNodes(config: StreamConfig, { stream }: StreamChannel): Str
   return { ...config, max_msgs, max_bytes, max_msgs_per_subject, discard, max_age: 0 };
 }
 
-async function update(parts: StreamDependencies & RetentionDependencies, request: ApiRequest): Promise<ApiReply> {
-  const config = await admitStream(parts, request, "update");
+async function update(deps: StreamDependencies & RetentionDependencies, request: ApiRequest): Promise<ApiReply> {
+  const config = await admitStream(deps, request, "update");
   if (isApiError(config)) return config;
-  const present = findStream(parts.machine, request);
+  const present = findStream(deps.machine, request);
   if (present === undefined) return ApiErrors.streamNotFound;
-  if (formsCycle(parts.machine.state, config)) return invalidStream("detected cycle");
+  if (formsCycle(deps.machine.state, config)) return invalidStream("detected cycle");
   const previousRetention = present.stream.config.retention;
-  const hasOldNodes = Math.max(versionOf(parts), present.stream.version) < STRICT_STREAMS_VERSION;
+  const hasOldNodes = Math.max(versionOf(deps), present.stream.version) < STRICT_STREAMS_VERSION;
   const proposed = config.sealed && hasOldNodes ? sealedForOldNodes(config, present) : config;
-  const refusal = refusalToChange(present.stream.config, config) ?? await set(parts, proposed, present.name, false);
+  const refusal = refusalToChange(present.stream.config, config) ?? await set(deps, proposed, present.name, false);
   if (refusal !== undefined) return refusal;
-  parts.advisories.stream(config.name, "modify");
-  if (config.retention !== previousRetention) await parts.removeAcknowledged();
-  return replyWithInfo(parts, request);
+  deps.advisories.stream(config.name, "modify");
+  if (config.retention !== previousRetention) await deps.removeAcknowledged();
+  return replyWithInfo(deps, request);
 }
 
 /** Commits the configuration. Returns why it was refused. */
 async function set(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   config: StreamConfig,
   channel: string,
   isNew: boolean,
 ): Promise<ApiError | undefined> {
-  const unavailable = refusalByAge(parts.journal) ?? refusalToReserve(parts, config);
+  const unavailable = refusalByAge(deps.journal) ?? refusalToReserve(deps, config);
   if (unavailable !== undefined) return unavailable;
   const { first_seq: first = 1 } = config;
-  const created = parts.clock.wall();
+  const created = deps.clock.wall();
   const setting: Operation = {
     kind: "set stream",
     channel,
     config: JSON.stringify(config),
     created,
-    version: versionOf(parts),
-    ...contentsFor(parts, channel, config),
+    version: versionOf(deps),
+    ...contentsFor(deps, channel, config),
   };
   const outcomes = await commit(
-    parts,
+    deps,
     isNew ? [{ kind: "create channel", channel, last: first - 1 }, setting] : [setting],
   );
   const refusal = outcomes.find(isRefusal);
@@ -261,27 +261,27 @@ async function set(
 }
 
 /** Describes the messages of a channel-backed stream that becomes an indexed one, so that all nodes build the same index. */
-function contentsFor(parts: StreamDependencies, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
-  const channel = parts.machine.state.channels.get(name);
+function contentsFor(deps: StreamDependencies, name: string, config: StreamConfig): Pick<SetStream, "first" | "size"> {
+  const channel = deps.machine.state.channels.get(name);
   if (channel?.stream === undefined) return {};
-  if (!needsIndex(channel, config, Math.max(versionOf(parts), channel.stream.version))) return {};
+  if (!needsIndex(channel, config, Math.max(versionOf(deps), channel.stream.version))) return {};
   const { first, size, bytes } = channel.stream.contents;
   return { first: first || channel.last + 1, size: size === 0 ? 0 : Math.ceil(bytes / size) };
 }
 
-function replyWithInfo(parts: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
-  return onStream(parts, request, (channel) => infoOf(parts, channel));
+function replyWithInfo(deps: StreamDependencies, request: ApiRequest): ApiReply | Promise<ApiReply> {
+  return onStream(deps, request, (channel) => infoOf(deps, channel));
 }
 
 /** Removes the channel with everything in it, unless STAN clients use it at the moment. */
-async function remove(parts: StreamDependencies, channel: StreamChannel): Promise<ApiReply> {
+async function remove(deps: StreamDependencies, channel: StreamChannel): Promise<ApiReply> {
   const { name } = channel.stream.config;
   for (let i = 0; i < REMOVAL_TRIES; i++) {
     const operations = admitChannelRemoval(channel);
     if ("kind" in operations) return streamNotDeleted(operations.text);
-    const outcomes = await commit(parts, operations);
+    const outcomes = await commit(deps, operations);
     if (outcomes.at(-1)!.kind !== "channel deleted") continue;
-    parts.advisories.stream(name, "delete");
+    deps.advisories.stream(name, "delete");
     return { success: true };
   }
   return streamNotDeleted("messages are being published to it: it would come back at once");

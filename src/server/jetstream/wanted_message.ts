@@ -53,26 +53,26 @@ export function isContradictory(request: GetRequest): boolean {
 }
 
 /** The first sequence that was stored at `time` or later. */
-export async function sequenceAt(parts: StreamDependencies, channel: StreamChannel, time: Nanos): Promise<Sequence> {
-  return Math.max(1, await messagesOf(parts, channel).sequenceAt(time, parts.clock.wall()));
+export async function sequenceAt(deps: StreamDependencies, channel: StreamChannel, time: Nanos): Promise<Sequence> {
+  return Math.max(1, await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall()));
 }
 
 export async function findMessage(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   channel: StreamChannel,
   { sequence, startTime, lastBySubject, nextBySubject }: GetRequest,
 ): Promise<StoredCopy | undefined> {
   const isLast = lastBySubject !== "";
-  if (!isLast && nextBySubject === "" && startTime === undefined) return readStored(parts, channel, sequence);
-  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(parts, channel, startTime);
+  if (!isLast && nextBySubject === "" && startTime === undefined) return readStored(deps, channel, sequence);
+  const from = startTime === undefined ? Math.max(1, sequence) : await sequenceAt(deps, channel, startTime);
   const pattern = lastBySubject || nextBySubject || ">";
   const { contents, index } = channel.stream;
   // Only a channel's store knows which of its messages are lost, and it skips them.
   if (index === undefined && !isLast) {
     const first = contents.firstOf(pattern, from);
-    return first === 0 ? undefined : readStored(parts, channel, first, channel.last);
+    return first === 0 ? undefined : readStored(deps, channel, first, channel.last);
   }
-  return readCurrent(parts, channel, () => isLast ? contents.lastOf(pattern) : contents.firstOf(pattern, from));
+  return readCurrent(deps, channel, () => isLast ? contents.lastOf(pattern) : contents.firstOf(pattern, from));
 }
 
 /**
@@ -80,7 +80,7 @@ export async function findMessage(
  * message that the store does not have yet. "Not found" would then be wrong for a key that always had a value.
  */
 async function readCurrent(
-  parts: StreamDependencies,
+  deps: StreamDependencies,
   channel: StreamChannel,
   lookUp: () => Sequence,
 ): Promise<StoredCopy | undefined> {
@@ -88,9 +88,9 @@ async function readCurrent(
     const sequence = lookUp();
     if (sequence === 0) return undefined;
     const isApplied = sequence <= channel.last;
-    const message = await readStored(parts, channel, sequence);
+    const message = await readStored(deps, channel, sequence);
     if (message !== undefined || (isApplied && lookUp() === sequence)) return message;
-    if (!isApplied) await new Promise<void>((resolve) => void parts.clock.wakeAt(parts.clock.now() + 5, resolve));
+    if (!isApplied) await new Promise<void>((resolve) => void deps.clock.wakeAt(deps.clock.now() + 5, resolve));
   }
   throw new NotCommitted("busy", "the subject changes faster than the store can read it");
 }

@@ -8,7 +8,7 @@ import { Nuid } from "../../protocol/nuid.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { refuseDuplicateServer } from "./duplicate_server.ts";
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly bus = this.net.connect("starting");
@@ -45,43 +45,43 @@ class World {
 const found = 'StartFailed: discovered another streaming server with cluster ID "cid"';
 
 Deno.test("the start continues when there is no responder", async () => {
-  assert.equal(await new World().detect(), "nobody after 0 ms");
+  assert.equal(await new Fixture().detect(), "nobody after 0 ms");
 });
 
 Deno.test("the start continues when a subscriber does not reply", async () => {
-  const world = new World();
-  world.net.connect("deaf").subscribe("_STAN.discover.cid", () => {});
-  assert.equal(await world.detect(), "nobody after 250 ms");
+  const fixture = new Fixture();
+  fixture.net.connect("deaf").subscribe("_STAN.discover.cid", () => {});
+  assert.equal(await fixture.detect(), "nobody after 250 ms");
 });
 
 Deno.test("another server that registers the probe is asked to close it", async () => {
-  const world = new World();
-  world.answer(ConnectResponse.encode({ closeRequests: "closing" }), 20);
-  assert.equal(await world.detect(), `${found} after 20 ms`);
-  assert.deepEqual(world.asked, ["cid", "close cid"]);
+  const fixture = new Fixture();
+  fixture.answer(ConnectResponse.encode({ closeRequests: "closing" }), 20);
+  assert.equal(await fixture.detect(), `${found} after 20 ms`);
+  assert.deepEqual(fixture.asked, ["cid", "close cid"]);
 });
 
 Deno.test("another server that refuses the probe is detected too", async () => {
-  const world = new World();
-  world.answer(ConnectResponse.encode({ error: "stan: clientID already registered" }));
-  assert.equal(await world.detect(), `${found} after 0 ms`);
-  assert.deepEqual(world.asked, ["cid"]);
+  const fixture = new Fixture();
+  fixture.answer(ConnectResponse.encode({ error: "stan: clientID already registered" }));
+  assert.equal(await fixture.detect(), `${found} after 0 ms`);
+  assert.deepEqual(fixture.asked, ["cid"]);
 });
 
 Deno.test("a reply after the timeout is ignored", async () => {
-  const world = new World();
-  world.answer(ConnectResponse.encode({ closeRequests: "closing" }), 251);
-  assert.equal(await world.detect(), "nobody after 250 ms");
+  const fixture = new Fixture();
+  fixture.answer(ConnectResponse.encode({ closeRequests: "closing" }), 251);
+  assert.equal(await fixture.detect(), "nobody after 250 ms");
 });
 
 Deno.test("a malformed reply fails the start", async () => {
-  const world = new World();
-  world.answer(Uint8Array.of(0x0a, 0xff));
-  assert.match(await world.detect(), /^StartFailed: unmarshall error while detecting another server instance: /);
+  const fixture = new Fixture();
+  fixture.answer(Uint8Array.of(0x0a, 0xff));
+  assert.match(await fixture.detect(), /^StartFailed: unmarshall error while detecting another server instance: /);
 });
 
 Deno.test("the detection fails without a connection", async () => {
-  const world = new World();
-  world.bus.disconnect();
-  assert.match(await world.detect(), /^StartFailed: request error detecting another server instance: /);
+  const fixture = new Fixture();
+  fixture.bus.disconnect();
+  assert.match(await fixture.detect(), /^StartFailed: request error detecting another server instance: /);
 });

@@ -36,7 +36,7 @@ export interface FaultToleranceDependencies {
 }
 
 export class FaultTolerance {
-  readonly #parts: FaultToleranceDependencies;
+  readonly #deps: FaultToleranceDependencies;
   readonly #subject: Uint8Array;
   readonly #interval: Millis;
   readonly #missed: Millis;
@@ -52,14 +52,14 @@ export class FaultTolerance {
   #nextPrint: Millis = 0;
   #printWait = PRINT_INTERVAL_MIN;
 
-  constructor(parts: FaultToleranceDependencies) {
-    this.#parts = parts;
-    this.#subject = new TextEncoder().encode(faultToleranceSubject(parts.clusterId, parts.group));
-    const spread = 1 - INTERVAL_SPREAD + 2 * INTERVAL_SPREAD * parts.random.below(1_000) / 1_000;
+  constructor(deps: FaultToleranceDependencies) {
+    this.#deps = deps;
+    this.#subject = new TextEncoder().encode(faultToleranceSubject(deps.clusterId, deps.group));
+    const spread = 1 - INTERVAL_SPREAD + 2 * INTERVAL_SPREAD * deps.random.below(1_000) / 1_000;
     this.#interval = HEARTBEAT_INTERVAL * spread;
     this.#missed = Math.max(HEARTBEAT_TIMEOUT * spread, 1.1 * this.#interval);
-    this.#lastHeard = parts.clock.now();
-    this.#ownership = new StoreOwnership(parts);
+    this.#lastHeard = deps.clock.now();
+    this.#ownership = new StoreOwnership(deps);
   }
 
   /** Whether this server holds the lock and serves. */
@@ -77,10 +77,10 @@ export class FaultTolerance {
    * with StartFailed if another group is active, or the store is not the group's.
    */
   async becomeActive(): Promise<boolean> {
-    const { bus, log, clock } = this.#parts;
+    const { bus, log, clock } = this.#deps;
     log.notice("Starting in standby mode");
     this.#subscription = bus.subscribe(
-      allFaultToleranceSubjects(this.#parts.clusterId),
+      allFaultToleranceSubjects(this.#deps.clusterId),
       (message) => this.#heard(message),
     );
     while (!this.#stopped) {
@@ -112,12 +112,12 @@ export class FaultTolerance {
   #until(at: Millis): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
-      this.#cancel = this.#parts.clock.wakeAt(at, resolve);
+      this.#cancel = this.#deps.clock.wakeAt(at, resolve);
     });
   }
 
   async #tryLock(): Promise<boolean> {
-    const { store, log } = this.#parts;
+    const { store, log } = this.#deps;
     try {
       if (await store.tryLock()) return true;
       this.#print("ft: unable to get store lock at this time, going back to standby");
@@ -129,16 +129,16 @@ export class FaultTolerance {
 
   /** Logs with exponential backoff a line that would otherwise repeat every second. */
   #print(text: string): void {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     if (now < this.#nextPrint) return;
-    this.#parts.log.notice(text);
+    this.#deps.log.notice(text);
     this.#nextPrint = now + this.#printWait;
     this.#printWait = Math.min(2 * this.#printWait, PRINT_INTERVAL_MAX);
   }
 
   /** Publishes a heartbeat now and after every interval. */
   async #beat(): Promise<void> {
-    const { bus, log, clock, serverId } = this.#parts;
+    const { bus, log, clock, serverId } = this.#deps;
     if (this.#stopped || !await this.#stillOwns() || this.#stopped) return;
     const message = encodeHeartbeat({ serverId, activation: this.#activation!, store: this.#ownership.identity });
     if (!bus.publish(this.#subject, message)) {
@@ -151,20 +151,20 @@ export class FaultTolerance {
   async #stillOwns(): Promise<boolean> {
     try {
       this.fence();
-      await this.#parts.store.confirmLock?.();
+      await this.#deps.store.confirmLock?.();
       return true;
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
       if (error.code === "full") return true;
       if (this.#stopped) return false;
       this.stop();
-      this.#parts.onConflict(`${error.message}, aborting`);
+      this.#deps.onConflict(`${error.message}, aborting`);
       return false;
     }
   }
 
   #heard(message: Inbound): void {
-    const { serverId, clock, group, clusterId } = this.#parts;
+    const { serverId, clock, group, clusterId } = this.#deps;
     const heartbeat = decodeHeartbeat(message);
     if (heartbeat === undefined || heartbeat.serverId === serverId) return;
     const subject = new TextDecoder().decode(message.buffer.subarray(message.subjectStart, message.subjectEnd));
@@ -177,7 +177,7 @@ export class FaultTolerance {
 
   /** Two groups of one cluster id would both serve the same clients. */
   #refuseGroup(other: string, server: string): void {
-    const { group, clusterId } = this.#parts;
+    const { group, clusterId } = this.#deps;
     this.#refusal ??= new StartFailed(
       `ft: server "${server}" of the group "${other}" is active for cluster ID "${clusterId}"; ` +
         `this server's group is "${group}", and all servers of a cluster ID must be of one group`,
@@ -188,7 +188,7 @@ export class FaultTolerance {
 
   /** Resolves a conflict of two active servers: the one that became active later stops, or on a tie the greater id. */
   async #resolve(other: string, activation: Nanos): Promise<void> {
-    const { log, onConflict, serverId, store } = this.#parts;
+    const { log, onConflict, serverId, store } = this.#deps;
     const own = this.#activation!;
     const text = `ft: serverID "${other}" claims to be active`;
     if (store.confirmLock !== undefined) {

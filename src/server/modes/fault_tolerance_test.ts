@@ -32,7 +32,7 @@ class Shared {
   }
 }
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly shared = new Shared();
@@ -66,8 +66,14 @@ class Member {
   conflict: string | undefined;
   outcome: boolean | Error | undefined;
 
-  constructor(readonly world: World, readonly serverId: string, group: string, readonly shared: Shared, seed: number) {
-    this.bus = world.net.connect(serverId);
+  constructor(
+    readonly fixture: Fixture,
+    readonly serverId: string,
+    group: string,
+    readonly shared: Shared,
+    seed: number,
+  ) {
+    this.bus = fixture.net.connect(serverId);
     const random = new SeededRandom(seed);
     this.ft = new FaultTolerance({
       clusterId: "cid",
@@ -75,7 +81,7 @@ class Member {
       serverId,
       bus: this.bus,
       store: shared.for(serverId),
-      clock: world.clock,
+      clock: fixture.clock,
       random,
       nuid: new Nuid(random),
       log: this.log,
@@ -94,33 +100,33 @@ class Member {
 
 Deno.test("of three servers one becomes active; when it dies another one does within two seconds", async () => {
   for (let seed = 1; seed <= 20; seed++) {
-    const world = new World();
-    for (const name of ["a", "b", "c"]) world.start(name, { seed: 10 * seed + name.charCodeAt(0) });
-    const begin = world.clock.now();
-    await world.clock.until(() => world.active.length > 0, 2_000, "a server to be active");
-    assert.ok(world.clock.now() - begin >= 1_000, "each starts as a standby");
-    await world.clock.advance(30_000);
-    assert.equal(world.active.length, 1, "the others stay standbys");
-    const first = world.servers.get(world.active[0]!)!;
+    const fixture = new Fixture();
+    for (const name of ["a", "b", "c"]) fixture.start(name, { seed: 10 * seed + name.charCodeAt(0) });
+    const begin = fixture.clock.now();
+    await fixture.clock.until(() => fixture.active.length > 0, 2_000, "a server to be active");
+    assert.ok(fixture.clock.now() - begin >= 1_000, "each starts as a standby");
+    await fixture.clock.advance(30_000);
+    assert.equal(fixture.active.length, 1, "the others stay standbys");
+    const first = fixture.servers.get(fixture.active[0]!)!;
     assert.deepEqual(first.log.lines, ["INF Starting in standby mode", "INF Server is active"]);
     await first.die();
-    const death = world.clock.now();
-    await world.clock.until(() => world.active.length > 0, 2_000, "another one to be active");
-    assert.ok(world.clock.now() - death < 2_000);
-    assert.notEqual(world.active[0], first.serverId);
-    await world.clock.advance(10_000);
-    assert.equal(world.active.length, 1);
+    const death = fixture.clock.now();
+    await fixture.clock.until(() => fixture.active.length > 0, 2_000, "another one to be active");
+    assert.ok(fixture.clock.now() - death < 2_000);
+    assert.notEqual(fixture.active[0], first.serverId);
+    await fixture.clock.advance(10_000);
+    assert.equal(fixture.active.length, 1);
   }
 });
 
 Deno.test("a standby that is stopped before it is active exits silently", async () => {
-  const world = new World();
-  const active = world.start("a");
-  await world.clock.advance(2_000);
-  const standby = world.start("b");
-  await world.clock.advance(5_000);
+  const fixture = new Fixture();
+  const active = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  const standby = fixture.start("b");
+  await fixture.clock.advance(5_000);
   standby.ft.stop();
-  await world.clock.advance(5_000);
+  await fixture.clock.advance(5_000);
   assert.equal(standby.outcome, false);
   assert.deepEqual(standby.log.lines, ["INF Starting in standby mode"]);
   assert.equal(active.ft.active, true);
@@ -133,56 +139,56 @@ Deno.test("a standby that is stopped while a database grants the lock does not b
       return { ...super.for(server), tryLock: () => granted.promise as unknown as boolean };
     }
   }
-  const world = new World();
-  const standby = world.start("a", { shared: new Database() });
-  await world.clock.advance(2_000);
+  const fixture = new Fixture();
+  const standby = fixture.start("a", { shared: new Database() });
+  await fixture.clock.advance(2_000);
   standby.ft.stop();
   granted.resolve(true);
-  await world.clock.advance(1);
+  await fixture.clock.advance(1);
   assert.equal(standby.outcome, false);
   assert.deepEqual([standby.shared.note, standby.log.lines], ["", ["INF Starting in standby mode"]]);
 });
 
 Deno.test("while heartbeats are lost and the lock is held, no server changes its role", async () => {
-  const world = new World();
-  const active = world.start("a");
-  await world.clock.advance(2_000);
-  const standby = world.start("b");
-  await world.clock.advance(2_000);
+  const fixture = new Fixture();
+  const active = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  const standby = fixture.start("b");
+  await fixture.clock.advance(2_000);
   active.bus.disconnect();
-  await world.clock.advance(30_000);
-  assert.deepEqual(world.active, ["a"]);
+  await fixture.clock.advance(30_000);
+  assert.deepEqual(fixture.active, ["a"]);
   assert.ok(active.log.lines.includes("ERR Unable to send FT heartbeat: nats: outbound buffer limit exceeded"));
   const refused = "INF ft: unable to get store lock at this time, going back to standby";
   const printed = standby.log.lines.filter((line) => line === refused).length;
   assert.ok(printed >= 3 && printed <= 7, `printed ${printed} times in 30 s, ever more rarely`);
   active.bus.reconnect();
-  await world.clock.advance(5_000);
-  const attempts = world.shared.attempts;
-  await world.clock.advance(10_000);
-  assert.equal(world.shared.attempts, attempts, "with heartbeats the lock is left alone");
-  assert.deepEqual(world.active, ["a"]);
+  await fixture.clock.advance(5_000);
+  const attempts = fixture.shared.attempts;
+  await fixture.clock.advance(10_000);
+  assert.equal(fixture.shared.attempts, attempts, "with heartbeats the lock is left alone");
+  assert.deepEqual(fixture.active, ["a"]);
 });
 
 Deno.test("of two active servers the later one stops, and the earlier one only logs the conflict", async () => {
-  const world = new World();
-  const server = world.start("a");
-  await world.clock.advance(2_000);
-  world.beat("later", world.clock.wall() + 1_000_000_000n);
-  await world.clock.settle();
+  const fixture = new Fixture();
+  const server = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  fixture.beat("later", fixture.clock.wall() + 1_000_000_000n);
+  await fixture.clock.settle();
   assert.equal(server.ft.active, true);
   assert.equal(server.log.lines.at(-1), 'ERR ft: serverID "later" claims to be active');
-  world.beat("earlier", world.clock.wall() - 60_000_000_000n);
-  await world.clock.settle();
+  fixture.beat("earlier", fixture.clock.wall() - 60_000_000_000n);
+  await fixture.clock.settle();
   assert.equal(server.ft.active, false);
   assert.equal(server.conflict, 'ft: serverID "earlier" claims to be active, aborting');
 });
 
 Deno.test("an error with the lock is logged and the lock is tried again", async () => {
-  const world = new World();
-  world.shared.failures = [new Error("first"), new Error("second")];
-  const server = world.start("a");
-  await world.clock.until(() => server.ft.active, 6_000);
+  const fixture = new Fixture();
+  fixture.shared.failures = [new Error("first"), new Error("second")];
+  const server = fixture.start("a");
+  await fixture.clock.until(() => server.ft.active, 6_000);
   assert.deepEqual(server.log.lines, [
     "INF Starting in standby mode",
     "ERR ft: error attempting to get the store lock: first",
@@ -192,9 +198,9 @@ Deno.test("an error with the lock is logged and the lock is tried again", async 
 });
 
 Deno.test("malformed heartbeats, a server's own, and those without a time are ignored", async () => {
-  const world = new World();
-  const server = world.start("a");
-  await world.clock.advance(500);
+  const fixture = new Fixture();
+  const server = fixture.start("a");
+  await fixture.clock.advance(500);
   const type = CtrlType.faultToleranceHeartbeat;
   const time = encodeTime(1n);
   const noise = [
@@ -207,47 +213,47 @@ Deno.test("malformed heartbeats, a server's own, and those without a time are ig
     CtrlMsg.encode({ type, serverId: "a", data: time }),
   ];
   for (let round = 0; round < 10; round++) {
-    for (const payload of noise) world.send(payload);
-    await world.clock.advance(200);
+    for (const payload of noise) fixture.send(payload);
+    await fixture.clock.advance(200);
   }
   assert.equal(server.ft.active, true, "nothing of it put the standby off");
-  for (const payload of noise) world.send(payload);
-  await world.clock.advance(5_000);
+  for (const payload of noise) fixture.send(payload);
+  await fixture.clock.advance(5_000);
   assert.equal(server.ft.active, true);
   assert.equal(server.conflict, undefined);
 });
 
 Deno.test("a standby refuses to start while another group of the same cluster id is active", async () => {
-  const world = new World();
-  const server = world.start("a");
-  world.beat("other", 1n, "elsewhere");
-  await world.clock.advance(10);
+  const fixture = new Fixture();
+  const server = fixture.start("a");
+  fixture.beat("other", 1n, "elsewhere");
+  await fixture.clock.advance(10);
   assert.ok(server.outcome instanceof Error);
   assert.equal(
     server.outcome.message,
     'ft: server "other" of the group "elsewhere" is active for cluster ID "cid"; ' +
       'this server\'s group is "ft", and all servers of a cluster ID must be of one group',
   );
-  assert.equal(world.shared.attempts, 0);
+  assert.equal(fixture.shared.attempts, 0);
 });
 
 Deno.test("of two groups that are active at the same time, the later one stops", async () => {
-  const world = new World();
-  const one = world.start("a", { group: "one", seed: 5 });
-  const two = world.start("b", { group: "two", shared: new Shared(), seed: 5 });
-  await world.clock.advance(3_000);
-  assert.equal(world.active.length, 1);
+  const fixture = new Fixture();
+  const one = fixture.start("a", { group: "one", seed: 5 });
+  const two = fixture.start("b", { group: "two", shared: new Shared(), seed: 5 });
+  await fixture.clock.advance(3_000);
+  assert.equal(fixture.active.length, 1);
   assert.equal([one, two].filter((each) => each.conflict !== undefined || each.outcome instanceof Error).length, 1);
 });
 
 Deno.test("a standby whose directory is not the shared one does not take over with an empty store", async () => {
-  const world = new World();
-  const active = world.start("a");
-  await world.clock.advance(2_000);
-  const lost = world.start("b", { shared: new Shared() });
-  await world.clock.advance(2_000);
+  const fixture = new Fixture();
+  const active = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  const lost = fixture.start("b", { shared: new Shared() });
+  await fixture.clock.advance(2_000);
   await active.die();
-  await world.clock.advance(3_000);
+  await fixture.clock.advance(3_000);
   assert.equal(lost.ft.active, false);
   assert.ok(lost.outcome instanceof Error);
   assert.match(
@@ -257,41 +263,41 @@ Deno.test("a standby whose directory is not the shared one does not take over wi
 });
 
 Deno.test("a store keeps its identity from server to server, and its epoch grows", async () => {
-  const world = new World();
-  const first = world.start("a");
-  await world.clock.advance(2_000);
-  const before = JSON.parse(world.shared.note);
+  const fixture = new Fixture();
+  const first = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  const before = JSON.parse(fixture.shared.note);
   assert.deepEqual([before.epoch, before.group, before.server], [1, "ft", "a"]);
   await first.die();
-  world.start("b");
-  await world.clock.advance(2_000);
-  const after = JSON.parse(world.shared.note);
+  fixture.start("b");
+  await fixture.clock.advance(2_000);
+  const after = JSON.parse(fixture.shared.note);
   assert.deepEqual(after, { store: before.store, epoch: 2, group: "ft", server: "b" });
 });
 
 Deno.test("an active server whose store was taken by another one stops without further writes", async () => {
-  const world = new World();
-  const server = world.start("a");
-  await world.clock.advance(2_000);
+  const fixture = new Fixture();
+  const server = fixture.start("a");
+  await fixture.clock.advance(2_000);
   server.ft.fence();
-  const note = JSON.parse(world.shared.note);
-  world.shared.note = JSON.stringify({ ...note, epoch: note.epoch + 1, server: "b" });
+  const note = JSON.parse(fixture.shared.note);
+  fixture.shared.note = JSON.stringify({ ...note, epoch: note.epoch + 1, server: "b" });
   const lost = 'ft: the store is no longer this server\'s: server "b" has taken it';
   assert.throws(() => server.ft.fence(), { name: "StoreFailed", code: "io", message: lost });
-  await world.clock.advance(2_000);
+  await fixture.clock.advance(2_000);
   assert.equal(server.ft.active, false);
   assert.equal(server.conflict, `${lost}, aborting`);
 });
 
 Deno.test("a missing or corrupt owner record stops the active server, and counts as absent for the next", async () => {
-  const world = new World();
-  const server = world.start("a");
-  await world.clock.advance(2_000);
-  world.shared.note = "{";
+  const fixture = new Fixture();
+  const server = fixture.start("a");
+  await fixture.clock.advance(2_000);
+  fixture.shared.note = "{";
   assert.throws(() => server.ft.fence(), { message: /the note of its owner is gone/ });
   await server.die();
-  const next = world.start("b");
-  await world.clock.advance(3_000);
+  const next = fixture.start("b");
+  await fixture.clock.advance(3_000);
   assert.equal(next.ft.active, true);
 });
 

@@ -39,7 +39,7 @@ export interface PartitionDependencies {
 }
 
 export class Partitions {
-  readonly #parts: PartitionDependencies;
+  readonly #deps: PartitionDependencies;
   readonly #subject: string;
   readonly #others = new OtherServers();
   /** The encoded channel lists that are sent to other servers. */
@@ -53,31 +53,31 @@ export class Partitions {
   #stopped = false;
 
   /** Throws StartFailed when there are no channels. */
-  constructor(parts: PartitionDependencies) {
-    if (parts.channels.length === 0) throw new StartFailed("stan: no configured channel");
-    this.#parts = parts;
-    this.#subject = partitionSubject(parts.clusterId);
+  constructor(deps: PartitionDependencies) {
+    if (deps.channels.length === 0) throw new StartFailed("stan: no configured channel");
+    this.#deps = deps;
+    this.#subject = partitionSubject(deps.clusterId);
   }
 
   /** Names and patterns of the channels that are this server's. */
   get channels(): readonly string[] {
-    return this.#parts.channels;
+    return this.#deps.channels;
   }
 
   /** This server and the known owners of the other channels. */
   get servers(): readonly ChannelServer[] {
-    const { serverId: server, channels } = this.#parts;
+    const { serverId: server, channels } = this.#deps;
     return [{ server, state: "serving", channels }, ...this.#others.list];
   }
 
   /** Starts to reply to other servers. */
   listen(): void {
-    this.#subscription = this.#parts.bus.subscribe(this.#subject, (message) => this.#receive(message));
+    this.#subscription = this.#deps.bus.subscribe(this.#subject, (message) => this.#receive(message));
   }
 
   /** Repeats the check after every NATS topology change. */
   watch(): void {
-    this.#parts.bus.onTopology?.(() => this.#checkSoon());
+    this.#deps.bus.onTopology?.(() => this.#checkSoon());
   }
 
   stop(): void {
@@ -92,12 +92,12 @@ export class Partitions {
 
   /** Whether this server's clients may use the channel here. */
   owns(channel: string): boolean {
-    return this.#parts.channels.some((pattern) => matches(pattern, channel));
+    return this.#deps.channels.some((pattern) => matches(pattern, channel));
   }
 
   /** Compares channels with all other servers. Rejects with StartFailed if one of them serves a channel of this one. */
   async check(): Promise<void> {
-    const { channels, bus } = this.#parts;
+    const { channels, bus } = this.#deps;
     this.#lists = encodeLists(channels, bus.maxPayload - ENVELOPE_BYTES);
     const conflict = await this.#compare();
     if (conflict !== undefined) throw conflict;
@@ -107,7 +107,7 @@ export class Partitions {
   }
 
   async #compare(): Promise<StartFailed | undefined> {
-    const { bus, clock, nuid, serverId, takesAdminCommands } = this.#parts;
+    const { bus, clock, nuid, serverId, takesAdminCommands } = this.#deps;
     const present = new Set<string>();
     const inbox = `_INBOX.${nuid.next()}`;
     let lastHeard = clock.now();
@@ -144,7 +144,7 @@ export class Partitions {
   }
 
   #announce(lists: readonly Uint8Array[]): void {
-    const { bus, serverId, takesAdminCommands } = this.#parts;
+    const { bus, serverId, takesAdminCommands } = this.#deps;
     if (!takesAdminCommands) return;
     for (const data of lists) {
       bus.publish(encoder.encode(this.#subject), CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data }));
@@ -152,7 +152,7 @@ export class Partitions {
   }
 
   #checkSoon(): void {
-    const { clock, onConflict } = this.#parts;
+    const { clock, onConflict } = this.#deps;
     if (this.#stopped) return;
     this.#cancelCheck?.();
     this.#cancelCheck = clock.wakeAt(clock.now() + INTEREST_DELAY, () => {
@@ -164,7 +164,7 @@ export class Partitions {
   }
 
   #receive(message: Inbound): void {
-    const { serverId, channels } = this.#parts;
+    const { serverId, channels } = this.#deps;
     const heard = decoded(message);
     const names = heard && decodeList(heard.data);
     if (heard === undefined || names === undefined || heard.serverId === serverId) return;
@@ -180,7 +180,7 @@ export class Partitions {
   }
 
   #reply(message: Inbound, conflict: string): void {
-    const { bus, serverId } = this.#parts;
+    const { bus, serverId } = this.#deps;
     bus.publish(
       message.buffer.slice(message.replyStart, message.replyEnd),
       CtrlMsg.encode({ type: CtrlType.partitioning, serverId, data: encoder.encode(conflict) }),
@@ -198,7 +198,7 @@ export class Partitions {
    * conflicting server that is then refused.
    */
   #announceSoon(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#cancelAnnouncement?.();
     this.#cancelAnnouncement = clock.wakeAt(clock.now() + INTEREST_DELAY, () => {
       if (this.#admitted && !this.#stopped) this.#announce(this.#lists);
@@ -207,7 +207,7 @@ export class Partitions {
 
   /** Polls the servers again: a new one may have replaced a server whose channels are unknown. */
   #pollSoon(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#cancelPoll?.();
     this.#cancelPoll = clock.wakeAt(clock.now() + INTEREST_DELAY, () => void this.#compare());
   }

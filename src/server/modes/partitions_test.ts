@@ -12,7 +12,7 @@ import { decodeList, encodeLists, Partitions } from "./partitions.ts";
 const encoder = new TextEncoder();
 const subject = encoder.encode("_STAN.part.cid");
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly conflicts: string[] = [];
@@ -88,14 +88,14 @@ function request(serverId: string, ...names: string[]): Uint8Array {
 }
 
 Deno.test("partitioning requires channels", () => {
-  assert.throws(() => new World().make("a"), { name: "StartFailed", message: "stan: no configured channel" });
+  assert.throws(() => new Fixture().make("a"), { name: "StartFailed", message: "stan: no configured channel" });
 });
 
 Deno.test("without other servers the check takes one second", async () => {
-  const world = new World();
-  const begin = world.clock.now();
-  assert.equal(await world.start("a", "foo"), "");
-  assert.equal(world.clock.now() - begin, 1_000);
+  const fixture = new Fixture();
+  const begin = fixture.clock.now();
+  assert.equal(await fixture.start("a", "foo"), "");
+  assert.equal(fixture.clock.now() - begin, 1_000);
 });
 
 const conflicts: [theirs: string[], ours: string[], named: string][] = [
@@ -109,76 +109,76 @@ const conflicts: [theirs: string[], ours: string[], named: string][] = [
 
 for (const [theirs, ours, named] of conflicts) {
   Deno.test(`${ours.join(" ")} is refused beside ${theirs.join(" ")}, which goes on`, async () => {
-    const world = new World();
-    assert.equal(await world.start("first", ...theirs), "");
-    const text = await world.start("second", ...ours);
+    const fixture = new Fixture();
+    assert.equal(await fixture.start("first", ...theirs), "");
+    const text = await fixture.start("second", ...ours);
     assert.equal(text, `channel "${named}" causes conflict with channels on server "first"`);
-    assert.deepEqual(world.conflicts, []);
-    assert.equal(await world.start("third", "elsewhere"), "");
+    assert.deepEqual(fixture.conflicts, []);
+    assert.equal(await fixture.start("third", "elsewhere"), "");
   });
 }
 
 Deno.test("servers with disjoint channels coexist, and each knows its own", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo.*", "bar"), "");
-  assert.equal(await world.start("b", "foo", "foo.bar.*", "baz.>"), "");
-  const own = world.make("c", "foo.*", "baz.>");
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo.*", "bar"), "");
+  assert.equal(await fixture.start("b", "foo", "foo.bar.*", "baz.>"), "");
+  const own = fixture.make("c", "foo.*", "baz.>");
   const asked = ["foo.x", "foo", "foo.x.y", "baz", "baz.x.y"];
   assert.deepEqual(asked.map((name) => own.owns(name)), [true, false, false, false, true]);
 });
 
 Deno.test("a list larger than the maximum payload is split and every name is seen", async () => {
-  const world = new World();
-  world.net.maxPayload = 1_024;
+  const fixture = new Fixture();
+  fixture.net.maxPayload = 1_024;
   const names = Array.from({ length: 200 }, (_, i) => `channel.${i}.${"x".repeat(i % 50)}`);
-  assert.equal(await world.start("first", ...names), "");
+  assert.equal(await fixture.start("first", ...names), "");
   for (const name of [names[0]!, names[99]!, names[199]!]) {
-    assert.match(await world.start("second", "other", name), /causes conflict with channels on server "first"$/);
+    assert.match(await fixture.start("second", "other", name), /causes conflict with channels on server "first"$/);
   }
   const many = names.map((name) => `own.${name}`);
-  const text = await world.start("third", ...many, names[120]!);
+  const text = await fixture.start("third", ...many, names[120]!);
   assert.equal(text, `channel "${names[120]}" causes conflict with channels on server "first"`);
 });
 
 Deno.test("a single name larger than the maximum payload is refused", async () => {
-  const world = new World();
-  world.net.maxPayload = 1_024;
-  assert.equal(await world.start("a", "x".repeat(1_000)), "message payload too small to send channels list");
+  const fixture = new Fixture();
+  fixture.net.maxPayload = 1_024;
+  assert.equal(await fixture.start("a", "x".repeat(1_000)), "message payload too small to send channels list");
 });
 
 Deno.test("servers that become reachable compare again half a second later, and both report the conflict", async () => {
-  const world = new World();
-  world.net.partition(["a"], ["b"]);
-  assert.equal(await world.start("a", "foo", "bar"), "");
-  assert.equal(await world.start("b", "bar"), "");
-  world.net.heal();
-  for (const tell of world.grown.values()) tell();
-  await world.clock.advance(499);
-  assert.deepEqual(world.conflicts, []);
-  await world.clock.advance(100);
-  assert.deepEqual(world.conflicts.sort(), [
+  const fixture = new Fixture();
+  fixture.net.partition(["a"], ["b"]);
+  assert.equal(await fixture.start("a", "foo", "bar"), "");
+  assert.equal(await fixture.start("b", "bar"), "");
+  fixture.net.heal();
+  for (const tell of fixture.grown.values()) tell();
+  await fixture.clock.advance(499);
+  assert.deepEqual(fixture.conflicts, []);
+  await fixture.clock.advance(100);
+  assert.deepEqual(fixture.conflicts.sort(), [
     'a: Partitioning error: channel "bar" causes conflict with channels on server "b"',
     'b: Partitioning error: channel "bar" causes conflict with channels on server "a"',
   ]);
 });
 
 Deno.test("nothing is reported without a conflict, or after a stop", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo"), "");
-  assert.equal(await world.start("b", "bar"), "");
-  for (const tell of world.grown.values()) tell();
-  await world.clock.advance(5_000);
-  const stopped = world.make("c", "foo");
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo"), "");
+  assert.equal(await fixture.start("b", "bar"), "");
+  for (const tell of fixture.grown.values()) tell();
+  await fixture.clock.advance(5_000);
+  const stopped = fixture.make("c", "foo");
   stopped.watch();
-  world.grown.get("c")!();
+  fixture.grown.get("c")!();
   stopped.stop();
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.conflicts, []);
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.conflicts, []);
 });
 
 Deno.test("requests that are malformed, empty, a server's own or without a reply subject are ignored", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo"), "");
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo"), "");
   const type = CtrlType.partitioning;
   const silent = [
     new Uint8Array(0),
@@ -190,115 +190,115 @@ Deno.test("requests that are malformed, empty, a server's own or without a reply
     request("", "foo"),
     request("a", "foo"),
   ];
-  for (const payload of silent) assert.deepEqual(await world.ask(payload), []);
-  assert.deepEqual(await world.ask(request("x", "foo"), false), []);
-  const [answer] = await world.ask(request("x", "bar", "foo"));
+  for (const payload of silent) assert.deepEqual(await fixture.ask(payload), []);
+  assert.deepEqual(await fixture.ask(request("x", "foo"), false), []);
+  const [answer] = await fixture.ask(request("x", "bar", "foo"));
   const { type: kind, serverId, data } = CtrlMsg.decode(answer!, 0, answer!.length);
   assert.deepEqual([kind, serverId, new TextDecoder().decode(data)], [type, "a", "foo"]);
-  const [fine] = await world.ask(request("x", "bar"));
+  const [fine] = await fixture.ask(request("x", "bar"));
   assert.equal(CtrlMsg.decode(fine!, 0, fine!.length).data.length, 0);
 });
 
-Deno.test("servers know each other, whoever started first, and know who was stopped", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo", "old.*"), "");
-  assert.equal(await world.start("b", "bar"), "");
-  assert.equal(await world.start("c", "baz"), "");
-  await world.clock.advance(1_000);
-  assert.deepEqual(world.known("a"), ["b serving bar", "c serving baz"]);
-  assert.deepEqual(world.known("b"), ["a serving foo,old.*", "c serving baz"]);
-  assert.deepEqual(world.known("c"), ["a serving foo,old.*", "b serving bar"]);
-  world.servers.get("b")!.stop();
-  await world.clock.settle();
-  assert.deepEqual(world.known("a"), ["b stopped bar", "c serving baz"]);
+Deno.test("servers know each other in any start order, and know which one stopped", async () => {
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo", "old.*"), "");
+  assert.equal(await fixture.start("b", "bar"), "");
+  assert.equal(await fixture.start("c", "baz"), "");
+  await fixture.clock.advance(1_000);
+  assert.deepEqual(fixture.known("a"), ["b serving bar", "c serving baz"]);
+  assert.deepEqual(fixture.known("b"), ["a serving foo,old.*", "c serving baz"]);
+  assert.deepEqual(fixture.known("c"), ["a serving foo,old.*", "b serving bar"]);
+  fixture.servers.get("b")!.stop();
+  await fixture.clock.settle();
+  assert.deepEqual(fixture.known("a"), ["b stopped bar", "c serving baz"]);
 });
 
 Deno.test("a server that was killed is known until another one has some of its channels", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo"), "");
-  assert.equal(await world.start("b", "bar", "baz"), "");
-  await world.kill("b");
-  await world.clock.advance(60_000);
-  assert.deepEqual(world.known("a"), ["b serving bar,baz"]);
-  assert.equal(await world.start("b again", "bar"), "");
-  await world.clock.settle();
-  assert.deepEqual(world.known("a"), ["b again serving bar"]);
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo"), "");
+  assert.equal(await fixture.start("b", "bar", "baz"), "");
+  await fixture.kill("b");
+  await fixture.clock.advance(60_000);
+  assert.deepEqual(fixture.known("a"), ["b serving bar,baz"]);
+  assert.equal(await fixture.start("b again", "bar"), "");
+  await fixture.clock.settle();
+  assert.deepEqual(fixture.known("a"), ["b again serving bar"]);
 });
 
 Deno.test("a server that replied too late for the comparison is known as soon as it replies", async () => {
-  const world = new World();
-  assert.equal(await world.start("late", "foo"), "");
-  world.net.delay = (from) => from === "late" ? 30_000 : 0;
-  assert.equal(await world.start("b", "bar"), "");
-  assert.deepEqual(world.known("b"), []);
-  await world.clock.advance(31_000);
-  assert.deepEqual(world.known("b"), ["late serving foo"]);
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("late", "foo"), "");
+  fixture.net.delay = (from) => from === "late" ? 30_000 : 0;
+  assert.equal(await fixture.start("b", "bar"), "");
+  assert.deepEqual(fixture.known("b"), []);
+  await fixture.clock.advance(31_000);
+  assert.deepEqual(fixture.known("b"), ["late serving foo"]);
 });
 
 Deno.test("a refused server replaces no known server", async () => {
   for (const isSilent of [false, true]) {
-    const world = new World();
-    if (isSilent) world.silent.add("refused");
-    assert.equal(await world.start("a", "foo"), "");
-    assert.equal(await world.start("b", "bar"), "");
-    assert.match(await world.start("refused", "baz", "foo"), /conflict/);
-    await world.clock.advance(1_000);
-    assert.deepEqual(world.known("b"), ["a serving foo"]);
-    assert.deepEqual(world.known("a"), ["b serving bar"]);
+    const fixture = new Fixture();
+    if (isSilent) fixture.silent.add("refused");
+    assert.equal(await fixture.start("a", "foo"), "");
+    assert.equal(await fixture.start("b", "bar"), "");
+    assert.match(await fixture.start("refused", "baz", "foo"), /conflict/);
+    await fixture.clock.advance(1_000);
+    assert.deepEqual(fixture.known("b"), ["a serving foo"]);
+    assert.deepEqual(fixture.known("a"), ["b serving bar"]);
   }
 });
 
 Deno.test("servers without admin commands are known from their requests and replies, until they are gone", async () => {
-  const world = new World();
-  world.silent.add("old").add("old again").add("newer");
-  assert.equal(await world.start("old", "foo"), "");
-  assert.equal(await world.start("a", "bar"), "");
-  assert.deepEqual(world.known("a"), ["old silent "]);
-  assert.equal(await world.start("newer", "baz"), "");
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.known("a"), ["newer silent baz", "old silent "]);
-  await world.kill("old");
-  assert.equal(await world.start("old again", "foo"), "");
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.known("a"), ["newer silent baz", "old again silent foo"]);
-  assert.deepEqual(world.conflicts, []);
+  const fixture = new Fixture();
+  fixture.silent.add("old").add("old again").add("newer");
+  assert.equal(await fixture.start("old", "foo"), "");
+  assert.equal(await fixture.start("a", "bar"), "");
+  assert.deepEqual(fixture.known("a"), ["old silent "]);
+  assert.equal(await fixture.start("newer", "baz"), "");
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.known("a"), ["newer silent baz", "old silent "]);
+  await fixture.kill("old");
+  assert.equal(await fixture.start("old again", "foo"), "");
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.known("a"), ["newer silent baz", "old again silent foo"]);
+  assert.deepEqual(fixture.conflicts, []);
 });
 
 Deno.test("a server without admin commands may accept them after an upgrade", async () => {
-  const world = new World();
-  world.silent.add("old");
-  assert.equal(await world.start("old", "foo"), "");
-  assert.equal(await world.start("a", "bar"), "");
-  await world.kill("old");
-  assert.equal(await world.start("new", "foo"), "");
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.known("a"), ["new serving foo"]);
+  const fixture = new Fixture();
+  fixture.silent.add("old");
+  assert.equal(await fixture.start("old", "foo"), "");
+  assert.equal(await fixture.start("a", "bar"), "");
+  await fixture.kill("old");
+  assert.equal(await fixture.start("new", "foo"), "");
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.known("a"), ["new serving foo"]);
 });
 
 Deno.test("a long list of channels is learned completely", async () => {
-  const world = new World();
-  world.net.maxPayload = 1_024;
+  const fixture = new Fixture();
+  fixture.net.maxPayload = 1_024;
   const names = Array.from({ length: 200 }, (_, i) => `channel.${i}`);
-  assert.equal(await world.start("a", "foo"), "");
-  assert.equal(await world.start("b", ...names), "");
-  await world.clock.settle();
-  assert.deepEqual(world.servers.get("a")!.servers[1]!.channels, names);
+  assert.equal(await fixture.start("a", "foo"), "");
+  assert.equal(await fixture.start("b", ...names), "");
+  await fixture.clock.settle();
+  assert.deepEqual(fixture.servers.get("a")!.servers[1]!.channels, names);
 });
 
 Deno.test("arbitrary bytes are handled without an error", async () => {
-  const world = new World();
-  assert.equal(await world.start("a", "foo"), "");
+  const fixture = new Fixture();
+  assert.equal(await fixture.start("a", "foo"), "");
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 40 }), async (bytes) => {
-      const bus = world.net.connect("stranger");
+      const bus = fixture.net.connect("stranger");
       bus.publishRequest(subject, encoder.encode("nowhere"), bytes);
       bus.publishRequest(subject, encoder.encode("nowhere"), CtrlMsg.encode({ type: 4, serverId: "x", data: bytes }));
-      await world.clock.settle();
+      await fixture.clock.settle();
       await bus.close();
     }),
     { numRuns: 200 },
   );
-  assert.match(await world.start("b", "foo"), /causes conflict/);
+  assert.match(await fixture.start("b", "foo"), /causes conflict/);
 });
 
 const token = fc.constantFrom("a", "b", "*");

@@ -22,12 +22,12 @@ export interface StoreOwnershipDependencies {
 }
 
 export class StoreOwnership {
-  readonly #parts: StoreOwnershipDependencies;
+  readonly #deps: StoreOwnershipDependencies;
   #own = "";
   #identity = "";
 
-  constructor(parts: StoreOwnershipDependencies) {
-    this.#parts = parts;
+  constructor(deps: StoreOwnershipDependencies) {
+    this.#deps = deps;
   }
 
   /** The store's identity; empty before {@link claim}, and for stores without an owner record. */
@@ -41,7 +41,7 @@ export class StoreOwnership {
    * fails.
    */
   claim(expected: string): void {
-    const { store, group, serverId, nuid } = this.#parts;
+    const { store, group, serverId, nuid } = this.#deps;
     if (store.readOwner === undefined || store.writeOwner === undefined) return;
     const last = decoded(store.readOwner());
     if (expected !== "" && last?.store !== expected) {
@@ -58,7 +58,7 @@ export class StoreOwnership {
 
   /** Throws StoreFailed `io` if another server has claimed the store since, or the owner record cannot be read. */
   check(): void {
-    const { store } = this.#parts;
+    const { store } = this.#deps;
     if (this.#own === "" || store.readOwner === undefined) return;
     const found = store.readOwner();
     if (found === this.#own) return;

@@ -44,15 +44,15 @@ export class Expiry {
   #soon: Channel[] = [];
 
   constructor(
-    parts: { machine: Machine; recorder: Recorder; journal: Journal; clock: Clock; log: Log; arrivals: Arrivals },
+    deps: { machine: Machine; recorder: Recorder; journal: Journal; clock: Clock; log: Log; arrivals: Arrivals },
   ) {
-    this.#machine = parts.machine;
-    this.#recorder = parts.recorder;
-    this.#journal = parts.journal;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
-    this.#arrivals = parts.arrivals;
-    this.#timers = new Timers(parts.clock);
+    this.#machine = deps.machine;
+    this.#recorder = deps.recorder;
+    this.#journal = deps.journal;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+    this.#arrivals = deps.arrivals;
+    this.#timers = new Timers(deps.clock);
   }
 
   start(): void {

@@ -30,7 +30,7 @@ class Channel {
   }
 }
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly channels = new Map<string, Channel>();
   readonly proposed: string[] = [];
@@ -65,21 +65,21 @@ class World {
 
   #journal() {
     // deno-lint-ignore no-this-alias
-    const world = this;
+    const fixture = this;
     return {
       get mayServe() {
-        return world.mayServe;
+        return fixture.mayServe;
       },
       get clocksAgree() {
-        return world.clocksAgree;
+        return fixture.clocksAgree;
       },
       commit(operations: readonly Operation[]) {
-        if (world.failure !== undefined) throw world.failure;
+        if (fixture.failure !== undefined) throw fixture.failure;
         for (const operation of operations) {
           assert.ok(operation.kind === "expire");
           const { channel, incarnation, first } = operation;
-          world.proposed.push(`${channel}/${incarnation} before ${first} at ${world.clock.now()}`);
-          world.channels.get(channel)!.first = first;
+          fixture.proposed.push(`${channel}/${incarnation} before ${first} at ${fixture.clock.now()}`);
+          fixture.channels.get(channel)!.first = first;
         }
         return operations.map(() => ({ kind: "done" }));
       },
@@ -88,128 +88,128 @@ class World {
 }
 
 Deno.test("expiry is proposed for messages older than the channel's maximum age", async () => {
-  const world = new World();
-  const start = world.clock.wall();
-  const foo = world.channel("foo", 5n * SECOND);
+  const fixture = new Fixture();
+  const start = fixture.clock.wall();
+  const foo = fixture.channel("foo", 5n * SECOND);
   for (let i = 0n; i < 4n; i++) foo.times.push(start + i * SECOND);
-  world.channel("bar", 0n).times.push(start);
-  world.channel("empty", SECOND);
-  world.expiring.start();
-  const begin = world.clock.now();
-  await world.clock.advance(4_999);
-  assert.deepEqual(world.proposed, []);
-  await world.clock.advance(10_000);
+  fixture.channel("bar", 0n).times.push(start);
+  fixture.channel("empty", SECOND);
+  fixture.expiring.start();
+  const begin = fixture.clock.now();
+  await fixture.clock.advance(4_999);
+  assert.deepEqual(fixture.proposed, []);
+  await fixture.clock.advance(10_000);
   assert.deepEqual(
-    world.proposed,
+    fixture.proposed,
     [2, 3, 4, 5].map((first) => `foo/7 before ${first} at ${begin + 3_000 + first * 1_000}`),
   );
-  assert.equal(world.channels.get("bar")!.first, 1);
+  assert.equal(fixture.channels.get("bar")!.first, 1);
 });
 
 Deno.test("a message expires in time, whenever it was stored and however long it lives", async () => {
   for (const [age, offset] of [[5_000, 130], [5_000, 777], [1_500, 999], [300, 1], [300, 299]] as const) {
-    const world = new World();
-    const foo = world.channel("foo", BigInt(age) * 1_000_000n);
-    world.expiring.start();
-    await world.clock.advance(3_000 + offset);
-    foo.times.push(world.clock.wall());
-    const due = world.clock.now() + age;
-    await world.clock.advance(age + 1_000);
-    const [, at] = / at ([\d.]+)$/.exec(world.proposed.join("|"))!;
+    const fixture = new Fixture();
+    const foo = fixture.channel("foo", BigInt(age) * 1_000_000n);
+    fixture.expiring.start();
+    await fixture.clock.advance(3_000 + offset);
+    foo.times.push(fixture.clock.wall());
+    const due = fixture.clock.now() + age;
+    await fixture.clock.advance(age + 1_000);
+    const [, at] = / at ([\d.]+)$/.exec(fixture.proposed.join("|"))!;
     assert.ok(Number(at) >= due && Number(at) < due + 30, `${age} ms after ${offset}: ${Number(at) - due} ms late`);
   }
 });
 
 Deno.test("messages of a busy channel expire in batches", async () => {
-  const world = new World();
-  const foo = world.channel("foo", SECOND);
-  const start = world.clock.wall();
+  const fixture = new Fixture();
+  const foo = fixture.channel("foo", SECOND);
+  const start = fixture.clock.wall();
   for (let i = 0n; i < 2_000n; i++) foo.times.push(start + i * 1_000_000n);
-  world.expiring.start();
-  await world.clock.advance(3_100);
+  fixture.expiring.start();
+  await fixture.clock.advance(3_100);
   assert.equal(foo.count, 0);
-  assert.ok(world.proposed.length >= 15 && world.proposed.length <= 22, `${world.proposed.length} proposals`);
+  assert.ok(fixture.proposed.length >= 15 && fixture.proposed.length <= 22, `${fixture.proposed.length} proposals`);
 });
 
 Deno.test("messages that expire together are one proposal", async () => {
-  const world = new World();
-  const foo = world.channel("foo", 2n * SECOND);
-  for (let i = 0; i < 100; i++) foo.times.push(world.clock.wall());
-  world.expiring.start();
-  await world.clock.advance(3_000);
-  assert.equal(world.proposed.length, 1);
+  const fixture = new Fixture();
+  const foo = fixture.channel("foo", 2n * SECOND);
+  for (let i = 0; i < 100; i++) foo.times.push(fixture.clock.wall());
+  fixture.expiring.start();
+  await fixture.clock.advance(3_000);
+  assert.equal(fixture.proposed.length, 1);
   assert.equal(foo.count, 0);
 });
 
 Deno.test("nothing is proposed without the lease, and expiry resumes with it until stopped", async () => {
-  const world = new World();
-  world.channel("foo", SECOND).times.push(world.clock.wall());
-  world.mayServe = false;
-  world.expiring.start();
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.proposed, []);
-  world.mayServe = true;
-  await world.clock.advance(1_000);
-  assert.equal(world.proposed.length, 1);
-  world.expiring.stop();
-  assert.equal(world.clock.nextAt, undefined);
+  const fixture = new Fixture();
+  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.mayServe = false;
+  fixture.expiring.start();
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.proposed, []);
+  fixture.mayServe = true;
+  await fixture.clock.advance(1_000);
+  assert.equal(fixture.proposed.length, 1);
+  fixture.expiring.stop();
+  assert.equal(fixture.clock.nextAt, undefined);
 });
 
 Deno.test("a leader whose clock differs from the majority's expires nothing", async () => {
-  const world = new World();
-  world.channel("foo", SECOND).times.push(world.clock.wall());
-  world.clocksAgree = false;
-  world.expiring.start();
-  world.clock.shiftWall(7_200n * SECOND);
-  await world.clock.advance(5_000);
-  assert.deepEqual(world.proposed, []);
-  world.clocksAgree = true;
-  await world.clock.advance(1_000);
-  assert.equal(world.proposed.length, 1);
+  const fixture = new Fixture();
+  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.clocksAgree = false;
+  fixture.expiring.start();
+  fixture.clock.shiftWall(7_200n * SECOND);
+  await fixture.clock.advance(5_000);
+  assert.deepEqual(fixture.proposed, []);
+  fixture.clocksAgree = true;
+  await fixture.clock.advance(1_000);
+  assert.equal(fixture.proposed.length, 1);
 });
 
 Deno.test("a message whose arrival was observed expires on time despite wall clock jumps", async () => {
-  const world = new World();
-  const foo = world.channel("foo", 60n * SECOND);
-  world.expiring.start();
+  const fixture = new Fixture();
+  const foo = fixture.channel("foo", 60n * SECOND);
+  fixture.expiring.start();
   for (let i = 0; i < 100; i++) {
-    world.publish(foo);
-    await world.clock.advance(100);
+    fixture.publish(foo);
+    await fixture.clock.advance(100);
   }
-  world.clock.shiftWall(600n * SECOND);
-  await world.clock.advance(48_000);
-  assert.deepEqual(world.proposed, []);
-  await world.clock.advance(6_000);
+  fixture.clock.shiftWall(600n * SECOND);
+  await fixture.clock.advance(48_000);
+  assert.deepEqual(fixture.proposed, []);
+  await fixture.clock.advance(6_000);
   assert.ok(foo.count < 100 && foo.count > 0, `${foo.count} left`);
-  await world.clock.advance(10_000);
+  await fixture.clock.advance(10_000);
   assert.equal(foo.count, 0);
 });
 
 Deno.test("an uncommitted expiry is proposed again a second later", async () => {
-  const world = new World();
-  world.channel("foo", SECOND).times.push(world.clock.wall());
-  world.failure = new NotCommitted("unknown", "no quorum");
-  world.expiring.start();
-  await world.clock.advance(2_000);
-  assert.deepEqual(world.proposed, []);
-  assert.ok(world.log.lines.includes("DBG Expiry is put off: no quorum"));
-  world.failure = undefined;
-  await world.clock.advance(1_000);
-  assert.equal(world.proposed.length, 1);
+  const fixture = new Fixture();
+  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.failure = new NotCommitted("unknown", "no quorum");
+  fixture.expiring.start();
+  await fixture.clock.advance(2_000);
+  assert.deepEqual(fixture.proposed, []);
+  assert.ok(fixture.log.lines.includes("DBG Expiry is put off: no quorum"));
+  fixture.failure = undefined;
+  await fixture.clock.advance(1_000);
+  assert.equal(fixture.proposed.length, 1);
 });
 
 Deno.test("nothing expires while the database is unreachable, and the server continues", async () => {
-  const world = new World();
-  const foo = world.channel("foo", SECOND);
-  foo.times.push(world.clock.wall());
+  const fixture = new Fixture();
+  const foo = fixture.channel("foo", SECOND);
+  foo.times.push(fixture.clock.wall());
   const { sequenceAt } = foo;
   foo.sequenceAt = () => {
     throw new StoreFailed("full", "sql: away");
   };
-  world.expiring.start();
-  await world.clock.advance(5_000);
-  assert.ok(world.log.lines.includes("DBG Expiry is put off: sql: away"));
+  fixture.expiring.start();
+  await fixture.clock.advance(5_000);
+  assert.ok(fixture.log.lines.includes("DBG Expiry is put off: sql: away"));
   foo.sequenceAt = sequenceAt;
-  await world.clock.advance(1_000);
-  assert.equal(world.proposed.length, 1);
+  await fixture.clock.advance(1_000);
+  assert.equal(fixture.proposed.length, 1);
 });

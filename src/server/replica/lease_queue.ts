@@ -8,7 +8,7 @@ import type { Millis } from "../../protocol/units.ts";
 /** The interval at which the lease is checked. */
 const LEASE_CHECK_INTERVAL: Millis = 10;
 /** Clients do not wait longer than this for a reply. */
-const ANSWER_TIMEOUT: Millis = 2_000;
+const REPLY_TIMEOUT: Millis = 2_000;
 /** Further replies are dropped, as they would be without a leader. */
 const MAX_REPLIES = 10_000;
 
@@ -40,7 +40,7 @@ export class LeaseQueue {
 
   /** As {@link run}, for a reply to a client. It is dropped if it would be too late or if too many are queued. */
   answer(answer: () => void): void {
-    this.#run(answer, this.#clock.now() + ANSWER_TIMEOUT);
+    this.#run(answer, this.#clock.now() + REPLY_TIMEOUT);
   }
 
   /** Drops the queue, because this server no longer leads. */

@@ -65,15 +65,15 @@ export class OperationApplier {
   /** The outcomes of an entry that a full store interrupted. The operations without one are applied when it is retried. */
   #unfinished: { readonly index: number; readonly outcomes: PartialOutcomes } | undefined;
 
-  constructor(parts: ApplierDependencies) {
-    this.#machine = parts.machine;
-    this.#recorder = parts.recorder;
-    this.#outbound = parts.outbound;
-    this.#clock = parts.clock;
-    this.#arrivals = parts.arrivals;
-    this.#recent = parts.recent;
-    this.#published = parts.published;
-    this.#doubted = parts.doubted;
+  constructor(deps: ApplierDependencies) {
+    this.#machine = deps.machine;
+    this.#recorder = deps.recorder;
+    this.#outbound = deps.outbound;
+    this.#clock = deps.clock;
+    this.#arrivals = deps.arrivals;
+    this.#recent = deps.recent;
+    this.#published = deps.published;
+    this.#doubted = deps.doubted;
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
@@ -198,13 +198,13 @@ export class OperationApplier {
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
     ends.set(channel, { last: end.last + messages.count, lastTimestamp });
     return () => {
-      if (!isCopy(messages)) this.#noteArrival(channel, end.last);
+      if (!isCopy(messages)) this.#recordArrival(channel, end.last);
       return this.#recorder.append({ channel, messages, step, first: end.last + 1, time });
     };
   }
 
   /** Records the arrival of the messages after `last`, unless the store already has them. */
-  #noteArrival(channel: string, last: Sequence): void {
+  #recordArrival(channel: string, last: Sequence): void {
     const store = this.#recorder.channels.get(channel);
     if (store === undefined || store.messages.last > last) return;
     const { state } = this.#machine;

@@ -59,14 +59,14 @@ export class Outbound {
   #refused: RefusedRecord[] = [];
 
   constructor(
-    parts: { bus: MessageBus; journal: Journal; recorder: Recorder; timers: Timers; clock: Clock; log: Log },
+    deps: { bus: MessageBus; journal: Journal; recorder: Recorder; timers: Timers; clock: Clock; log: Log },
   ) {
-    this.#bus = parts.bus;
-    this.#journal = parts.journal;
-    this.#recorder = parts.recorder;
-    this.#timers = parts.timers;
-    this.#log = parts.log;
-    this.#leaseQueue = new LeaseQueue(this, parts.clock);
+    this.#bus = deps.bus;
+    this.#journal = deps.journal;
+    this.#recorder = deps.recorder;
+    this.#timers = deps.timers;
+    this.#log = deps.log;
+    this.#leaseQueue = new LeaseQueue(this, deps.clock);
   }
 
   /** Sets the effect handlers. Called once, during assembly. */
@@ -166,7 +166,7 @@ export class Outbound {
         this.#recorder.trim(effect.channel, effect.first, effect.ordered);
         return true;
       case "repeated":
-        this.#noteRepeated(effect);
+        this.#recordRepeated(effect);
         return true;
       case "stream changed":
         this.#streamChanged(effect);
@@ -192,7 +192,7 @@ export class Outbound {
     }
   }
 
-  #noteRepeated({ subscription, counts }: Extract<Effect, { kind: "repeated" }>): void {
+  #recordRepeated({ subscription, counts }: Extract<Effect, { kind: "repeated" }>): void {
     const { name: channel } = subscription.channel;
     for (let i = 0; i < counts.length; i += 2) {
       const count = counts[i + 1]!;

@@ -23,7 +23,7 @@ export class PeerFetcher {
   #repairAt: Millis = 0;
 
   constructor(
-    parts: {
+    deps: {
       recall: NonNullable<Journal["recall"]>;
       machine: { readonly state: State };
       channels: ReadonlyMap<string, ChannelStore>;
@@ -32,12 +32,12 @@ export class PeerFetcher {
       log: Log;
     },
   ) {
-    this.#recall = parts.recall;
-    this.#machine = parts.machine;
-    this.#channels = parts.channels;
-    this.#losses = parts.losses;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
+    this.#recall = deps.recall;
+    this.#machine = deps.machine;
+    this.#channels = deps.channels;
+    this.#losses = deps.losses;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
   }
 
   /** Visits the first messages of the range, and repairs the store with them where possible. */

@@ -61,7 +61,7 @@ export class Recorder {
       this.#channels.set(channel, store);
       if (last > 0) store.messages.skipTo(last + 1);
     };
-    const failed = (error: unknown) => this.#noteFailure(channel, error);
+    const failed = (error: unknown) => this.#recordFailure(channel, error);
     try {
       const made = this.#store.createChannel(channel);
       return isLater(made) ? made.then(keep, failed) : keep(made);
@@ -81,38 +81,38 @@ export class Recorder {
   }
 
   /** Appends messages. Identical stored ones are kept; the log is truncated at the first one that differs. */
-  append(agreed: Committed): Awaitable<void> {
-    const { channel, first } = agreed;
+  append(committed: Committed): Awaitable<void> {
+    const { channel, first } = committed;
     const store = this.#channels.get(channel);
     if (store === undefined || this.#failures.has(channel)) return;
     try {
       if (first <= store.messages.last) {
-        const cut = this.#cutWhatDiffers(store, agreed);
-        if (isLater(cut)) return this.#appendAfter(cut, store, agreed);
+        const cut = this.#cutWhatDiffers(store, committed);
+        if (isLater(cut)) return this.#appendAfter(cut, store, committed);
       }
-      this.#appendTo(store, agreed);
+      this.#appendTo(store, committed);
     } catch (error) {
-      this.#noteFailure(channel, error);
+      this.#recordFailure(channel, error);
     }
   }
 
-  async #appendAfter(cut: Promise<void>, store: ChannelStore, agreed: Committed): Promise<void> {
+  async #appendAfter(cut: Promise<void>, store: ChannelStore, committed: Committed): Promise<void> {
     try {
       await cut;
-      if (!this.#failures.has(agreed.channel)) this.#appendTo(store, agreed);
+      if (!this.#failures.has(committed.channel)) this.#appendTo(store, committed);
     } catch (error) {
-      this.#noteFailure(agreed.channel, error);
+      this.#recordFailure(committed.channel, error);
     }
   }
 
-  #cutWhatDiffers({ name, messages }: ChannelStore, agreed: Committed): Awaitable<void> {
+  #cutWhatDiffers({ name, messages }: ChannelStore, committed: Committed): Awaitable<void> {
     const cut = (from: Sequence | undefined) => {
       if (from === undefined) return;
       const which = `channel ${JSON.stringify(name)}: messages ${from} to ${messages.last} in the store`;
       this.#warn(`${which} are not those that were committed: they are dropped`);
       return messages.forgetAfter(from - 1);
     };
-    const from = firstDifference(messages, agreed);
+    const from = firstDifference(messages, committed);
     return isLater(from) ? from.then(cut) : cut(from);
   }
 
@@ -180,16 +180,18 @@ export class Recorder {
     for (const { name, messages } of dirty) {
       try {
         const flushed = messages.flush();
-        if (isLater(flushed)) (waiting ??= []).push(flushed.catch((error: unknown) => this.#noteFailure(name, error)));
+        if (isLater(flushed)) {
+          (waiting ??= []).push(flushed.catch((error: unknown) => this.#recordFailure(name, error)));
+        }
       } catch (error) {
-        this.#noteFailure(name, error);
+        this.#recordFailure(name, error);
       }
     }
     return waiting === undefined ? this.#takeFailures() : Promise.all(waiting).then(() => this.#takeFailures());
   }
 
   /** A full store fails only its channel in this run; an I/O error or corruption fails the whole run. */
-  #noteFailure(channel: string, error: unknown): void {
+  #recordFailure(channel: string, error: unknown): void {
     if (!(error instanceof StoreFailed)) throw error;
     if (error.code === "io" || error.code === "corrupt") this.#broken ??= error;
     this.#failures.set(channel, error);

@@ -43,7 +43,7 @@ export interface ReplicaListener {
   /** As {@link ReplicaPort.attend}. */
   attend(attentive: boolean): void;
   /** As {@link ReplicaPort.spare}. */
-  spare(spared: boolean): void;
+  spare(skipsPublishes: boolean): void;
 }
 
 export class Replica implements ReplicaPort {
@@ -65,7 +65,7 @@ export class Replica implements ReplicaPort {
   #restoring: ReadonlyMap<string, number> | undefined;
 
   constructor(
-    parts: {
+    deps: {
       machine: Machine;
       recorder: Recorder;
       reader: Pick<MessageReader, "readOwn">;
@@ -89,17 +89,17 @@ export class Replica implements ReplicaPort {
     },
   ) {
     const { machine, recorder, outbound, clock, listener, published, recent, damages = [], arrivals = new Arrivals() } =
-      parts;
+      deps;
     this.#machine = machine;
     this.#recorder = recorder;
-    this.#reader = parts.reader;
+    this.#reader = deps.reader;
     this.#outbound = outbound;
     this.#clock = clock;
     this.#listener = listener;
-    this.#belongTo = parts.belongTo;
+    this.#belongTo = deps.belongTo;
     this.damages = damages;
-    this.#troubles = parts.troubles;
-    this.#configuredLimits = parts.limits ?? { maxChannels: 0, channels: [] };
+    this.#troubles = deps.troubles;
+    this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },
       isTrusted: (channel) => this.#restoring === undefined && !this.#doubted.has(channel),
@@ -189,8 +189,8 @@ export class Replica implements ReplicaPort {
     this.#listener.attend(attentive);
   }
 
-  spare(spared: boolean): void {
-    this.#listener.spare(spared);
+  spare(skipsPublishes: boolean): void {
+    this.#listener.spare(skipsPublishes);
   }
 
   /**
@@ -226,13 +226,13 @@ export class Replica implements ReplicaPort {
   async restore(snapshot: Uint8Array, source: MessageSource): Promise<void> {
     const { channels } = decodeSnapshot(snapshot);
     this.#restoring = new Map(channels.map(({ name, incarnation }) => [name, incarnation]));
-    const judge = {
+    const checker = {
       outdated: (name: string) => this.#isOutdated(name, channels),
       certain: (name: string) => this.#lastOf(name),
       doubted: this.#doubted,
     };
     try {
-      await restoreMessages(channels, judge, source, this.#recorder);
+      await restoreMessages(channels, checker, source, this.#recorder);
       this.#doubted.clear();
       this.#machine.restore(snapshot, this.#clock.now());
       this.#restoring = undefined;

@@ -30,12 +30,12 @@ export interface StoredChannelStatus {
  */
 export async function restoreMessages(
   channels: readonly ChannelSnapshot[],
-  judgement: StoredChannelStatus,
+  status: StoredChannelStatus,
   source: MessageSource,
   recorder: Recorder,
 ): Promise<void> {
   const named = new Set(channels.map(({ name }) => name));
-  const { outdated, certain, doubted } = judgement;
+  const { outdated, certain, doubted } = status;
   for (const name of [...recorder.channels.keys()]) {
     const isGone = !named.has(name) && (doubted.has(name) || certain(name) !== undefined);
     if (isGone || outdated(name)) await recorder.deleteChannel(name);

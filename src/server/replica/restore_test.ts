@@ -102,14 +102,14 @@ class Channels {
     outdated: string[] = [],
     doubted = new Set<string>(),
   ): Promise<void> {
-    const judgement = {
+    const status = {
       outdated: (name: string) => outdated.includes(name),
       certain: (name: string) => this.certain.get(name),
       doubted,
     };
     return restoreMessages(
       snapshots.map((each) => ({ streams: [], ...each })) as ChannelSnapshot[],
-      judgement,
+      status,
       source,
       this as unknown as Recorder,
     );

@@ -28,8 +28,8 @@ export interface Committed {
  * placeholder because it was unreadable. Evicted messages are compared only by time. Throws or rejects with
  * StoreFailed.
  */
-export function firstDifference(messages: MessageLog, agreed: Committed): Awaitable<Sequence | undefined> {
-  const { first, time, step = 0n, messages: { count, bytes, bounds } } = agreed;
+export function firstDifference(messages: MessageLog, committed: Committed): Awaitable<Sequence | undefined> {
+  const { first, time, step = 0n, messages: { count, bytes, bounds } } = committed;
   const timeOf = (sequence: Sequence) => step === 0n ? time : time + BigInt(sequence - first) * step;
   const to = Math.min(first + count - 1, messages.last);
   let next = Math.max(first, messages.first);

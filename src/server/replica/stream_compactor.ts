@@ -36,20 +36,20 @@ interface History {
 }
 
 export class StreamCompactor {
-  readonly #dependencies: Dependencies;
+  readonly #deps: Dependencies;
   readonly #histories = new WeakMap<MessageLog, History>();
   #due: Channel[] = [];
   #isRunning = false;
   #isStopped = false;
 
-  constructor(dependencies: Dependencies) {
-    this.#dependencies = dependencies;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** Called about once a second. */
   maintain(): void {
     if (this.#isRunning || this.#isStopped) return;
-    this.#due = [...this.#dependencies.machine.state.streams.values()].filter((channel) => this.#isDue(channel));
+    this.#due = [...this.#deps.machine.state.streams.values()].filter((channel) => this.#isDue(channel));
     this.resume();
   }
 
@@ -60,7 +60,7 @@ export class StreamCompactor {
 
   /** Begins a compaction that is due. It waits for a moment without staged publishes, such as after a batch was applied. */
   resume(): void {
-    const { machine, recorder, outbound, isTrusted } = this.#dependencies;
+    const { machine, recorder, outbound, isTrusted } = this.#deps;
     while (!this.#isRunning && this.#due.length > 0) {
       const channel = this.#due[0]!;
       const messages = recorder.channels.get(channel.name)?.messages;
@@ -74,7 +74,7 @@ export class StreamCompactor {
   }
 
   #isDue(channel: Channel): boolean {
-    const { machine, recorder, clock } = this.#dependencies;
+    const { machine, recorder, clock } = this.#deps;
     const { contents, ids, config } = channel.stream!;
     const messages = recorder.channels.get(channel.name)?.messages;
     const footprint = messages?.footprint ?? 0;
@@ -94,7 +94,7 @@ export class StreamCompactor {
 
   /** Requires a current checkpoint, and drops only the messages that the checkpoint records as removed. */
   async #compact(channel: Channel, messages: MessageLog): Promise<void> {
-    const { machine, recorder, clock } = this.#dependencies;
+    const { machine, recorder, clock } = this.#deps;
     const { name, last, stream } = channel;
     // STAN clients and the Go server expect no gaps, so a channel-backed stream loses only its evicted messages.
     const live = stream!.index?.shareSequences();

@@ -22,8 +22,8 @@ interface Dependencies {
 }
 
 /** Measures the channel-backed streams among `names` that need it, and enforces their limits. */
-export function measureStreams(dependencies: Dependencies, names: Iterable<string>): Awaitable<void> {
-  const { machine: { state, isClustered } } = dependencies;
+export function measureStreams(deps: Dependencies, names: Iterable<string>): Awaitable<void> {
+  const { machine: { state, isClustered } } = deps;
   const channels = [...names].map((name) => state.channels.get(name)).filter((channel): channel is Channel => {
     const stream = channel?.stream;
     if (!(stream?.contents instanceof ChannelContents)) return false;
@@ -31,7 +31,7 @@ export function measureStreams(dependencies: Dependencies, names: Iterable<strin
     const needsCheckpoint = !isClustered && (stream.checkpoints.latest?.last ?? Infinity) > channel!.last;
     return !stream.contents.isComplete || needsCheckpoint;
   });
-  if (channels.length > 0) return measureAll(dependencies, channels);
+  if (channels.length > 0) return measureAll(deps, channels);
 }
 
 async function measureAll({ machine, recorder, outbound, clock }: Dependencies, channels: Channel[]): Promise<void> {

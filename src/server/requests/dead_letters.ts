@@ -42,15 +42,15 @@ export interface DeadLetterDependencies {
 }
 
 export class DeadLetters {
-  readonly #parts: DeadLetterDependencies;
+  readonly #deps: DeadLetterDependencies;
   #waiting: Letter[] = [];
   /** The letters that are queued or in flight, so that none is proposed twice. */
   readonly #known = new Set<string>();
   #isBusy = false;
-  #trouble: { readonly at: Millis; readonly text: string } | undefined;
+  #problem: { readonly at: Millis; readonly text: string } | undefined;
 
-  constructor(parts: DeadLetterDependencies) {
-    this.#parts = parts;
+  constructor(deps: DeadLetterDependencies) {
+    this.#deps = deps;
   }
 
   /** Schedules the move for after the current turn and the earlier moves. */
@@ -61,7 +61,7 @@ export class DeadLetters {
     this.#waiting.push(letter);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    this.#parts.clock.soon(() => void this.#commitAll());
+    this.#deps.clock.soon(() => void this.#commitAll());
   }
 
   async #commitAll(): Promise<void> {
@@ -79,7 +79,7 @@ export class DeadLetters {
   }
 
   async #commitLetters(letters: readonly Letter[]): Promise<void> {
-    const { journal: { outdatedMembers: [outdated] = [] }, outbound: { leaderEpoch } } = this.#parts;
+    const { journal: { outdatedMembers: [outdated] = [] }, outbound: { leaderEpoch } } = this.#deps;
     if (outdated !== undefined) {
       return this.#failed(letters[0]!, `node ${JSON.stringify(outdated)} is of an earlier release, which knows none`);
     }
@@ -89,13 +89,13 @@ export class DeadLetters {
       if (copy !== undefined) copies.push([letter, copy]);
     }
     // The messages may have been acknowledged meanwhile, or another leader may have taken over.
-    if (this.#parts.outbound.leaderEpoch !== leaderEpoch) return;
+    if (this.#deps.outbound.leaderEpoch !== leaderEpoch) return;
     const publishes = copies.flatMap(([letter, copy]) => isPending(letter) ? this.#publish(letter, copy) ?? [] : []);
     if (publishes.length === 0) return;
-    const { channels } = this.#parts.machine.state;
+    const { channels } = this.#deps.machine.state;
     const missing = new Set(publishes.map(({ channel }) => channel).filter((channel) => !channels.has(channel)));
     const creations = [...missing].map((channel): Operation => ({ kind: "create channel", channel }));
-    const outcomes = await commit(this.#parts, [...creations, ...publishes]);
+    const outcomes = await commit(this.#deps, [...creations, ...publishes]);
     this.#report(publishes, outcomes.slice(creations.length), letters);
   }
 
@@ -103,17 +103,17 @@ export class DeadLetters {
    * Returns the copy in stored form, or `undefined` if the message is unreadable or removed, which ends its delivery.
    */
   async #copyOf({ subscription, sequence, deliveries }: Letter): Promise<Uint8Array | undefined> {
-    const { machine, reader, outbound } = this.#parts;
+    const { machine, reader, outbound } = this.#deps;
     const { name: channel, limits: { deadLetter } } = subscription.channel;
     if (deadLetter === undefined) return undefined;
     let copy: Uint8Array | undefined;
     await reader.read(channel, sequence, sequence, 1, (_sequence, buffer, start, end) => {
       const { fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
       const fields = fieldsUnder(new TextEncoder().encode(deadLetter), buffer.slice(fieldsStart, fieldsEnd));
-      const parts = new MessageParts();
-      parts.find(fields, 0, fields.length);
+      const deps = new MessageParts();
+      deps.find(fields, 0, fields.length);
       const letter = { channel, sequence, deliveries, ...namesOf(subscription) };
-      copy = withHeaders(fields, letterHeaders(letter, fields.subarray(parts.headersStart, parts.headersEnd)));
+      copy = withHeaders(fields, letterHeaders(letter, fields.subarray(deps.headersStart, deps.headersEnd)));
       return false;
     });
     if (copy === undefined) {
@@ -124,7 +124,7 @@ export class DeadLetters {
   }
 
   #publish(letter: Letter, copy: Uint8Array): Publish | undefined {
-    const { recorder, machine, clock } = this.#parts;
+    const { recorder, machine, clock } = this.#deps;
     const { subscription: { id: subscriptionId, channel: source }, sequence } = letter;
     const channel = source.limits.deadLetter;
     if (channel === undefined) return undefined;
@@ -140,26 +140,26 @@ export class DeadLetters {
   #report(publishes: readonly Publish[], outcomes: readonly Outcome[], letters: readonly Letter[]): void {
     const refusal = outcomes.find(isRefusal);
     if (refusal !== undefined) this.#failed(letters[0]!, refusal.text);
-    else this.#trouble = undefined;
+    else this.#problem = undefined;
     const done = publishes.filter((_, i) => outcomes[i]!.kind === "published");
     for (const [to, copies] of Map.groupBy(done, ({ channel }) => channel)) {
       const originals = copies.map(({ original }) => `${JSON.stringify(original!.channel)} ${original!.sequence}`);
-      this.#parts.log.notice(`Dead letters in channel ${JSON.stringify(to)} now: ${originals.join(", ")}`);
+      this.#deps.log.notice(`Dead letters in channel ${JSON.stringify(to)} now: ${originals.join(", ")}`);
     }
   }
 
   /** Why moves have recently failed; empty if none has. */
-  get trouble(): string {
-    const { at, text } = this.#trouble ?? { at: -Infinity, text: "" };
-    return this.#parts.clock.now() - at > PROBLEM_MEMORY ? "" : text;
+  get problem(): string {
+    const { at, text } = this.#problem ?? { at: -Infinity, text: "" };
+    return this.#deps.clock.now() - at > PROBLEM_MEMORY ? "" : text;
   }
 
   #failed({ subscription: { channel }, sequence }: Letter, reason: string): void {
-    const { clock, log } = this.#parts;
+    const { clock, log } = this.#deps;
     const [from, to] = [channel.name, channel.limits.deadLetter ?? ""].map((name) => JSON.stringify(name));
     const text = `message ${sequence} of channel ${from} cannot become a dead letter in channel ${to} yet: ${reason}`;
-    if (text !== this.trouble) log.error(`${text}. It is tried again`);
-    this.#trouble = { at: clock.now(), text };
+    if (text !== this.problem) log.error(`${text}. It is tried again`);
+    this.#problem = { at: clock.now(), text };
   }
 }
 

@@ -38,10 +38,10 @@ Deno.test("nothing is committed while a node lacks dead-letter support, and the 
   const { clock, letters, letter, subscription } = exhausted({ outdatedMembers: ["old"], commit });
   letters.add(letter);
   await clock.advance(100);
-  assert.match(letters.trouble, /message 1 of channel "foo" cannot .* "dead" yet: node "old" is of an earlier release/);
+  assert.match(letters.problem, /message 1 of channel "foo" cannot .* "dead" yet: node "old" is of an earlier release/);
   assert.equal(subscription.pending.size, 1);
   await clock.advance(31_000);
-  assert.equal(letters.trouble, "");
+  assert.equal(letters.problem, "");
 });
 
 Deno.test("a move in flight is not proposed twice, and is proposed again after a failure", async () => {
@@ -61,7 +61,7 @@ Deno.test("a move in flight is not proposed twice, and is proposed again after a
   assert.deepEqual(commits.map((each) => each.map(({ kind }) => kind)), [["create channel", "publish"]]);
   answers[0]!.reject(new NotCommitted("store", "no room"));
   await clock.advance(10);
-  assert.match(letters.trouble, /yet: no room$/);
+  assert.match(letters.problem, /yet: no room$/);
   letters.add(letter);
   await clock.advance(10);
   assert.equal(commits.length, 2);

@@ -51,7 +51,7 @@ export class Deliverer {
   readonly #resume = () => this.#deliverWaiting();
 
   constructor(
-    parts: {
+    deps: {
       machine: Machine;
       recorder: Recorder;
       reader: MessageReader;
@@ -63,15 +63,15 @@ export class Deliverer {
       readBytes?: number | undefined;
     },
   ) {
-    this.#machine = parts.machine;
-    this.#recorder = parts.recorder;
-    this.#reader = parts.reader;
-    this.#outbound = parts.outbound;
-    this.#bus = parts.bus;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
-    this.#refusals = parts.refusals;
-    this.#readBytes = parts.readBytes ?? bufferSizes().deliveries;
+    this.#machine = deps.machine;
+    this.#recorder = deps.recorder;
+    this.#reader = deps.reader;
+    this.#outbound = deps.outbound;
+    this.#bus = deps.bus;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+    this.#refusals = deps.refusals;
+    this.#readBytes = deps.readBytes ?? bufferSizes().deliveries;
   }
 
   /** Accounts for a message of `size` stored bytes that a consumer has sent to a JetStream client. */

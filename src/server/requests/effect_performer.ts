@@ -34,40 +34,40 @@ export interface EffectPerformerDependencies {
 }
 
 export class EffectPerformer implements Performers {
-  readonly #parts: EffectPerformerDependencies;
+  readonly #deps: EffectPerformerDependencies;
   readonly #idle: IdleChannels;
 
-  constructor(parts: EffectPerformerDependencies) {
-    this.#parts = parts;
-    this.#idle = new IdleChannels(parts);
+  constructor(deps: EffectPerformerDependencies) {
+    this.#deps = deps;
+    this.#idle = new IdleChannels(deps);
   }
 
   deliver(effect: Extract<Effect, { kind: "deliver" }>): void {
-    this.#parts.deliverer.deliver(effect);
+    this.#deps.deliverer.deliver(effect);
   }
 
   onStreams(effect: StreamEffect): void {
-    this.#parts.jetstream?.onStreams(effect);
+    this.#deps.jetstream?.onStreams(effect);
   }
 
   more(channel: string): void {
-    this.#parts.deliverer.more(channel);
+    this.#deps.deliverer.more(channel);
   }
 
   acknowledged(subscription: Subscription, buffer: Uint8Array, start: number, end: number): void {
-    this.#parts.deliverer.acknowledged(subscription, buffer, start, end);
+    this.#deps.deliverer.acknowledged(subscription, buffer, start, end);
   }
 
   acknowledge(messages: PackedMessages): void {
-    this.#parts.acknowledge(messages);
+    this.#deps.acknowledge(messages);
   }
 
   heartbeat(clientId: string): void {
-    void this.#parts.sessions.heartbeat(clientId);
+    void this.#deps.sessions.heartbeat(clientId);
   }
 
   evictClient(clientId: string): void {
-    this.#parts.sessions.evict(clientId);
+    this.#deps.sessions.evict(clientId);
   }
 
   deleteChannel({ channel, incarnation, last }: Extract<Effect, { kind: "delete channel" }>): void {
@@ -75,32 +75,32 @@ export class EffectPerformer implements Performers {
   }
 
   deadLetter(effect: Extract<Effect, { kind: "dead letter" }>): void {
-    this.#parts.deadLetters.add(effect);
+    this.#deps.deadLetters.add(effect);
   }
 
   wake(key: string): void {
-    const { machine, outbound, clock } = this.#parts;
+    const { machine, outbound, clock } = this.#deps;
     machine.wake(key, clock.now());
     outbound.perform(machine.takeEffects());
   }
 
   storeClient({ client }: Extract<Effect, { kind: "store client" }>): void {
-    this.#parts.publisher.clientsChanged();
+    this.#deps.publisher.clientsChanged();
     const { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut } = client;
     const record = { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut };
-    this.#inStore(() => this.#parts.store.addClient(record), `store client "${id}"`);
+    this.#inStore(() => this.#deps.store.addClient(record), `store client "${id}"`);
   }
 
   forgetClient(clientId: string): void {
-    this.#parts.publisher.clientsChanged();
-    this.#inStore(() => this.#parts.store.deleteClient(clientId), `delete client "${clientId}"`);
+    this.#deps.publisher.clientsChanged();
+    this.#inStore(() => this.#deps.store.deleteClient(clientId), `delete client "${clientId}"`);
   }
 
   /** A failure to write a client's record is logged, and the client is still served. */
   #inStore(write: () => Awaitable<void>, what: string): void {
     const failed = (error: unknown) => {
       if (!(error instanceof StoreFailed)) throw error;
-      this.#parts.log.error(`Unable to ${what}: ${error.message}`);
+      this.#deps.log.error(`Unable to ${what}: ${error.message}`);
     };
     try {
       const done = write();

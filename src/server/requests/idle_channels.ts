@@ -21,12 +21,12 @@ export interface IdleChannelDependencies {
 }
 
 export class IdleChannels {
-  readonly #parts: IdleChannelDependencies;
+  readonly #deps: IdleChannelDependencies;
   #waiting: DeleteChannel[] = [];
   #isBusy = false;
 
-  constructor(parts: IdleChannelDependencies) {
-    this.#parts = parts;
+  constructor(deps: IdleChannelDependencies) {
+    this.#deps = deps;
   }
 
   /** Schedules a deletion for after the current turn and the earlier deletions. */
@@ -34,7 +34,7 @@ export class IdleChannels {
     this.#waiting.push(channel);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    this.#parts.clock.soon(() => void this.#deleteAll());
+    this.#deps.clock.soon(() => void this.#deleteAll());
   }
 
   async #deleteAll(): Promise<void> {
@@ -43,7 +43,7 @@ export class IdleChannels {
   }
 
   async #commit(deletions: readonly DeleteChannel[]): Promise<void> {
-    const { clock, publisher, journal, machine, outbound, log } = this.#parts;
+    const { clock, publisher, journal, machine, outbound, log } = this.#deps;
     // The publishes received so far are committed first, because one of them may keep its channel alive.
     for (const { channel } of deletions) publisher.flushChannel(channel);
     try {

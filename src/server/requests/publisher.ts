@@ -79,7 +79,7 @@ export class Publisher {
 
   /** `batchMessages` is the maximum number of messages per batch, 1 to 65,535 (option `io_batch_size`). */
   constructor(
-    parts: PublishRepliesDependencies & {
+    deps: PublishRepliesDependencies & {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
@@ -89,19 +89,19 @@ export class Publisher {
       clustered: boolean;
     },
   ) {
-    this.#clustered = parts.clustered;
-    this.#earlyRequests = parts.earlyRequests;
-    this.#machine = parts.machine;
-    this.#names = new KnownNames(parts.machine);
-    this.#recorder = parts.recorder;
-    this.#journal = parts.journal;
-    this.#bus = parts.bus;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
-    this.#answers = new PublishReplies(parts);
-    this.#limit = Math.max(1, Math.min(parts.batchMessages, 65_535));
+    this.#clustered = deps.clustered;
+    this.#earlyRequests = deps.earlyRequests;
+    this.#machine = deps.machine;
+    this.#names = new KnownNames(deps.machine);
+    this.#recorder = deps.recorder;
+    this.#journal = deps.journal;
+    this.#bus = deps.bus;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+    this.#answers = new PublishReplies(deps);
+    this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
     this.#queue = new PublishQueue(this.#limit);
-    this.#allowance = parts.room ?? bufferSizes().publishes;
+    this.#allowance = deps.room ?? bufferSizes().publishes;
   }
 
   /** The refusal counts by reason. */

@@ -19,7 +19,7 @@ const SETTINGS = { heartbeatInterval: 1_000, heartbeatTimeout: 1_000, heartbeatF
 const encoder = new TextEncoder();
 
 /** A publisher that commits directly to a machine. */
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
@@ -96,50 +96,50 @@ class World {
 }
 
 Deno.test("a message is acknowledged once its channel has it", async () => {
-  const world = new World();
-  assert.equal(await world.publish("foo"), "");
-  assert.equal(await world.publish("foo", { guid: "other" }), "");
-  assert.equal(world.machine.state.channels.get("foo")?.last, 2);
+  const fixture = new Fixture();
+  assert.equal(await fixture.publish("foo"), "");
+  assert.equal(await fixture.publish("foo", { guid: "other" }), "");
+  assert.equal(fixture.machine.state.channels.get("foo")?.last, 2);
 });
 
 Deno.test("a channel that the store cannot hold is refused before it is committed", async () => {
-  const world = new World(true);
-  assert.equal(await world.publish("server.dat"), "cannot be stored");
-  assert.equal(await world.publish("foo"), "");
-  assert.deepEqual([...world.machine.state.channels.keys()], ["foo"]);
+  const fixture = new Fixture(true);
+  assert.equal(await fixture.publish("server.dat"), "cannot be stored");
+  assert.equal(await fixture.publish("foo"), "");
+  assert.deepEqual([...fixture.machine.state.channels.keys()], ["foo"]);
 });
 
 Deno.test("a connection id alone identifies the publisher; without one the client ID does", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   const connId = (text: string) => ({ connId: encoder.encode(text) });
-  assert.equal(await world.publish("foo", { clientId: "somebody", ...connId("conn-me") }), "");
-  assert.equal(await world.publish("foo", connId("other")), "stan: invalid publish request");
-  assert.equal(await world.publish("foo", { clientId: "me" }), "");
-  assert.equal(await world.publish("foo", { clientId: "you" }), "stan: invalid publish request");
+  assert.equal(await fixture.publish("foo", { clientId: "somebody", ...connId("conn-me") }), "");
+  assert.equal(await fixture.publish("foo", connId("other")), "stan: invalid publish request");
+  assert.equal(await fixture.publish("foo", { clientId: "me" }), "");
+  assert.equal(await fixture.publish("foo", { clientId: "you" }), "stan: invalid publish request");
 });
 
 Deno.test("malformed requests, requests without a guid and invalid channel names are refused", async () => {
-  const world = new World();
+  const fixture = new Fixture();
   for (const name of ["", "foo.*", "foo*", ".foo", "foo.", "a..b", "a/b", ">", "foo.>"]) {
-    assert.equal(await world.publish(name), "stan: invalid publish request", name);
+    assert.equal(await fixture.publish(name), "stan: invalid publish request", name);
   }
-  assert.equal(await world.publish("foo", { guid: "" }), "stan: invalid publish request");
-  assert.equal(world.machine.state.channels.size, 0);
+  assert.equal(await fixture.publish("foo", { guid: "" }), "stan: invalid publish request");
+  assert.equal(fixture.machine.state.channels.size, 0);
   for (const name of ["foo bar", "a\tb", "a\0b", "a\\b", "é.ü", "_STAN.x", "-"]) {
-    assert.equal(await world.publish(name), "", name);
+    assert.equal(await fixture.publish(name), "", name);
   }
 });
 
 Deno.test("a refused channel creation is reported to its publishers and leaves no channel", async () => {
-  const world = new World();
-  world.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
-  assert.equal(await world.publish("Foo"), "");
+  const fixture = new Fixture();
+  fixture.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
+  assert.equal(await fixture.publish("Foo"), "");
   assert.equal(
-    await world.publish("foo"),
+    await fixture.publish("foo"),
     'rejecting channel "foo" because channel "Foo" alreay exists (different cases not allowed)',
   );
-  assert.equal(await world.publish("bar"), "too many channels");
-  assert.deepEqual([...world.machine.state.channels.keys()], ["Foo"]);
+  assert.equal(await fixture.publish("bar"), "too many channels");
+  assert.deepEqual([...fixture.machine.state.channels.keys()], ["Foo"]);
 });
 
 Deno.test("a failed commit refuses the publisher unless the next leader may replay the request", async () => {
@@ -151,106 +151,106 @@ Deno.test("a failed commit refuses the publisher unless the next leader may repl
       [true, "not-leader", "timeout"],
     ] as const
   ) {
-    const world = new World(clustered);
-    world.failure = new NotCommitted(code, "sorry");
-    assert.equal(await world.publish("foo"), answer);
+    const fixture = new Fixture(clustered);
+    fixture.failure = new NotCommitted(code, "sorry");
+    assert.equal(await fixture.publish("foo"), answer);
   }
 });
 
 Deno.test("refused publishes are counted by reason, and the store's error is remembered for a while", async () => {
-  const world = new World();
-  const { refused } = world.publisher;
-  world.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
-  await world.publish("foo");
-  await world.publish("bar");
-  await world.publish("foo.*");
-  await world.publish("foo", { data: new Uint8Array(1_048_550) });
-  world.failure = new NotCommitted("busy", "later");
-  await world.publish("foo");
-  assert.equal(refused.storeFailure(world.clock.now()), undefined);
-  world.failure = new NotCommitted("store", "no room");
-  await world.publish("foo");
+  const fixture = new Fixture();
+  const { refused } = fixture.publisher;
+  fixture.machine.apply({ kind: "set limits", ...DEFAULT_LIMITS, maxChannels: 1 }, 100, 0);
+  await fixture.publish("foo");
+  await fixture.publish("bar");
+  await fixture.publish("foo.*");
+  await fixture.publish("foo", { data: new Uint8Array(1_048_550) });
+  fixture.failure = new NotCommitted("busy", "later");
+  await fixture.publish("foo");
+  assert.equal(refused.storeFailure(fixture.clock.now()), undefined);
+  fixture.failure = new NotCommitted("store", "no room");
+  await fixture.publish("foo");
   assert.deepEqual(refused.counts, { store: 1, limit: 1, too_large: 1, invalid: 1, busy: 1 });
-  assert.equal(refused.storeFailure(world.clock.now()), "no room");
-  await world.clock.advance(30_000);
-  assert.equal(refused.storeFailure(world.clock.now()), undefined);
+  assert.equal(refused.storeFailure(fixture.clock.now()), "no room");
+  await fixture.clock.advance(30_000);
+  assert.equal(refused.storeFailure(fixture.clock.now()), undefined);
 });
 
 Deno.test("after a change of leader a message that is stored is acknowledged though its client has closed", async () => {
-  const world = new World(true);
+  const fixture = new Fixture(true);
   const connId = encoder.encode("conn-me");
-  assert.equal(await world.publish("foo", { connId }), "");
-  world.disconnect("me");
-  world.publisher.expectAgain(world.machine.knownPublishes(world.clock.now()));
-  assert.equal(await world.publish("foo", { connId }), "");
-  assert.equal(await world.publish("foo", { connId, guid: "new" }), "stan: invalid publish request");
-  assert.equal(world.machine.state.channels.get("foo")?.last, 1);
+  assert.equal(await fixture.publish("foo", { connId }), "");
+  fixture.disconnect("me");
+  fixture.publisher.expectAgain(fixture.machine.knownPublishes(fixture.clock.now()));
+  assert.equal(await fixture.publish("foo", { connId }), "");
+  assert.equal(await fixture.publish("foo", { connId, guid: "new" }), "stan: invalid publish request");
+  assert.equal(fixture.machine.state.channels.get("foo")?.last, 1);
 });
 
 Deno.test("the publishes known from a leader change expire even without traffic", async () => {
-  const world = new World(true);
+  const fixture = new Fixture(true);
   const connId = encoder.encode("conn-me");
-  await world.publish("foo", { connId });
-  world.disconnect("me");
-  const known = world.machine.knownPublishes(world.clock.now());
-  world.publisher.expectAgain(known);
-  await world.clock.advance(known.until - world.clock.now());
-  world.publisher.maintain();
-  assert.equal(await world.publish("foo", { connId }), "");
-  world.publisher.maintain();
-  assert.equal(await world.publish("foo", { connId }), "stan: invalid publish request");
+  await fixture.publish("foo", { connId });
+  fixture.disconnect("me");
+  const known = fixture.machine.knownPublishes(fixture.clock.now());
+  fixture.publisher.expectAgain(known);
+  await fixture.clock.advance(known.until - fixture.clock.now());
+  fixture.publisher.maintain();
+  assert.equal(await fixture.publish("foo", { connId }), "");
+  fixture.publisher.maintain();
+  assert.equal(await fixture.publish("foo", { connId }), "stan: invalid publish request");
 });
 
 Deno.test("the bytes in flight are limited, and publishers get backpressure while many wait", async () => {
-  const world = new World(false, { inFlight: 1_000, waiting: 5_000, most: 8_000 });
-  await world.publish("foo");
-  world.commits = 0;
-  const agreed = Promise.withResolvers<void>();
-  world.agreement = agreed.promise;
+  const fixture = new Fixture(false, { inFlight: 1_000, waiting: 5_000, most: 8_000 });
+  await fixture.publish("foo");
+  fixture.commits = 0;
+  const committed = Promise.withResolvers<void>();
+  fixture.agreement = committed.promise;
   const answers: Promise<unknown>[] = [];
   for (let i = 0; i < 60; i++) {
     const message = PubMsg.encode({ clientId: "me", guid: `${i}`, subject: "foo", data: new Uint8Array(100) });
-    answers.push(world.client.request("_STAN.pub.cid.foo", message, 60_000));
+    answers.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
   }
-  await world.clock.advance(0);
+  await fixture.clock.advance(0);
   // Ten messages fill a batch.
-  assert.equal(world.commits, 1);
-  assert.ok(world.heldBack.length > 0);
-  agreed.resolve();
-  await world.clock.advance(1_000);
-  await Promise.all([...world.heldBack, ...answers]);
-  assert.equal(world.publisher.refused.counts.busy, 0);
-  assert.deepEqual([world.commits, world.machine.state.channels.get("foo")?.last], [6, 61]);
+  assert.equal(fixture.commits, 1);
+  assert.ok(fixture.heldBack.length > 0);
+  committed.resolve();
+  await fixture.clock.advance(1_000);
+  await Promise.all([...fixture.heldBack, ...answers]);
+  assert.equal(fixture.publisher.refused.counts.busy, 0);
+  assert.deepEqual([fixture.commits, fixture.machine.state.channels.get("foo")?.last], [6, 61]);
 });
 
 Deno.test("publishers get backpressure while replies are slow", async () => {
-  const world = new World(false, { inFlight: 10_000, waiting: 50_000, most: 80_000 });
-  await world.publish("foo");
-  const agreed = Promise.withResolvers<void>();
-  world.agreement = agreed.promise;
+  const fixture = new Fixture(false, { inFlight: 10_000, waiting: 50_000, most: 80_000 });
+  await fixture.publish("foo");
+  const committed = Promise.withResolvers<void>();
+  fixture.agreement = committed.promise;
   const answers: Promise<unknown>[] = [];
   for (const [wait, heldBack] of [[0, 0], [50, 0], [1, 0], [0, 1]] as const) {
-    await world.clock.advance(wait);
+    await fixture.clock.advance(wait);
     const message = PubMsg.encode({ clientId: "me", guid: "g", subject: "foo" });
-    answers.push(world.client.request("_STAN.pub.cid.foo", message, 60_000));
-    await world.clock.advance(0);
-    assert.equal(world.heldBack.length, heldBack, `${wait}`);
+    answers.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
+    await fixture.clock.advance(0);
+    assert.equal(fixture.heldBack.length, heldBack, `${wait}`);
   }
-  agreed.resolve();
-  await world.clock.advance(10);
-  await Promise.all([...world.heldBack, ...answers]);
-  await world.publish("foo");
-  assert.equal(world.heldBack.length, 1);
+  committed.resolve();
+  await fixture.clock.advance(10);
+  await Promise.all([...fixture.heldBack, ...answers]);
+  await fixture.publish("foo");
+  assert.equal(fixture.heldBack.length, 1);
 });
 
 Deno.test("publishes above the memory limit are refused until there is space again", async () => {
-  const world = new World(false, { inFlight: 1_000, waiting: 1_000, most: 100 });
-  const agreed = Promise.withResolvers<void>();
-  world.agreement = agreed.promise;
-  const first = world.publish("foo", { data: new Uint8Array(100) });
-  await world.clock.advance(0);
-  assert.equal(await world.publish("foo"), "stan: too many publishes are waiting");
-  agreed.resolve();
+  const fixture = new Fixture(false, { inFlight: 1_000, waiting: 1_000, most: 100 });
+  const committed = Promise.withResolvers<void>();
+  fixture.agreement = committed.promise;
+  const first = fixture.publish("foo", { data: new Uint8Array(100) });
+  await fixture.clock.advance(0);
+  assert.equal(await fixture.publish("foo"), "stan: too many publishes are waiting");
+  committed.resolve();
   await first;
-  assert.equal(await world.publish("foo"), "");
+  assert.equal(await fixture.publish("foo"), "");
 });

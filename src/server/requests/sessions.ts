@@ -51,20 +51,20 @@ export interface SessionDependencies {
 }
 
 export class Sessions {
-  readonly #parts: SessionDependencies;
+  readonly #deps: SessionDependencies;
   /** The ids with a connect in flight. Further connects for them are refused at once. */
   readonly #connecting = new Set<string>();
   readonly #evicting = new Set<string>();
 
-  constructor(parts: SessionDependencies) {
-    this.#parts = parts;
+  constructor(deps: SessionDependencies) {
+    this.#deps = deps;
   }
 
   connect(message: Inbound): void {
     const reply = replyTo(message);
     const request = decoded(ConnectRequest, message);
     const answer = (response: Partial<ConnectResponse>) =>
-      this.#parts.outbound.answer(reply, ConnectResponse.encode(response));
+      this.#deps.outbound.answer(reply, ConnectResponse.encode(response));
     const admitted = admitConnect(request);
     if (isRefusal(admitted)) return this.#refused(reply, request, admitted.text);
     const { clientId } = admitted;
@@ -83,9 +83,9 @@ export class Sessions {
    */
   connectedBefore(message: Inbound): void {
     const request = decoded(ConnectRequest, message);
-    const client = this.#parts.machine.state.clients.get(request?.clientId ?? "");
+    const client = this.#deps.machine.state.clients.get(request?.clientId ?? "");
     if (client === undefined || client.heartbeatInbox !== request!.heartbeatInbox) return;
-    this.#parts.outbound.answer(replyTo(message), ConnectResponse.encode(this.#welcome(request!)));
+    this.#deps.outbound.answer(replyTo(message), ConnectResponse.encode(this.#welcome(request!)));
   }
 
   ping(message: Inbound): void {
@@ -94,50 +94,50 @@ export class Sessions {
     if (request === undefined) return;
     const reply = replyTo(message)!;
     // The ping is queued, because a client that lost pings with the old leader should not lose another.
-    this.#parts.outbound.replyWhenLeased(() => this.#answerPing(request, reply));
+    this.#deps.outbound.replyWhenLeased(() => this.#answerPing(request, reply));
   }
 
   #answerPing(request: Ping, reply: Uint8Array): void {
-    const { machine, outbound, clock } = this.#parts;
+    const { machine, outbound, clock } = this.#deps;
     const pinging = admitPing(machine.state, request);
     if (pinging.kind === "refused") {
-      return this.#parts.outbound.answer(reply, PingResponse.encode({ error: pinging.text }));
+      return this.#deps.outbound.answer(reply, PingResponse.encode({ error: pinging.text }));
     }
     machine.pinged(pinging.client, clock.now());
     outbound.perform(machine.takeEffects());
-    this.#parts.outbound.answer(reply, EMPTY);
+    this.#deps.outbound.answer(reply, EMPTY);
   }
 
   close(message: Inbound): void {
     const reply = replyTo(message);
     const request = decoded(CloseRequest, message);
-    const admitted = admitClose(this.#parts.machine.state, request);
+    const admitted = admitClose(this.#deps.machine.state, request);
     if (isRefusal(admitted)) {
-      return this.#parts.outbound.replyWhenLeased(() => {
-        this.#parts.refusals.error(() => refusedClose(request, this.#parts.info().close));
+      return this.#deps.outbound.replyWhenLeased(() => {
+        this.#deps.refusals.error(() => refusedClose(request, this.#deps.info().close));
         this.#refuse(reply, CloseResponse.encode({ error: admitted.text }));
       });
     }
     this.#disconnect(admitted.clientId).then((failure) => {
       if (failure === "elsewhere") return;
-      if (failure === undefined) this.#parts.outbound.answer(reply, EMPTY);
+      if (failure === undefined) this.#deps.outbound.answer(reply, EMPTY);
       else this.#refuse(reply, CloseResponse.encode({ error: failure.text }));
     });
   }
 
   /** Repeats the reply to an executed close, which an earlier leader may not have sent. */
   closedBefore(message: Inbound): void {
-    this.#parts.outbound.answer(replyTo(message), EMPTY);
+    this.#deps.outbound.answer(replyTo(message), EMPTY);
   }
 
   /** Sends a heartbeat to a client as soon as this server holds the lease, and passes the result to the machine. */
   heartbeat(clientId: string): void {
-    const client = this.#parts.machine.state.clients.get(clientId);
-    if (client !== undefined) this.#parts.outbound.whenLeased(() => void this.#askHeartbeat(client));
+    const client = this.#deps.machine.state.clients.get(clientId);
+    if (client !== undefined) this.#deps.outbound.whenLeased(() => void this.#askHeartbeat(client));
   }
 
   async #askHeartbeat(client: Client): Promise<void> {
-    const { machine, outbound, bus, clock, heartbeatTimeout } = this.#parts;
+    const { machine, outbound, bus, clock, heartbeatTimeout } = this.#deps;
     const isCurrent = () => outbound.leading && machine.state.clients.get(client.id) === client;
     if (!isCurrent()) return;
     const answer = await bus.request(client.heartbeatInbox, EMPTY, heartbeatTimeout);
@@ -153,15 +153,15 @@ export class Sessions {
   evict(clientId: string): void {
     if (this.#evicting.has(clientId)) return;
     this.#evicting.add(clientId);
-    const heartbeatInbox = this.#parts.machine.state.clients.get(clientId)?.heartbeatInbox ?? "";
-    this.#parts.clock.soon(() => {
+    const heartbeatInbox = this.#deps.machine.state.clients.get(clientId)?.heartbeatInbox ?? "";
+    this.#deps.clock.soon(() => {
       this.#disconnect(clientId, heartbeatInbox).finally(() => this.#evicting.delete(clientId));
     });
   }
 
   /** Registers the client, replacing an unresponsive one with the same id. Returns the failure, if any. */
   async #register(admitted: Connect): Promise<Failure | undefined> {
-    const { machine, outbound, bus, earlyRequests } = this.#parts;
+    const { machine, outbound, bus, earlyRequests } = this.#deps;
     const old = machine.state.clients.get(admitted.clientId);
     if (old !== undefined) {
       const { leaderEpoch } = outbound;
@@ -182,7 +182,7 @@ export class Sessions {
 
   /** Refuses only while holding the lease, because another leader may have newer state. */
   #refused(reply: Uint8Array | undefined, request: ConnectRequest | undefined, error: string): void {
-    const { outbound, log, refusals } = this.#parts;
+    const { outbound, log, refusals } = this.#deps;
     outbound.replyWhenLeased(() => {
       // The registered client may be the same one, retrying after a lost reply.
       if (error !== Text.clientIdRegistered) refusals.error(() => refusedConnect(request, error));
@@ -193,13 +193,13 @@ export class Sessions {
 
   /** A non-empty `heartbeatInbox` restricts the disconnect to the connection with that inbox. */
   #disconnect(clientId: string, heartbeatInbox = ""): Promise<Failure | undefined> {
-    this.#parts.journal.flushReports();
+    this.#deps.journal.flushReports();
     return this.#commit({ kind: "disconnect", clientId, heartbeatInbox });
   }
 
   /** A disconnect is committed after the client's last publishes. A connecting client has sent none. */
   async #commit(operation: Operation): Promise<Failure | undefined> {
-    const { journal, publisher, clustered } = this.#parts;
+    const { journal, publisher, clustered } = this.#deps;
     if (operation.kind === "disconnect") publisher.flushClient(operation.clientId);
     try {
       const outcome: Outcome = (await journal.commit([operation]))[0]!;
@@ -214,12 +214,12 @@ export class Sessions {
 
   /** Sends a refusal once no later leader can replay the request. */
   #refuse(reply: Uint8Array | undefined, response: Uint8Array): void {
-    const { publisher, outbound } = this.#parts;
+    const { publisher, outbound } = this.#deps;
     publisher.replies.refuse(reply, () => outbound.answer(reply, response));
   }
 
   #welcome(request: ConnectRequest): Partial<ConnectResponse> {
-    const info = this.#parts.info();
+    const info = this.#deps.info();
     const response: Partial<ConnectResponse> = {
       pubPrefix: info.publish,
       subRequests: info.subscribe,

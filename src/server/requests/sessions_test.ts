@@ -11,7 +11,7 @@ import { Sessions } from "./sessions.ts";
 const SETTINGS = { heartbeatInterval: 60_000, heartbeatTimeout: 1, heartbeatFailCount: 1, publishMemory: 10_000 };
 const encoder = new TextEncoder();
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
@@ -57,19 +57,19 @@ class World {
 }
 
 Deno.test("an unresponsive client that retries on the same connection keeps its state", async () => {
-  const world = new World();
-  await world.connect("one");
-  const registered = world.machine.state.clients.get("me");
-  await world.connect("one");
-  assert.deepEqual(world.answers, ["welcome", "welcome"]);
-  assert.equal(world.machine.state.clients.get("me"), registered);
+  const fixture = new Fixture();
+  await fixture.connect("one");
+  const registered = fixture.machine.state.clients.get("me");
+  await fixture.connect("one");
+  assert.deepEqual(fixture.answers, ["welcome", "welcome"]);
+  assert.equal(fixture.machine.state.clients.get("me"), registered);
 });
 
 Deno.test("an unresponsive client loses its id to another connection", async () => {
-  const world = new World();
-  await world.connect("one");
-  const registered = world.machine.state.clients.get("me");
-  await world.connect("two");
-  assert.deepEqual(world.answers, ["welcome", "welcome"]);
-  assert.notEqual(world.machine.state.clients.get("me"), registered);
+  const fixture = new Fixture();
+  await fixture.connect("one");
+  const registered = fixture.machine.state.clients.get("me");
+  await fixture.connect("two");
+  assert.deepEqual(fixture.answers, ["welcome", "welcome"]);
+  assert.notEqual(fixture.machine.state.clients.get("me"), registered);
 });

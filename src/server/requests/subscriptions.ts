@@ -54,10 +54,10 @@ export interface SubscriptionDependencies {
 type Refuse = (error: string) => void;
 
 export class Subscriptions {
-  readonly #parts: SubscriptionDependencies;
+  readonly #deps: SubscriptionDependencies;
 
-  constructor(parts: SubscriptionDependencies) {
-    this.#parts = parts;
+  constructor(deps: SubscriptionDependencies) {
+    this.#deps = deps;
   }
 
   subscribe(message: Inbound): void {
@@ -65,7 +65,7 @@ export class Subscriptions {
     const request = decoded(SubscriptionRequest, message);
     if (!this.#isOurs(request?.subject)) return;
     const refuse = (error: string) => {
-      this.#refuse(reply, error, () => refusedSubscribe(request, error, this.#parts.info().subscribe));
+      this.#refuse(reply, error, () => refusedSubscribe(request, error, this.#deps.info().subscribe));
     };
     if (this.#isEarly(message, request, refuse)) return;
     this.#subscribe(request, reply, refuse).catch((error: unknown) => this.#failed(refuse, error));
@@ -76,26 +76,26 @@ export class Subscriptions {
    */
   subscribedBefore(message: Inbound): void {
     const request = decoded(SubscriptionRequest, message);
-    const channel = this.#parts.machine.state.channels.get(request?.subject ?? "");
+    const channel = this.#deps.machine.state.channels.get(request?.subject ?? "");
     for (const { inbox, clientId, ackInbox } of channel?.byAckInbox.values() ?? []) {
       if (inbox !== request!.inbox || clientId !== request!.clientId) continue;
-      return this.#parts.outbound.answer(replyTo(message), SubscriptionResponse.encode({ ackInbox }));
+      return this.#deps.outbound.answer(replyTo(message), SubscriptionResponse.encode({ ackInbox }));
     }
   }
 
   /** Repeats the reply to an executed unsubscribe or close, which an earlier leader may not have sent. */
   endedBefore(message: Inbound): void {
-    this.#parts.outbound.answer(replyTo(message), EMPTY);
+    this.#deps.outbound.answer(replyTo(message), EMPTY);
   }
 
   /** `remove`: unsubscribe; otherwise close, which keeps a durable. */
   unsubscribe(message: Inbound, remove: boolean): void {
-    const { machine, journal } = this.#parts;
+    const { machine, journal } = this.#deps;
     const reply = replyTo(message);
     const request = decoded(UnsubscribeRequest, message);
     if (!this.#isOurs(request?.subject)) return;
     const refuse = (error: string) => {
-      const { unsubscribe, subClose } = this.#parts.info();
+      const { unsubscribe, subClose } = this.#deps.info();
       const how = { remove, subject: remove ? unsubscribe : subClose };
       this.#refuse(reply, error, () => refusedUnsubscribe(request, error, how));
     };
@@ -103,19 +103,19 @@ export class Subscriptions {
     if (isRefusal(admitted)) return this.#refuseNow(refuse, admitted.text);
     journal.flushReports();
     this.#commit(admitted.channel, [admitted])
-      .then(([outcome]) => isRefusal(outcome!) ? refuse(outcome.text) : this.#parts.outbound.answer(reply, EMPTY))
+      .then(([outcome]) => isRefusal(outcome!) ? refuse(outcome.text) : this.#deps.outbound.answer(reply, EMPTY))
       .catch((error: unknown) => this.#failed(refuse, error));
   }
 
   /** With partitioning, requests for other servers' channels get no reply. */
   #isOurs(channel: string | undefined): boolean {
-    const { partitions } = this.#parts;
+    const { partitions } = this.#deps;
     return partitions === undefined || channel === undefined || !isChannelName(channel) || partitions.owns(channel);
   }
 
   /** Returns whether the request overtook its client's connect, in which case it is queued or refused. */
   #isEarly(message: Inbound, request: SubscriptionRequest | undefined, refuse: Refuse): boolean {
-    const { earlyRequests, machine } = this.#parts;
+    const { earlyRequests, machine } = this.#deps;
     if (earlyRequests === undefined || request === undefined || request.clientId === "") return false;
     if (machine.state.clients.has(request.clientId)) return false;
     const giveUp = () => refuse(Text.invalidSubscribeRequest);
@@ -129,7 +129,7 @@ export class Subscriptions {
     reply: Uint8Array | undefined,
     refuse: Refuse,
   ): Promise<void> {
-    const { machine, recorder, nuid, replaceDurable, log, clock } = this.#parts;
+    const { machine, recorder, nuid, replaceDurable, log, clock } = this.#deps;
     const { first, sequenceAtTime } = await this.#bounds(request);
     const ackInbox = `_INBOX.${nuid.next()}`;
     const context = { ackInbox, first, sequenceAtTime, replaceDurable };
@@ -148,9 +148,9 @@ export class Subscriptions {
 
   /** Sends the reply before the first message. */
   #begin(channel: string, outcome: Extract<Outcome, { kind: "subscribed" }>, reply: Uint8Array | undefined): void {
-    const { machine, outbound } = this.#parts;
+    const { machine, outbound } = this.#deps;
     if (!outbound.leading) return;
-    this.#parts.outbound.answer(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
+    this.#deps.outbound.answer(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
     const subscription = machine.state.channels.get(channel)?.subscriptions.get(outcome.subscriptionId);
     // The whole start waits for the lease. Refused redeliveries would come an ack wait later, after newer messages.
     if (subscription !== undefined) outbound.whenLeased(() => this.#start(subscription, outcome.ackInbox));
@@ -161,7 +161,7 @@ export class Subscriptions {
    * messages to have arrived when the subscribe call returns.
    */
   #start(subscription: Subscription, ackInbox: string): void {
-    const { machine, outbound, deliverer, clock } = this.#parts;
+    const { machine, outbound, deliverer, clock } = this.#deps;
     if (subscription.ackInbox !== ackInbox || subscription.initialised) return;
     machine.started(subscription, clock.now());
     outbound.perform(machine.takeEffects());
@@ -170,7 +170,7 @@ export class Subscriptions {
 
   /** Looks up the requested start position in the channel's store. */
   async #bounds(request: SubscriptionRequest | undefined): Promise<{ first: Sequence; sequenceAtTime: Sequence }> {
-    const { machine, recorder, clock } = this.#parts;
+    const { machine, recorder, clock } = this.#deps;
     const messages = request === undefined ? undefined : recorder.channels.get(request.subject)?.messages;
     if (messages === undefined) return { first: 0, sequenceAtTime: 0 };
     // A subscription that is committed after the deletion belongs to a new channel, where this `first` is invalid.
@@ -182,24 +182,24 @@ export class Subscriptions {
 
   /** Commits after all publishes into the channel that were received before. */
   async #commit(channel: string, operations: readonly Operation[]): Promise<readonly Outcome[]> {
-    this.#parts.publisher.flushChannel(channel);
-    return await this.#parts.journal.commit(operations);
+    this.#deps.publisher.flushChannel(channel);
+    return await this.#deps.journal.commit(operations);
   }
 
   #failed(refuse: Refuse, error: unknown): void {
-    if (error instanceof NotCommitted && this.#parts.clustered && mayYetCommit(error)) return;
+    if (error instanceof NotCommitted && this.#deps.clustered && mayYetCommit(error)) return;
     if (error instanceof NotCommitted || error instanceof StoreFailed) refuse(error.message);
     else throw error;
   }
 
   /** Refuses without a commit, and so only while holding the lease: another leader may have newer state. */
   #refuseNow(refuse: Refuse, error: string): void {
-    this.#parts.outbound.replyWhenLeased(() => refuse(error));
+    this.#deps.outbound.replyWhenLeased(() => refuse(error));
   }
 
   #refuse(reply: Uint8Array | undefined, error: string, lines: () => string | readonly string[]): void {
-    this.#parts.refusals.error(lines);
-    const { publisher, outbound } = this.#parts;
+    this.#deps.refusals.error(lines);
+    const { publisher, outbound } = this.#deps;
     publisher.replies.refuse(reply, () => outbound.answer(reply, SubscriptionResponse.encode({ error })));
   }
 }

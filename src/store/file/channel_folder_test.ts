@@ -83,8 +83,8 @@ Deno.test("deleting a channel removes only the store's files, and it is recreate
       'INF Folder "/data/foo" of the deleted channel "foo" stays: in it are files that are not this server\'s: ' +
         '"damaged", "msgs.1.txt", "notes" and 1 more',
     );
-    const anew = await store.createChannel("foo");
-    assert.equal(anew.messages.last, 0);
+    const rebuilt = await store.createChannel("foo");
+    assert.equal(rebuilt.messages.last, 0);
     await store.close();
     assert.deepEqual(foreign(place), before);
   }

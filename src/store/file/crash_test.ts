@@ -38,7 +38,7 @@ interface Operation {
   readonly sequence: number;
 }
 
-interface World {
+interface Fixture {
   readonly files: MemoryFiles;
   readonly models: Map<string, Model>;
   /** The channel is being created or removed, and is not checked. */
@@ -73,12 +73,12 @@ function payload(channel: string, sequence: number): string {
 
 class Workload {
   readonly #random: SeededRandom;
-  readonly #world: World;
+  readonly #fixture: Fixture;
   readonly #store: Store;
   #now = 0;
 
-  constructor(world: World, store: Store, random: SeededRandom) {
-    this.#world = world;
+  constructor(fixture: Fixture, store: Store, random: SeededRandom) {
+    this.#fixture = fixture;
     this.#store = store;
     this.#random = random;
   }
@@ -89,7 +89,7 @@ class Workload {
 
   async #step(): Promise<void> {
     const name = this.#random.pick(NAMES);
-    const model = this.#world.models.get(name);
+    const model = this.#fixture.models.get(name);
     if (model === undefined) return await this.#create(name);
     const dice = this.#random.below(100);
     if (dice < 40) this.#append(model, this.#random.between(1, 8));
@@ -103,15 +103,15 @@ class Workload {
   }
 
   #addClient(): string {
-    const id = `client ${this.#world.clients.size}`;
-    this.#world.clients.add(id);
+    const id = `client ${this.#fixture.clients.size}`;
+    this.#fixture.clients.add(id);
     return id;
   }
 
   async #create(name: string): Promise<void> {
-    this.#world.changing = name;
+    this.#fixture.changing = name;
     const store = await this.#store.createChannel(name);
-    this.#world.models.set(name, {
+    this.#fixture.models.set(name, {
       name,
       store,
       appended: 0,
@@ -120,14 +120,14 @@ class Workload {
       flushedOperations: 0,
       lastId: 0,
     });
-    this.#world.changing = undefined;
+    this.#fixture.changing = undefined;
   }
 
   async #remove(model: Model): Promise<void> {
-    this.#world.changing = model.name;
-    this.#world.models.delete(model.name);
+    this.#fixture.changing = model.name;
+    this.#fixture.models.delete(model.name);
     await this.#store.deleteChannel(model.name);
-    this.#world.changing = undefined;
+    this.#fixture.changing = undefined;
   }
 
   #append(model: Model, count: number): void {
@@ -147,7 +147,7 @@ class Workload {
   }
 
   async #flushAll(): Promise<void> {
-    await Promise.all([...this.#world.models.values()].map((model) => this.#flush(model)));
+    await Promise.all([...this.#fixture.models.values()].map((model) => this.#flush(model)));
   }
 
   #subscribe(model: Model): void {
@@ -195,9 +195,9 @@ function describe(list: { id: number; closed: boolean; lastSent: number; pending
 }
 
 /** Checks the recovered state against the workload's state at the crash. */
-async function check(world: World, state: RecoveredState): Promise<void> {
-  for (const { name, store, appended, flushed, operations, flushedOperations } of world.models.values()) {
-    if (name === world.changing) continue;
+async function check(fixture: Fixture, state: RecoveredState): Promise<void> {
+  for (const { name, store, appended, flushed, operations, flushedOperations } of fixture.models.values()) {
+    if (name === fixture.changing) continue;
     const recovered = state.channels.get(name);
     assert.ok(recovered !== undefined, `channel ${name} is missing`);
     const { messages } = recovered.store;
@@ -228,13 +228,13 @@ async function check(world: World, state: RecoveredState): Promise<void> {
     }
     assert.ok(possible.includes(subscriptions), `${context}: ${subscriptions} is none of ${possible.join(" | ")}`);
   }
-  for (const name of state.channels.keys()) assert.ok(world.models.has(name) || name === world.changing, name);
-  for (const { id } of state.clients) assert.ok(world.clients.has(id));
+  for (const name of state.channels.keys()) assert.ok(fixture.models.has(name) || name === fixture.changing, name);
+  for (const { id } of state.clients) assert.ok(fixture.clients.has(id));
 }
 
 /** Recovers, checks, goes on, loses power again, and recovers. */
 async function checkRecovery(
-  world: World,
+  fixture: Fixture,
   disk: MemoryFiles,
   options: Options,
   chance: SeededRandom,
@@ -248,7 +248,7 @@ async function checkRecovery(
   };
   const store = open(disk, options, random);
   const state = await start(store);
-  await check(world, state);
+  await check(fixture, state);
   const lasts = await goOn(state);
   // Drop the caches, so that reads come from the files.
   for (const now of [1, 3000, 6000]) await store.maintain(now);
@@ -261,7 +261,7 @@ async function checkRecovery(
   for (const disk of again) {
     const third = open(disk, options, random);
     const found = await start(third);
-    if (found.channels.size > 0) await check(withMore(world, state, lasts), found);
+    if (found.channels.size > 0) await check(withMore(fixture, state, lasts), found);
     await third.close();
   }
 }
@@ -291,14 +291,14 @@ async function checkFilled({ channels }: RecoveredState, lasts: Map<string, numb
 }
 
 /** The expected state after the channels have advanced to these sequences. Their evictions may not be durable. */
-function withMore(world: World, { channels }: RecoveredState, lasts: Map<string, number>): World {
+function withMore(fixture: Fixture, { channels }: RecoveredState, lasts: Map<string, number>): Fixture {
   const models = new Map<string, Model>();
-  for (const [name, model] of world.models) {
+  for (const [name, model] of fixture.models) {
     const first = channels.get(name)?.store.messages.first ?? 0;
     const store = { messages: { first: Math.max(first, model.store.messages.first) } } as ChannelStore;
     models.set(name, { ...model, store, appended: Math.max(model.appended, lasts.get(name) ?? 0) });
   }
-  return { ...world, models };
+  return { ...fixture, models };
 }
 
 /** Runs a workload and snapshots the disk as a crash at its calls would leave it. Returns the number of snapshots. */
@@ -311,32 +311,32 @@ async function crashEverywhere(
   const random = new SeededRandom(seed);
   const chance = random.fork();
   const files = new MemoryFiles();
-  const world: World = { files, models: new Map(), changing: undefined, clients: new Set() };
+  const fixture: Fixture = { files, models: new Map(), changing: undefined, clients: new Set() };
   const store = open(files, options, random.fork());
   await start(store);
-  const disks: { readonly disk: MemoryFiles; readonly world: World }[] = [];
+  const disks: { readonly disk: MemoryFiles; readonly fixture: Fixture }[] = [];
   files.onCall = (call) => {
-    if (call.kind !== "open") disks.push({ disk: crash(files, chance), world: snapshot(world) });
+    if (call.kind !== "open") disks.push({ disk: crash(files, chance), fixture: snapshot(fixture) });
     return undefined;
   };
-  await new Workload(world, store, random.fork()).run(steps);
+  await new Workload(fixture, store, random.fork()).run(steps);
   files.onCall = undefined;
   await store.close();
   for (let i = 0; i < disks.length; i += rounds(3, 1)) {
-    const { disk, world } = disks[i]!;
-    await checkRecovery(world, disk, options, chance, crash);
+    const { disk, fixture } = disks[i]!;
+    await checkRecovery(fixture, disk, options, chance, crash);
   }
   return disks.length;
 }
 
-function snapshot(world: World): World {
+function snapshot(fixture: Fixture): Fixture {
   const models = new Map<string, Model>();
-  for (const [name, model] of world.models) {
+  for (const [name, model] of fixture.models) {
     const { first, last, count } = model.store.messages;
     const store = { messages: { first, last, count } } as ChannelStore;
     models.set(name, { ...model, store, operations: [...model.operations] });
   }
-  return { ...world, models, clients: new Set(world.clients) };
+  return { ...fixture, models, clients: new Set(fixture.clients) };
 }
 
 const TINY = {

@@ -22,7 +22,7 @@ import { Inventory } from "./inventory.ts";
 import { FileMessageLog } from "./messages/mod.ts";
 import { Directories, diskFailure, DiskWriter, OpenFiles, type WriteSteps } from "./disk/mod.ts";
 import { checkFileStoreOptions, defaultFileStoreOptions, type FileStoreOptions } from "./file_store_options.ts";
-import { readOwnerNote, writeOwnerNote } from "./owner_note.ts";
+import { readOwnerFile, writeOwnerFile } from "./owner_file.ts";
 import { ReadCacheBudget } from "./read_cache_budget.ts";
 import { type ChannelFiles, openClients, recoverChannel, recoverClients, recoverTolerantly } from "./recovery/mod.ts";
 import { ServerRecord } from "./server_record.ts";
@@ -142,12 +142,12 @@ class FileStore implements Store {
   }
 
   readOwner(): string {
-    return this.#guard(() => readOwnerNote(this.#context.ports.files, this.#context.options.directory));
+    return this.#guard(() => readOwnerFile(this.#context.ports.files, this.#context.options.directory));
   }
 
   writeOwner(text: string): void {
     const { ports: { files }, options } = this.#context;
-    this.#guard(() => writeOwnerNote(files, options.directory, text));
+    this.#guard(() => writeOwnerFile(files, options.directory, text));
   }
 
   #needLock(): void {

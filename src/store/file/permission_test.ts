@@ -82,9 +82,9 @@ Deno.test("a folder that is removed under the running server concerns its own ch
   putMany(bar.messages, "bar", 2, 2);
   await bar.messages.flush();
   await store.deleteChannel("foo");
-  const anew = await store.createChannel("foo");
-  putMany(anew.messages, "foo", 1, 1);
-  await anew.messages.flush();
+  const fresh = await store.createChannel("foo");
+  putMany(fresh.messages, "foo", 1, 1);
+  await fresh.messages.flush();
   await store.close();
 });
 

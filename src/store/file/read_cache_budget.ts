@@ -15,7 +15,7 @@ export class ReadCacheBudget {
   }
 
   /** If the budget is exceeded, clears every cache except `keep`. */
-  squeeze(keep: Clearable): void {
+  evictOthers(keep: Clearable): void {
     if (this.bytes <= this.#most) return;
     for (const cache of this.all) if (cache !== keep) cache.clear();
   }

@@ -3,7 +3,7 @@ import type { Database } from "../../ports/database.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { ClientInfo } from "../../protocol/stored_records.ts";
 import { nameObstacle, recordObstacle } from "./column_limits.ts";
-import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 
 const CLIENTS_AT_ONCE = 200;
@@ -62,7 +62,7 @@ export class ClientWriter {
           : this.#dialect.putClient(id, client.heartbeatInbox, ClientInfo.encode(client))
       );
       try {
-        await this.#database.apply(statements, ANSWER_TIMEOUT);
+        await this.#database.apply(statements, REPLY_TIMEOUT);
       } catch (error) {
         for (const [id, client] of part) if (!this.#changed.has(id)) this.#changed.set(id, client);
         throw storeFailure(error);

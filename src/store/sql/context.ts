@@ -18,7 +18,7 @@ export interface SqlContext {
 }
 
 /** The timeout of statements that clients wait for. It is well below the clients' own. */
-export const ANSWER_TIMEOUT: Millis = 10_000;
+export const REPLY_TIMEOUT: Millis = 10_000;
 /** The timeout of other statements. It is well below the 15 minutes that TCP takes to detect a dead host. */
 export const BACKGROUND_TIMEOUT: Millis = 60_000;
 
@@ -32,7 +32,7 @@ type Values = NonNullable<Statement["values"]>;
 
 /** Runs a query that clients wait for. Rejects with StoreFailed. */
 export function ask(context: SqlContext, text: string, ...values: Values): Promise<readonly DatabaseRow[]> {
-  return rowsOf(context, context.dialect.statement(text, ...values), ANSWER_TIMEOUT);
+  return rowsOf(context, context.dialect.statement(text, ...values), REPLY_TIMEOUT);
 }
 
 /** Runs a query without a timeout, for startup, when no client is waiting and tables may be large. */

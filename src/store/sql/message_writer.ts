@@ -7,7 +7,7 @@ import { type Database, DatabaseFailed, type Statement } from "../../ports/datab
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
-import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { RowBatch } from "./row_batch.ts";
 
@@ -121,8 +121,8 @@ export class MessageWriter {
     ];
     for (let tries = 1;; tries++) {
       try {
-        if (statements.length === 1) await this.#database.query(statements[0]!, ANSWER_TIMEOUT);
-        else await this.#database.apply(statements, ANSWER_TIMEOUT);
+        if (statements.length === 1) await this.#database.query(statements[0]!, REPLY_TIMEOUT);
+        else await this.#database.apply(statements, REPLY_TIMEOUT);
         return;
       } catch (error) {
         if (await this.#widenIfNeeded(error)) continue;

@@ -2,7 +2,7 @@
 import { bytesOf, DatabaseFailed, type Statement } from "../../ports/database.ts";
 import type { NoteLog } from "../../ports/store.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { ANSWER_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 
 /** Records by key. `place` is the record's row number within its channel. */
 type Notes = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
@@ -45,9 +45,9 @@ export class NoteTable {
   async apply(statements: readonly Statement[]): Promise<void> {
     const { database, dialect } = this.#context;
     try {
-      if (!this.#isMade) await database.query({ text: dialect.noteTable }, ANSWER_TIMEOUT);
+      if (!this.#isMade) await database.query({ text: dialect.noteTable }, REPLY_TIMEOUT);
       this.#isMade = true;
-      await database.apply(statements, ANSWER_TIMEOUT);
+      await database.apply(statements, REPLY_TIMEOUT);
     } catch (error) {
       throw storeFailure(error);
     }

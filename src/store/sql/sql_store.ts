@@ -15,7 +15,7 @@ import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } f
 import { removeChannelRows } from "./channel_removal.ts";
 import { ClientWriter } from "./client_writer.ts";
 import { nameObstacle } from "./column_limits.ts";
-import { ANSWER_TIMEOUT, ask, type SqlContext, storeFailure } from "./context.ts";
+import { ask, REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { fenced } from "./fenced_database.ts";
 import { limitColumns, SqlMessageLog } from "./message_log.ts";
@@ -123,7 +123,7 @@ class SqlStore implements Store {
 
   async init(info: ServerInfo): Promise<void> {
     const { database, dialect } = this.#context;
-    await this.#guard(() => database.query(dialect.putServer(info.clusterId, ServerInfo.encode(info)), ANSWER_TIMEOUT));
+    await this.#guard(() => database.query(dialect.putServer(info.clusterId, ServerInfo.encode(info)), REPLY_TIMEOUT));
   }
 
   limitsOf(channel: string): ChannelLimits {
@@ -157,7 +157,7 @@ class SqlStore implements Store {
     const limits = this.limitsOf(name);
     // `#newest` advances only after the write, so that a failed write is retried with the same id.
     const id = this.#newest + 1;
-    await this.#guard(() => database.query(dialect.putChannel(id, name, limitColumns(limits)), ANSWER_TIMEOUT));
+    await this.#guard(() => database.query(dialect.putChannel(id, name, limitColumns(limits)), REPLY_TIMEOUT));
     this.#newest = id;
     const messages = new SqlMessageLog(name, id, limits, this.#context);
     const subscriptions = new SqlSubscriptionLog(id, this.#subscriptions);

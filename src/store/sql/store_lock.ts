@@ -9,7 +9,7 @@ import type { Database, DatabaseRow, Query, Statement } from "../../ports/databa
 import type { Log } from "../../ports/log.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 
 const TICK_INTERVAL: Millis = 1000;
@@ -39,7 +39,7 @@ const NOBODY: Holder = { id: "", tick: 0 };
 const LOOK: Statement = { text: "SELECT id, tick FROM StoreLock FOR UPDATE" };
 
 export class StoreLock {
-  readonly #parts: StoreLockDependencies;
+  readonly #deps: StoreLockDependencies;
   #held = false;
   #lost: string | undefined;
   #confirmedAt: Millis = 0;
@@ -48,8 +48,8 @@ export class StoreLock {
   /** Why the last tick failed. */
   #failure: string | undefined;
 
-  constructor(parts: StoreLockDependencies) {
-    this.#parts = parts;
+  constructor(deps: StoreLockDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -66,7 +66,7 @@ export class StoreLock {
   }
 
   get #isFresh(): boolean {
-    return this.#parts.clock.now() - this.#confirmedAt < LEASE_DURATION;
+    return this.#deps.clock.now() - this.#confirmedAt < LEASE_DURATION;
   }
 
   async #confirm(): Promise<void> {
@@ -84,7 +84,7 @@ export class StoreLock {
     try {
       let seen: Holder | undefined;
       for (let looks = 0; looks <= POLLS; looks++) {
-        if (looks > 0) await sleep(this.#parts.clock, POLL_INTERVAL);
+        if (looks > 0) await sleep(this.#deps.clock, POLL_INTERVAL);
         const other = await this.#try(looks === POLLS ? seen : undefined);
         if (other === undefined) {
           this.#hold();
@@ -101,7 +101,7 @@ export class StoreLock {
 
   /** Takes the lock if it is free, already ours, or unchanged from `silent`. Otherwise returns its holder. */
   #try(silent?: Holder): Promise<Holder | undefined> {
-    const { database, owner, clock } = this.#parts;
+    const { database, owner, clock } = this.#deps;
     const began = clock.now();
     return database.transaction(async (query) => {
       const holder = await this.#look(query);
@@ -109,7 +109,7 @@ export class StoreLock {
       if (holder !== undefined && holder.id !== "" && holder.id !== owner && !isSilent) return holder;
       await query(this.#write(holder));
       return undefined;
-    }, ANSWER_TIMEOUT).then((other) => {
+    }, REPLY_TIMEOUT).then((other) => {
       if (other === undefined) this.#confirmedAt = began;
       return other;
     });
@@ -117,7 +117,7 @@ export class StoreLock {
 
   /** Reads the holder, and locks it against changes until the transaction ends. */
   async #look(query: Query): Promise<Holder | undefined> {
-    const { lockLockTable } = this.#parts.dialect;
+    const { lockLockTable } = this.#deps.dialect;
     let [row] = await query(LOOK);
     if (row === undefined && lockLockTable !== undefined) {
       await query(lockLockTable);
@@ -131,18 +131,18 @@ export class StoreLock {
    * keep a vanished client's transaction open for hours, locking out every server.
    */
   async #renew(): Promise<Holder | undefined> {
-    const { database, dialect, owner, clock } = this.#parts;
+    const { database, dialect, owner, clock } = this.#deps;
     const began = clock.now();
     const move = dialect.statement("UPDATE StoreLock SET tick = tick + 1 WHERE id = ?", owner);
-    await database.query(move, ANSWER_TIMEOUT);
-    const [row] = await database.query(LOOK, ANSWER_TIMEOUT);
+    await database.query(move, REPLY_TIMEOUT);
+    const [row] = await database.query(LOOK, REPLY_TIMEOUT);
     const holder = row === undefined ? NOBODY : holderOf(row);
     if (holder.id !== owner) return holder;
     this.#confirmedAt = began;
   }
 
   #write(holder: Holder | undefined): Statement {
-    const { dialect, owner } = this.#parts;
+    const { dialect, owner } = this.#deps;
     if (holder === undefined) return dialect.statement("INSERT INTO StoreLock (id, tick) VALUES (?, ?)", owner, 1);
     const tick = holder.id === owner || holder.id === "" ? holder.tick + 1 : 1;
     return dialect.statement("UPDATE StoreLock SET id = ?, tick = ?", owner, tick);
@@ -154,7 +154,7 @@ export class StoreLock {
   }
 
   #tickLater(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#cancel = clock.wakeAt(clock.now() + TICK_INTERVAL, () => {
       this.#tick().then(() => {
         if (this.#held && this.#lost === undefined) this.#tickLater();
@@ -168,7 +168,7 @@ export class StoreLock {
   }
 
   async #move(): Promise<void> {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     try {
       const other = await this.#renew();
       this.#failure = undefined;
@@ -188,7 +188,7 @@ export class StoreLock {
     this.#held = false;
     this.#cancel();
     await this.#ticking;
-    const { database, dialect, owner } = this.#parts;
+    const { database, dialect, owner } = this.#deps;
     await database.query(dialect.statement("UPDATE StoreLock SET id = '', tick = 0 WHERE id = ?", owner));
   }
 }

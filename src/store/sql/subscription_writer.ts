@@ -1,7 +1,7 @@
 /** Writes the subscription changes of all channels in batches, and assigns database ids. */
 import type { Database, Statement } from "../../ports/database.ts";
 import type { Awaitable } from "../../protocol/units.ts";
-import { ANSWER_TIMEOUT, storeFailure } from "./context.ts";
+import { REPLY_TIMEOUT, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import type { SqlSubscriptionLog, SubscriptionChanges } from "./subscription_log.ts";
 
@@ -64,7 +64,7 @@ export class SubscriptionWriter {
     const statements = this.#statements(logs.map((log) => log.takeChanges()));
     if (statements.length === 0) return;
     try {
-      await this.#database.apply(statements, ANSWER_TIMEOUT);
+      await this.#database.apply(statements, REPLY_TIMEOUT);
     } catch (error) {
       for (const log of logs) log.again();
       throw storeFailure(error);

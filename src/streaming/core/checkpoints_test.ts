@@ -14,7 +14,13 @@ function indexed(count: number) {
   while (channel.last < count) index.add(++channel.last, "a.x", 40);
   const remove = (sequences: readonly number[]) => {
     const removed = sequences.flatMap((sequence) => [sequence, sequence]);
-    driver.commit({ kind: "settle messages", channel: CHANNEL, incarnation: channel.incarnation, removed, spared: [] });
+    driver.commit({
+      kind: "settle messages",
+      channel: CHANNEL,
+      incarnation: channel.incarnation,
+      removed,
+      exhausted: [],
+    });
   };
   return { index, remove, notes: driver.channels.get(CHANNEL)!.notes };
 }

@@ -35,7 +35,7 @@ export function isCounted({ group, channel }: Subscription): boolean {
 }
 
 /** Sets a message's redelivery count. 0 deletes it. */
-export function noteRedeliveries(subscription: Subscription, sequence: Sequence, count: number): void {
+export function recordRedeliveries(subscription: Subscription, sequence: Sequence, count: number): void {
   const repeats = repeatsOf(subscription);
   if (count === 0) repeats.delete(sequence);
   else repeats.set(sequence, count);

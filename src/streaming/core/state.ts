@@ -165,7 +165,7 @@ export interface Stream {
   /** The message ids within the duplicate window. */
   readonly ids: MessageIds;
   /** Messages that reached `max_deliver`. Interest and work-queue retention keep them. */
-  readonly spared: Set<Sequence>;
+  readonly exhausted: Set<Sequence>;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
   /** Local: publishes that are staged and not yet applied. The index, ids and origins already include them. */

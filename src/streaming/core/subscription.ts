@@ -166,7 +166,7 @@ export function setDeadline(subscription: Subscription, sequence: Sequence, dead
   // A STAN subscription keeps `pending` roughly in the order of deadlines.
   pending.delete(sequence);
   pending.set(sequence, deadline);
-  noteDeadline(subscription, deadline);
+  recordDeadline(subscription, deadline);
 }
 
 /** Makes a message that was sent before wait for the consumer's next receiver. */
@@ -176,7 +176,7 @@ export function queueRedelivery({ sub, dispatch }: Consumer, sequence: Sequence,
 }
 
 /** Tracks how far the deadlines in `pending` deviate from ascending order. */
-export function noteDeadline(subscription: Subscription, deadline: Millis): void {
+export function recordDeadline(subscription: Subscription, deadline: Millis): void {
   if (deadline >= subscription.latestDeadline) subscription.latestDeadline = deadline;
   else {
     const earlierBy = subscription.latestDeadline - deadline;

@@ -1,6 +1,6 @@
 /** Admin commands use the same operations as client requests, and clients keep working. */
 import assert from "node:assert/strict";
-import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import type { Operation, Start } from "../../protocol/operations.ts";
@@ -21,9 +21,9 @@ import type { Subscription } from "../core/state.ts";
 let inboxes = 0;
 const newInbox = () => `_INBOX.admin.${++inboxes}`;
 const from = (sequence: number): Start => ({ kind: "sequence", sequence });
-const first: Wish = { position: StartPosition.first };
+const first: SubscribeOptions = { position: StartPosition.first };
 
-const KINDS: Record<string, Wish> = {
+const KINDS: Record<string, SubscribeOptions> = {
   plain: first,
   durable: { ...first, durable: "dur" },
   queue: { ...first, group: "a:b" },

@@ -60,7 +60,7 @@ export function copyKey({ subscriptionId, sequence }: Pick<Original, "subscripti
 export const COPY_PREFIX = "copy/";
 
 /** Releases the original of a dead letter that has been stored. */
-export function settleOriginal(context: Context, original: Original): void {
+export function acknowledgeOriginal(context: Context, original: Original): void {
   const channel = context.state.channels.get(original.channel);
   if (channel === undefined || channel.incarnation !== original.incarnation) return;
   const { subscriptionId, sequence } = original;

@@ -15,8 +15,8 @@ import {
   isFull,
   isShared,
   keepDelivered,
-  noteDeadline,
   type QueueGroup,
+  recordDeadline,
   selectionOf,
   type Subscription,
 } from "../core/mod.ts";
@@ -98,7 +98,7 @@ function send(
   sequences: readonly Sequence[],
   deadline: Millis,
 ): void {
-  noteDeadline(subscription, deadline);
+  recordDeadline(subscription, deadline);
   if (fresh.length > 0) context.emit({ kind: "sent", subscription, sequences: fresh });
   emitFirst(context, subscription, sequences);
   armAtMost(context, subscription, deadline);
@@ -180,7 +180,9 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
 
 /** Whether this consumer left the message in its work queue after `max_deliver`. A late ack still completes it. */
 function isExhaustedWork({ channel: { stream }, consumer }: Subscription, sequence: Sequence): boolean {
-  if (consumer === undefined || stream!.config.retention !== "workqueue" || !stream!.spared.has(sequence)) return false;
+  if (consumer === undefined || stream!.config.retention !== "workqueue" || !stream!.exhausted.has(sequence)) {
+    return false;
+  }
   const subject = stream!.index!.subjectAt(sequence);
   return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
 import type { Effect } from "../core/effects.ts";
 
@@ -226,7 +226,10 @@ Deno.test("acks in a row become one effect", () => {
 
 Deno.test("plain subscriptions and durables are served before groups", () => {
   const driver = connected();
-  const order = [{ group: "g", inbox: "3" }, { inbox: "1" }, { durable: "dur", inbox: "2" }] satisfies Wish[];
+  const order = [{ group: "g", inbox: "3" }, { inbox: "1" }, {
+    durable: "dur",
+    inbox: "2",
+  }] satisfies SubscribeOptions[];
   for (const options of order) driver.sub(options);
   driver.publish();
   assert.deepEqual(driver.deliveries.map((each) => each.inbox), ["1", "2", "3"]);

@@ -3,7 +3,7 @@
  * moved back.
  */
 import assert from "node:assert/strict";
-import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { removalToJetStream, repositioning } from "./administration.ts";
@@ -15,7 +15,7 @@ let inboxes = 0;
 const newInbox = () => `_INBOX.moved.${++inboxes}`;
 const consumer = { stream: "s", consumer: "c" };
 
-const KINDS: Record<string, Wish> = {
+const KINDS: Record<string, SubscribeOptions> = {
   durable: { durable: "d", position: StartPosition.first },
   "durable queue": { group: "g", durable: "d", position: StartPosition.first },
 };

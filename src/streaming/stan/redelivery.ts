@@ -11,10 +11,10 @@ import {
   type Context,
   DELIVERY_BATCH,
   isCounted,
-  noteDeadline,
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
+  recordDeadline,
   repeatsOf,
   repeatWait,
   setDeadline,
@@ -211,7 +211,7 @@ function redeliverInGroup(
     if (moved.length > 0) context.emit({ kind: "sent", subscription: receiver, sequences: moved });
   }
   for (const sequence of left) release(context, owner, sequence);
-  if (isCounted(owner)) noteRepeated(context, group.consumer?.sub ?? owner, shares.values());
+  if (isCounted(owner)) recordRepeated(context, group.consumer?.sub ?? owner, shares.values());
   for (const [receiver, share] of shares) {
     if (receiver.consumer !== undefined) context.askDispatch(receiver.consumer);
     else {
@@ -240,7 +240,7 @@ function withoutExhausted(
 }
 
 /** Records the redelivery counts, which outlive this leader. */
-function noteRepeated(context: Context, subscription: Subscription, shares: Iterable<Share>): void {
+function recordRepeated(context: Context, subscription: Subscription, shares: Iterable<Share>): void {
   const counts: number[] = [];
   for (const share of shares) share.sequences.forEach((sequence, i) => counts.push(sequence, share.counts[i]!));
   if (counts.length > 0) context.emit({ kind: "repeated", subscription, counts });
@@ -256,7 +256,7 @@ export function redeliverAll(context: Context, subscription: Subscription, now: 
   subscription.pending.clear();
   subscription.unsent.clear();
   for (const sequence of sequences) subscription.pending.set(sequence, deadline);
-  noteDeadline(subscription, deadline);
+  recordDeadline(subscription, deadline);
   emitAgain(context, subscription, withoutExhausted(context, subscription, sequences, now));
   if (sequences.length > 0) armAtMost(context, subscription, deadline);
   subscription.onHold = false;

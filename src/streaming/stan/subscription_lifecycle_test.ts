@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MachineDriver, type Wish } from "../../../tests/support/machine_driver.ts";
+import { MachineDriver, type SubscribeOptions } from "../../../tests/support/machine_driver.ts";
 import { StartPosition } from "../../protocol/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 
@@ -9,7 +9,7 @@ function connected(): MachineDriver {
   return driver;
 }
 
-const KINDS: Record<string, Wish> = {
+const KINDS: Record<string, SubscribeOptions> = {
   plain: {},
   durable: { durable: "dur" },
   queue: { group: "g" },

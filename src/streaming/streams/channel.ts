@@ -18,7 +18,7 @@ import { foldCase } from "../../protocol/subjects.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, type Context, countUsage, type State, timestampsOf } from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
-import { noteOrigins } from "./mirror_positions.ts";
+import { recordOrigins } from "./mirror_positions.ts";
 import { forgetDeleted } from "./message_deletion.ts";
 import { takeStaged } from "./publish_conditions.ts";
 
@@ -125,7 +125,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   channel.lastActivity = now;
   const { unstored, previous, firstLeft, origins } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
-  if (origins !== undefined) noteOrigins(context, channel, origins);
+  if (origins !== undefined) recordOrigins(context, channel, origins);
   const outcome: Outcome = {
     kind: "published",
     first,

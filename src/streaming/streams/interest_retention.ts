@@ -2,7 +2,7 @@
  * Work-queue and interest retention. A work queue keeps a message until one consumer has acknowledged it, and an
  * interest stream until all matching consumers have. Only the leader tracks acks, so it proposes the removals.
  */
-import type { SettleMessages } from "../../protocol/operations.ts";
+import type { RemoveAcknowledged } from "../../protocol/operations.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { refused } from "../../protocol/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";
@@ -69,7 +69,7 @@ export function findRemovable(channel: Channel, candidates?: Iterable<Sequence>)
 
 function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
   const { stream } = channel;
-  if (stream!.spared.has(sequence)) return true;
+  if (stream!.exhausted.has(sequence)) return true;
   const takers = consumersMatching(channel, subject.bytes).filter((each) =>
     each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)
   );
@@ -85,22 +85,22 @@ function isDoneBy(consumer: Consumer, sequence: Sequence): boolean {
 }
 
 /** Removes acknowledged or expired messages, and marks those that reached `max_deliver` as retained. */
-export function removeAcked(context: Context, operation: SettleMessages): Outcome {
+export function removeAcked(context: Context, operation: RemoveAcknowledged): Outcome {
   const channel = context.state.channels.get(operation.channel);
-  const { index, spared } = channel?.stream ?? {};
+  const { index, exhausted } = channel?.stream ?? {};
   if (index === undefined || channel!.incarnation !== operation.incarnation) return refused(Text.unknownChannel);
   for (const sequence of sequencesIn(operation.removed)) {
     index.remove(sequence);
     index.ending.delete(sequence);
-    spared!.delete(sequence);
+    exhausted!.delete(sequence);
   }
-  for (const sequence of sequencesIn(operation.spared)) spared!.add(sequence);
+  for (const sequence of sequencesIn(operation.exhausted)) exhausted!.add(sequence);
   const { expiredBefore } = channel!;
   trim(context, channel!);
-  if (channel!.expiredBefore > expiredBefore || operation.spared.length > 0) {
-    for (const sequence of spared!) if (sequence < channel!.expiredBefore) spared!.delete(sequence);
+  if (channel!.expiredBefore > expiredBefore || operation.exhausted.length > 0) {
+    for (const sequence of exhausted!) if (sequence < channel!.expiredBefore) exhausted!.delete(sequence);
   }
-  if (operation.spared.length > 0) storeExhausted(context, channel!);
+  if (operation.exhausted.length > 0) storeExhausted(context, channel!);
   return { kind: "done" };
 }
 
@@ -108,10 +108,10 @@ export function removeAcked(context: Context, operation: SettleMessages): Outcom
 const EXHAUSTED_KEY = "spared";
 
 function storeExhausted(context: Context, { name, stream }: Channel): void {
-  context.emit({ kind: "note", channel: name, key: EXHAUSTED_KEY, text: [...stream!.spared].join(" ") });
+  context.emit({ kind: "note", channel: name, key: EXHAUSTED_KEY, text: [...stream!.exhausted].join(" ") });
 }
 
 /** Restores the retained messages from a channel's metadata records. */
 export function restoreExhausted(stream: Stream, notes: ReadonlyMap<string, string>): void {
-  for (const word of (notes.get(EXHAUSTED_KEY) ?? "").split(" ")) if (word !== "") stream.spared.add(Number(word));
+  for (const word of (notes.get(EXHAUSTED_KEY) ?? "").split(" ")) if (word !== "") stream.exhausted.add(Number(word));
 }

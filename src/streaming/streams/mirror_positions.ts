@@ -34,7 +34,7 @@ export function copiedAt(messages: PackedMessages, i: number): Copied | undefine
 const PREFIX = "origin/";
 
 /** Persists the positions, because the messages that record them may be removed before a restart. */
-export function noteOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
+export function recordOrigins(context: Context, { name, stream }: Channel, origins: Iterable<string>): void {
   for (const origin of origins) {
     const text = String(stream!.origins.get(origin));
     context.emit({ kind: "note", channel: name, key: PREFIX + origin, text });

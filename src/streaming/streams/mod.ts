@@ -22,7 +22,7 @@ export {
 export { IndexWriting, removedRanges } from "./index_snapshot.ts";
 export { findRemovable, removeAcked, removesAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
 export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
-export { copyMark, noteOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
+export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { conditionsOfCopy, stage, unstage } from "./publish_conditions.ts";
 export { purge } from "./purge.ts";
 export { type Arrival, goneAt, isStrict, limit, sizeOf, take, trim } from "./retention.ts";

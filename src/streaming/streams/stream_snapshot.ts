@@ -25,7 +25,7 @@ export const StreamSnapshot = message({
   deletions: packed(3),
   /** One at most. */
   indexes: repeated(4, IndexSnapshot),
-  spared: packed(5),
+  exhausted: packed(5),
   /** As JSON: pairs of an origin's key and a sequence. */
   origins: string(6),
 });
@@ -37,7 +37,7 @@ export function streamSnapshot(stream: Stream): Message<typeof StreamSnapshot> {
     ids: [idsSnapshot(stream.ids)],
     deletions: runsOf(stream.deletions.sorted),
     indexes: [],
-    spared: [...stream.spared],
+    exhausted: [...stream.exhausted],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
   };
 }
@@ -70,7 +70,7 @@ export function restoreStreamFrom(
   const stream = restoreStream(state, channel, snapshot.note);
   for (const ids of snapshot.ids) restoreIds(stream.ids, ids);
   for (const sequence of sequencesIn(snapshot.deletions)) stream.deletions.add(sequence);
-  for (const sequence of snapshot.spared) stream.spared.add(sequence);
+  for (const sequence of snapshot.exhausted) stream.exhausted.add(sequence);
   const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
   for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);

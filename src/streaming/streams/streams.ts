@@ -143,7 +143,7 @@ function newStream(
     index,
     deletions,
     ids: new MessageIds(),
-    spared: new Set(),
+    exhausted: new Set(),
     origins: new Map(),
     staged: 0,
     countedBytes: 0,

@@ -76,7 +76,7 @@ interface Running extends Settings {
 }
 
 export class Reader {
-  readonly world: Scenario;
+  readonly fixture: Scenario;
   readonly #options: ReaderOptions;
   readonly #ports = new Map<string, number>();
   readonly #hosts = new Set<string>();
@@ -89,14 +89,14 @@ export class Reader {
   #printed: string[] = [];
   #seen = new Map<ServerProcess, number>();
 
-  constructor(world: Scenario, options: ReaderOptions = {}) {
-    this.world = world;
+  constructor(fixture: Scenario, options: ReaderOptions = {}) {
+    this.fixture = fixture;
     this.#options = options;
     for (const host of options.hosts ?? []) {
       this.#hosts.add(host);
       Deno.mkdirSync(this.#folder(host));
     }
-    Deno.mkdirSync(`${world.folder}/bin`);
+    Deno.mkdirSync(`${fixture.folder}/bin`);
     this.#provide("nats-streaming-server", serverCommand());
     this.#provide("deno", [Deno.execPath()]);
   }
@@ -118,7 +118,7 @@ export class Reader {
   /** Runs commands in order, and waits until the servers that they launched have started. */
   async type(text: string, on = ""): Promise<void> {
     this.#printed = [];
-    this.#seen = new Map(this.world.servers.map((process) => [process, process.lines.length]));
+    this.#seen = new Map(this.fixture.servers.map((process) => [process, process.lines.length]));
     for (const command of commandsOf(text)) {
       if (this.#options.skipped?.some((prefix) => command.startsWith(prefix))) continue;
       for (const [prefix, step] of Object.entries(this.#options.before ?? {})) {
@@ -172,7 +172,7 @@ export class Reader {
     const connect = () => {
       this.#clients += 1;
       const url = `nats://127.0.0.1:${this.port(4222, host)}`;
-      return this.world.client(url, `reader-${this.#clients}`, options).catch(() => undefined);
+      return this.fixture.client(url, `reader-${this.#clients}`, options).catch(() => undefined);
     };
     return eventually(connect, "a client's connection");
   }
@@ -180,7 +180,7 @@ export class Reader {
   /** Kills the servers of these stores and deletes the stores. */
   async lose(...stores: readonly string[]): Promise<void> {
     for (const { process } of this.#take(({ store }) => stores.includes(store))) await process.kill();
-    for (const store of stores) Deno.removeSync(`${this.world.folder}/${store}`, { recursive: true });
+    for (const store of stores) Deno.removeSync(`${this.fixture.folder}/${store}`, { recursive: true });
   }
 
   /** Stops servers as a service manager does. */
@@ -214,7 +214,7 @@ export class Reader {
   copyToHosts(...files: readonly string[]): void {
     for (const file of files) {
       for (const host of this.#hosts) {
-        Deno.copyFileSync(`${this.world.folder}/${file}`, `${this.#folder(host)}/${file}`);
+        Deno.copyFileSync(`${this.fixture.folder}/${file}`, `${this.#folder(host)}/${file}`);
       }
     }
   }
@@ -222,7 +222,7 @@ export class Reader {
   /** Puts a program where the reader's shell finds it. */
   #provide(name: string, command: readonly string[]): void {
     const text = `#!/bin/sh\nexec ${command.map((word) => `'${word}'`).join(" ")} "$@"\n`;
-    Deno.writeTextFileSync(`${this.world.folder}/bin/${name}`, text, { mode: 0o755 });
+    Deno.writeTextFileSync(`${this.fixture.folder}/bin/${name}`, text, { mode: 0o755 });
   }
 
   async #run(typed: string, host: string): Promise<void> {
@@ -242,7 +242,7 @@ export class Reader {
 
   /** Launches a command that runs until it is stopped. */
   async #follow(args: readonly string[]): Promise<void> {
-    const process = this.world.launch([...args, "-nats_server", `nats://localhost:${this.port(4222)}`]);
+    const process = this.fixture.launch([...args, "-nats_server", `nats://localhost:${this.port(4222)}`]);
     await process.line(/until this command is ended$/);
   }
 
@@ -256,7 +256,7 @@ export class Reader {
     const isStreaming = how.command === undefined;
     const monitoring = settings.isMonitored ? [] : ["-m", monitorPort];
     const own = isStreaming ? ["-p", port || "-1", ...monitoring] : [];
-    const process = this.world.launch(["-a", "127.0.0.1", ...own, ...args], { cwd, ...how });
+    const process = this.fixture.launch(["-a", "127.0.0.1", ...own, ...args], { cwd, ...how });
     this.#starting.push({ ...settings, process, up: isStreaming ? UP : /Server is ready$/ });
   }
 
@@ -299,7 +299,7 @@ export class Reader {
       args: ["-ec", text],
       cwd: this.#folder(host),
       env: {
-        PATH: `${this.world.folder}/bin:${Deno.env.get("PATH")}`,
+        PATH: `${this.fixture.folder}/bin:${Deno.env.get("PATH")}`,
         NATS_URL: `nats://127.0.0.1:${this.port(4222)}`,
         NO_COLOR: "1",
       },
@@ -332,7 +332,7 @@ export class Reader {
   }
 
   #newLines(): string[] {
-    const logged = this.world.servers.flatMap((process) => process.lines.slice(this.#seen.get(process) ?? 0));
+    const logged = this.fixture.servers.flatMap((process) => process.lines.slice(this.#seen.get(process) ?? 0));
     return [...logged, ...this.#printed];
   }
 
@@ -344,7 +344,7 @@ export class Reader {
   }
 
   #folder(host: string): string {
-    return host === "" ? this.world.folder : `${this.world.folder}/${host}`;
+    return host === "" ? this.fixture.folder : `${this.fixture.folder}/${host}`;
   }
 
   /** Replaces the page's hosts and ports with local ones. */

@@ -52,7 +52,7 @@ const THREE_NODES = `
 const repository = decodeURIComponent(new URL("../../..", import.meta.url).pathname);
 
 async function linkRepository(reader: Reader): Promise<void> {
-  await Deno.symlink(repository, `${reader.world.folder}/nats-streaming-deno`);
+  await Deno.symlink(repository, `${reader.fixture.folder}/nats-streaming-deno`);
 }
 
 async function publishThree(reader: Reader): Promise<void> {
@@ -70,7 +70,7 @@ async function assertOneCluster(reader: Reader): Promise<void> {
 
 /** The hub collects a message, the edge host deletes it, and the same holds for one published during an outage. */
 async function assertEdgeHost(reader: Reader): Promise<void> {
-  const tls = { caFile: `${reader.world.folder}/ca.pem` };
+  const tls = { caFile: `${reader.fixture.folder}/ca.pem` };
   await using edge = await reader.connect({ host: "host2", user: "admin", pass: "the edge admin's secret" });
   await using till = await reader.connect({ host: "host2", user: "till", pass: "the till's secret" });
   const forwarded = async (count: number) => {
@@ -199,7 +199,7 @@ export const walkthroughs: readonly Walkthrough[] = [
       "Channels": publishThree,
       "Subscriptions": async (reader) => {
         await publishThree(reader);
-        const worker = await reader.world.client(`nats://localhost:${reader.port(4222)}`, "worker");
+        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
         await worker.subscribe("foo", { durable: "bills" });
       },
     },
@@ -213,7 +213,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     },
     begin: {
       "Move subscribers": async (reader) => {
-        const worker = await reader.world.client(`nats://localhost:${reader.port(4222)}`, "worker");
+        const worker = await reader.fixture.client(`nats://localhost:${reader.port(4222)}`, "worker");
         await worker.subscribe("foo", { durable: "bills", start: "first", manualAcks: true });
         await worker.close();
       },
@@ -253,7 +253,7 @@ export const walkthroughs: readonly Walkthrough[] = [
   {
     page: "docs/moving-from-go.md",
     sections: ["Inspecting the data", "Cluster", "Returning to the Go server"],
-    setUp: async (reader) => copyGoClusterTo("default-paths", reader.world.folder),
+    setUp: async (reader) => copyGoClusterTo("default-paths", reader.fixture.folder),
     begin: {
       "Cluster": (reader) => reader.type("nats-server -p 4222"),
       "Returning to the Go server": (reader) => reader.stop(({ clustered }) => clustered),
@@ -273,7 +273,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     hosts: THREE_HOSTS,
     begin: { "Start": async (reader) => reader.copyToHosts("ca.pem", "cert.pem", "key.pem") },
     end: async (reader) => {
-      const ca = Deno.readTextFileSync(`${reader.world.folder}/ca.pem`);
+      const ca = Deno.readTextFileSync(`${reader.fixture.folder}/ca.pem`);
       const shop = { user: "shop", pass: "the shop's secret" };
       const stan = { ...shop, clusterId: "shop", tls: { ca: [ca] } };
       await reader.publish("hello", { ...stan, host: "host1" });
@@ -290,7 +290,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     page: "docs/security.md",
     sections: ["TLS"],
     end: async (reader) => {
-      const tls = { caFile: `${reader.world.folder}/server-cert.pem` };
+      const tls = { caFile: `${reader.fixture.folder}/server-cert.pem` };
       await using shop = await reader.connect({ user: "shop", pass: "the shop's secret", tls });
       await assertCannotManage(shop);
     },

@@ -76,19 +76,19 @@ function accounts(api: string, more = ""): string {
   }\n`;
 }
 
-async function startPaths(world: Scenario): Promise<readonly Path[]> {
+async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
   const [route, leaf] = freePorts(2);
   Deno.writeTextFileSync(
-    `${world.folder}/hub.conf`,
+    `${fixture.folder}/hub.conf`,
     `${accounts("$JS.API", "jetstream: enabled,")}jetstream { domain: hub }
     cluster { name: c, listen: "127.0.0.1:${route}" }
     leafnodes { listen: "127.0.0.1:${leaf}" }
     streaming { username: owner, password: p }`,
   );
-  const { url } = await world.server(["-c", "hub.conf"]);
+  const { url } = await fixture.server(["-c", "hub.conf"]);
   const neighbour = async (config: string, more: Partial<EmbeddedNatsOptions> = {}): Promise<string> => {
     const server = await startEmbedded({ ...optionsFrom(config), ...more, host: "127.0.0.1", port: 0 });
-    world.finally(() => server.close());
+    fixture.finally(() => server.close());
     return `nats://127.0.0.1:${server.address.port}`;
   };
   const remotes = Object.entries({ A: "owner", B: "other" })
@@ -101,7 +101,7 @@ async function startPaths(world: Scenario): Promise<readonly Path[]> {
     ...{ name, api },
     async login(user) {
       const connection = await connect({ servers, user, pass: "p", reconnect: false, noRandomize: true });
-      world.finally(() => connection.close());
+      fixture.finally(() => connection.close());
       return connection;
     },
   });
@@ -239,8 +239,8 @@ async function checkCapture(owner: NatsConnection): Promise<void> {
   assert.deepEqual(state.subjects, { "_STAN.other.test-cluster.x": 1 });
 }
 
-scenario("permissions hold for every API subject and every field that names a subject", async (world) => {
-  const paths = await startPaths(world);
+scenario("permissions hold for every API subject and every field that names a subject", async (fixture) => {
+  const paths = await startPaths(fixture);
   const owner = await paths[0]!.login("owner");
   for (const path of paths) {
     const app = await path.login("app");

@@ -6,11 +6,11 @@ import type { Json } from "./virtual_jetstream.ts";
 
 const STREAMS = [{ name: "one", subjects: ["one"] }, { name: "many", subjects: ["many", "more"] }];
 
-scenario("sealed streams are restored with their messages and times, and are still sealed", async (world) => {
+scenario("sealed streams are restored with their messages and times, and are still sealed", async (fixture) => {
   const [origin, target] = await Promise.all([0, 1].map(async () => {
-    const { url } = await world.server(["-js"]);
+    const { url } = await fixture.server(["-js"]);
     const connection = await connect({ servers: url });
-    world.finally(() => connection.close());
+    fixture.finally(() => connection.close());
     const request = async (subject: string, body: object = {}) =>
       (await connection.request(subject, JSON.stringify(body), { timeout: 60_000 })).json<Json>();
     return { url, request };
@@ -20,8 +20,8 @@ scenario("sealed streams are restored with their messages and times, and are sti
     await Promise.all([1, 2, 3].map(() => origin!.request(config.name)));
     await origin!.request(`$JS.API.STREAM.UPDATE.${config.name}`, { ...config, sealed: true, max_msgs: 1 });
   }
-  await adminClientOf(origin!.url)("backup", `${world.folder}/backup`);
-  await adminClientOf(target!.url)("restore", `${world.folder}/backup`);
+  await adminClientOf(origin!.url)("backup", `${fixture.folder}/backup`);
+  await adminClientOf(target!.url)("restore", `${fixture.folder}/backup`);
   for (const { name } of STREAMS) {
     const [before, after] = await Promise.all(
       [origin!, target!].map(({ request }) => request(`$JS.API.STREAM.INFO.${name}`)),

@@ -37,7 +37,7 @@ interface ScriptedNode {
   held: { readonly message: Message; readonly after: number }[];
   now: number;
   /** The result of every random draw, capped at its bound. It is added to the minimum election timeout. */
-  chance: number;
+  rng: number;
   commit: number;
   applied: { index: number; term: number };
   membership: { index: number; membership: Membership };
@@ -79,7 +79,7 @@ export class ScriptedCluster {
     },
     joiner: ([id]) => this.#start(this.#make(id!, [])),
     messages: ([how]) => void (this.#showsMessages = how === "shown"),
-    timeout: ([id, ticks]) => void (this.#node(id!).chance = Number(ticks)),
+    timeout: ([id, ticks]) => void (this.#node(id!).rng = Number(ticks)),
     jump: ([id, ticks]) => this.#on(id!, (raft) => raft.tick(this.#node(id!).now += Number(ticks))),
     tick: ([id, count = "1"]) => this.#tick(id!, Number(count)),
     propose: ([id, count = "1"]) => this.#propose(id!, Number(count)),
@@ -144,7 +144,7 @@ export class ScriptedCluster {
       written: 0,
       held: [],
       now: 0,
-      chance: 3 * this.#nodes.size,
+      rng: 3 * this.#nodes.size,
       commit: 0,
       applied: { index: 0, term: 0 },
       membership: { index: 0, membership: { members: [] } },
@@ -180,7 +180,7 @@ export class ScriptedCluster {
       log: node.disk.log.summary(mark),
       applied: node.applied.index,
       distrustLog: false,
-      random: { below: (bound) => Math.min(node.chance, bound - 1) },
+      random: { below: (bound) => Math.min(node.rng, bound - 1) },
       now: 0,
     });
   }

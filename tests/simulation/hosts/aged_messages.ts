@@ -2,7 +2,7 @@
 import { MsgProto } from "../../../src/protocol/client_messages.ts";
 import type { Millis, Sequence } from "../../../src/protocol/units.ts";
 import { Violation } from "../simulation.ts";
-import type { HostWorld } from "./host_world.ts";
+import type { HostSimulation } from "./host_simulation.ts";
 
 export const AGED = "aged";
 
@@ -10,20 +10,20 @@ export const AGED = "aged";
 const DRIFT_MARGIN = 0.95;
 
 export class AgedMessages {
-  readonly #world: HostWorld;
+  readonly #sim: HostSimulation;
   readonly #maxAge: Millis;
   /** When a message was first seen, by sequence. */
   readonly #seen: Millis[] = [];
 
-  constructor(world: HostWorld, maxAge: Millis) {
-    this.#world = world;
+  constructor(sim: HostSimulation, maxAge: Millis) {
+    this.#sim = sim;
     this.#maxAge = maxAge;
   }
 
   /** Checks the current contents of each store. */
   look(): void {
-    const now = this.#world.clock.now();
-    for (const { name, node } of this.#world.hosts) {
+    const now = this.#sim.clock.now();
+    for (const { name, node } of this.#sim.hosts) {
       const messages = node?.server?.recorder.channels.get(AGED)?.messages;
       if (messages === undefined) continue;
       while (this.#seen.length < messages.last) this.#seen.push(now);

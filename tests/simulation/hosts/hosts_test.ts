@@ -1,11 +1,11 @@
 import { assertSound } from "../simulation.ts";
-import { hostSimulation, liveHostWorld } from "./host_world.ts";
-import type { TroubleName } from "./troubles.ts";
+import { hostSimulation, runHostSimulation } from "./host_simulation.ts";
+import type { FaultName } from "./host_faults.ts";
 
 /** Regression seeds for each kind of fault, and some seeds with all faults. */
-const WORLDS: readonly {
+const RUNS: readonly {
   readonly what: string;
-  readonly troubles?: readonly TroubleName[];
+  readonly troubles?: readonly FaultName[];
   readonly seeds: number[];
 }[] = [
   { what: "clocks that jump, one right and one wrong at the same moment", troubles: ["clocks"], seeds: [3, 10, 14] },
@@ -16,10 +16,10 @@ const WORLDS: readonly {
   { what: "all of these", seeds: [1, 4, 8] },
 ];
 
-for (const { what, troubles, seeds } of WORLDS) {
+for (const { what, troubles, seeds } of RUNS) {
   Deno.test(`three hosts survive ${what}`, async () => {
     for (const seed of seeds) {
-      assertSound(hostSimulation, await liveHostWorld({ seed, ...(troubles === undefined ? {} : { troubles }) }));
+      assertSound(hostSimulation, await runHostSimulation({ seed, ...(troubles === undefined ? {} : { troubles }) }));
     }
   });
 }

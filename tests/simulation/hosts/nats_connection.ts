@@ -1,5 +1,5 @@
 /** A minimal NATS client, connected to its host's server over simulated TCP. */
-import type { Answer, BusSubscription, Handler, SubjectBytes } from "../../../src/ports/message_bus.ts";
+import type { BusReply, BusSubscription, Handler, SubjectBytes } from "../../../src/ports/message_bus.ts";
 import type { Connection, Network } from "../../../src/ports/network.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { Frame, MessageParser } from "../../../src/nats/wire/message_parser.ts";
@@ -58,10 +58,10 @@ export class NatsConnection implements ClientBus {
     return true;
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return new Promise((resolve) => {
       const inbox = `_INBOX.${this.#name}.${++this.#requests}`;
-      const settle = (answer: Answer) => {
+      const settle = (answer: BusReply) => {
         cancel();
         listening.unsubscribe();
         resolve(answer);

@@ -1,9 +1,9 @@
 /** A simulation of hosts for tests that script their own faults. */
 import type { Millis } from "../../../src/protocol/units.ts";
-import { HostWorld } from "./host_world.ts";
+import { HostSimulation } from "./host_simulation.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 
-export class Site extends HostWorld {
+export class Site extends HostSimulation {
   /** The elapsed milliseconds during which a leader was serving. */
   served = 0;
 

@@ -2,12 +2,12 @@
 import type { Sequence } from "../../../src/protocol/units.ts";
 import type { ClientBus, SimulatedClient } from "../servers/simulated_client.ts";
 import { Violation } from "../simulation.ts";
-import type { HostWorld } from "./host_world.ts";
+import type { HostSimulation } from "./host_simulation.ts";
 import type { SimulatedHost } from "./simulated_host.ts";
 
 export class Subscriber {
   isSubscribed = false;
-  readonly #world: HostWorld;
+  readonly #sim: HostSimulation;
   readonly #client: SimulatedClient<ClientBus>;
   /** By sequence. */
   readonly #payloads = new Map<Sequence, string>();
@@ -17,10 +17,10 @@ export class Subscriber {
   /** The sequences that arrived without the redelivered flag. */
   readonly #unmarked = new Set<Sequence>();
 
-  constructor(world: HostWorld, readonly host: SimulatedHost, readonly channel: string) {
-    this.#world = world;
-    this.#client = world.client(`sub-${channel}`, host);
-    this.#work().catch((error) => world.failed(error));
+  constructor(sim: HostSimulation, readonly host: SimulatedHost, readonly channel: string) {
+    this.#sim = sim;
+    this.#client = sim.client(`sub-${channel}`, host);
+    this.#work().catch((error) => sim.failed(error));
   }
 
   get lack(): string {
@@ -41,13 +41,13 @@ export class Subscriber {
   #received(sequence: Sequence, payload: string): void {
     const known = this.#places.get(payload);
     if (known !== undefined && known !== sequence) {
-      return this.#world.failed(new Violation("stored once", `"${payload}" came as ${known} and as ${sequence}`));
+      return this.#sim.failed(new Violation("stored once", `"${payload}" came as ${known} and as ${sequence}`));
     }
     if (known !== undefined) return;
     this.#places.set(payload, sequence);
     this.#payloads.set(sequence, payload);
     if (sequence < this.#newest) {
-      this.#world.failed(new Violation("first in order", `${sequence} comes for the first time after ${this.#newest}`));
+      this.#sim.failed(new Violation("first in order", `${sequence} comes for the first time after ${this.#newest}`));
     }
     this.#newest = sequence;
   }
@@ -55,7 +55,7 @@ export class Subscriber {
   /** A first delivery may arrive after the next leader's redelivery, but only one delivery may lack the flag. */
   #cameUnmarked(sequence: Sequence): void {
     if (this.#unmarked.has(sequence)) {
-      this.#world.failed(new Violation("marked as redelivered", `${sequence} came twice as if it had never been sent`));
+      this.#sim.failed(new Violation("marked as redelivered", `${sequence} came twice as if it had never been sent`));
     }
     this.#unmarked.add(sequence);
   }

@@ -77,7 +77,7 @@ export class ClusterBook {
     const known = { ...entry, previousTerm, membership, facts };
     this.#entries.set(keyOf(index, term), known);
     if (membership !== undefined) this.#memberships.push(known);
-    if (kind === OPERATIONS) this.#notePublishes(payload, { index, term });
+    if (kind === OPERATIONS) this.#recordPublishes(payload, { index, term });
   }
 
   placesOf(guid: string): readonly Place[] {
@@ -140,7 +140,7 @@ export class ClusterBook {
     return votes;
   }
 
-  #notePublishes(payload: Uint8Array, place: Place): void {
+  #recordPublishes(payload: Uint8Array, place: Place): void {
     for (const operation of decodeOperations(payload.slice())) {
       if (operation.kind !== "publish") continue;
       const { count, bytes, bounds } = operation.messages;

@@ -8,19 +8,19 @@ import type { SimulatedNode } from "./simulated_node.ts";
 
 const NEW_ONLY = 0;
 
-function test(name: string, run: (world: Harness) => Promise<void>, settings: Partial<ServerSettings> = {}): void {
+function test(name: string, run: (sim: Harness) => Promise<void>, settings: Partial<ServerSettings> = {}): void {
   Deno.test(name, async () => {
-    const world = await Harness.start(settings);
+    const sim = await Harness.start(settings);
     try {
-      await run(world);
+      await run(sim);
     } finally {
-      world.stop();
+      sim.stop();
     }
   });
 }
 
-async function publishAll(world: Harness, channel: string, ...payloads: string[]): Promise<void> {
-  for (const payload of payloads) assert.equal(await world.publish("me", channel, payload), "");
+async function publishAll(sim: Harness, channel: string, ...payloads: string[]): Promise<void> {
+  for (const payload of payloads) assert.equal(await sim.publish("me", channel, payload), "");
 }
 
 function sequences(held: { readonly received: readonly { readonly sequence: number }[] }): number[] {
@@ -39,154 +39,154 @@ function view(node: SimulatedNode): unknown {
   };
 }
 
-test("plain, durable, queue and durable queue subscribers go on after the leader is killed", async (world) => {
-  assert.equal(await world.connect("me"), "");
+test("plain, durable, queue and durable queue subscribers go on after the leader is killed", async (sim) => {
+  assert.equal(await sim.connect("me"), "");
   const kinds = [{}, { durableName: "d" }, { queueGroup: "q" }, { queueGroup: "q", durableName: "dq" }];
-  const held = await Promise.all(kinds.map(async (options) => await world.subscribe("me", "foo", options)));
-  await publishAll(world, "foo", "1", "2");
-  for (const each of held) await world.received(each, 2);
-  await world.pass(1_500);
-  await world.failOver();
-  await publishAll(world, "foo", "3", "4");
+  const held = await Promise.all(kinds.map(async (options) => await sim.subscribe("me", "foo", options)));
+  await publishAll(sim, "foo", "1", "2");
+  for (const each of held) await sim.received(each, 2);
+  await sim.pass(1_500);
+  await sim.failOver();
+  await publishAll(sim, "foo", "3", "4");
   for (const each of held) {
-    await world.received(each, 4);
+    await sim.received(each, 4);
     assert.deepEqual(sequences(each), [1, 2, 3, 4]);
   }
 });
 
-test("what is unacked is redelivered flagged after a fail-over, counted from 1", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo", { ackWaitInSecs: 3 });
+test("what is unacked is redelivered flagged after a fail-over, counted from 1", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo", { ackWaitInSecs: 3 });
   held.auto = false;
-  await publishAll(world, "foo", "1");
-  await world.received(held, 1);
-  await world.pass(1_500);
-  await world.failOver();
-  const [, again] = await world.received(held, 2);
+  await publishAll(sim, "foo", "1");
+  await sim.received(held, 1);
+  await sim.pass(1_500);
+  await sim.failOver();
+  const [, again] = await sim.received(held, 2);
   assert.deepEqual([again!.sequence, again!.redelivered, again!.count], [1, true, 1]);
-  const [, , third] = await world.received(held, 3);
+  const [, , third] = await sim.received(held, 3);
   assert.ok(third!.at - again!.at >= 2_900, "the next one comes an ack wait later");
 });
 
-test("unreported deliveries are repeated as redelivered, and none is skipped", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo", { durableName: "d" });
-  await publishAll(world, "foo", "1", "2", "3");
-  await world.received(held, 3);
-  await world.failOver();
-  await publishAll(world, "foo", "4");
-  await world.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
+test("unreported deliveries are repeated as redelivered, and none is skipped", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo", { durableName: "d" });
+  await publishAll(sim, "foo", "1", "2", "3");
+  await sim.received(held, 3);
+  await sim.failOver();
+  await publishAll(sim, "foo", "4");
+  await sim.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
   assert.deepEqual([...new Set(sequences(held))].sort(), [1, 2, 3, 4]);
   for (const repeated of held.received.slice(3).filter(({ sequence }) => sequence < 4)) assert.ok(repeated.redelivered);
 });
 
-test("a durable that was closed is resumed at its position by the next leader", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo", { durableName: "d" });
-  await publishAll(world, "foo", "1", "2");
-  await world.received(held, 2);
-  assert.equal(await world.end("subclose", "me", held), "");
-  await world.failOver();
-  await publishAll(world, "foo", "3");
-  const again = await world.subscribe("me", "foo", { durableName: "d" });
-  await world.received(again, 1);
+test("a durable that was closed is resumed at its position by the next leader", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo", { durableName: "d" });
+  await publishAll(sim, "foo", "1", "2");
+  await sim.received(held, 2);
+  assert.equal(await sim.end("subclose", "me", held), "");
+  await sim.failOver();
+  await publishAll(sim, "foo", "3");
+  const again = await sim.subscribe("me", "foo", { durableName: "d" });
+  await sim.received(again, 1);
   assert.deepEqual(sequences(again), [3]);
 });
 
-test("a removed subscription gets nothing from the next leader", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo");
-  assert.equal(await world.end("unsub", "me", held), "");
-  await world.failOver();
-  await publishAll(world, "foo", "1");
-  await world.pass(3_000);
+test("a removed subscription gets nothing from the next leader", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo");
+  assert.equal(await sim.end("unsub", "me", held), "");
+  await sim.failOver();
+  await publishAll(sim, "foo", "1");
+  await sim.pass(3_000);
   assert.deepEqual(held.received, []);
-  assert.equal(await world.end("unsub", "me", held), Text.invalidSubscription);
+  assert.equal(await sim.end("unsub", "me", held), Text.invalidSubscription);
 });
 
-test("closing a connection removes client and subscriptions on all nodes", async (world) => {
-  await world.connect("me");
-  await world.subscribe("me", "foo");
-  await world.subscribe("me", "foo", { durableName: "d" });
-  assert.equal(await world.close("me"), "");
-  assert.deepEqual(await world.agreed(view), { clients: [], channels: [["foo", [[2, "me", "d", true]]]] });
+test("closing a connection removes client and subscriptions on all nodes", async (sim) => {
+  await sim.connect("me");
+  await sim.subscribe("me", "foo");
+  await sim.subscribe("me", "foo", { durableName: "d" });
+  assert.equal(await sim.close("me"), "");
+  assert.deepEqual(await sim.agreed(view), { clients: [], channels: [["foo", [[2, "me", "d", true]]]] });
 });
 
-test("a client that crashed and connects again is known by its new inbox everywhere", async (world) => {
-  await world.connect("me", "first");
-  world.silence("me", "first");
-  assert.equal(await world.connect("me", "second"), "");
-  assert.deepEqual(await world.agreed(view), { clients: [["me", "_INBOX.hb.me.second"]], channels: [] });
-  await world.failOver();
-  assert.equal(await world.ping("second"), "");
-  assert.equal(await world.ping("first"), Text.unknownConnection);
+test("a client that crashed and connects again is known by its new inbox everywhere", async (sim) => {
+  await sim.connect("me", "first");
+  sim.silence("me", "first");
+  assert.equal(await sim.connect("me", "second"), "");
+  assert.deepEqual(await sim.agreed(view), { clients: [["me", "_INBOX.hb.me.second"]], channels: [] });
+  await sim.failOver();
+  assert.equal(await sim.ping("second"), "");
+  assert.equal(await sim.ping("first"), Text.unknownConnection);
 });
 
-test("a client that answers no heartbeats is dropped, after a fail-over too", async (world) => {
-  await world.connect("gone");
-  await world.connect("me");
-  world.silence("gone");
-  await world.pass(6_000);
-  await world.failOver();
-  await world.clock.until(
-    () => world.followers.every((node) => !node.server!.machine.state.clients.has("gone")),
+test("a client that answers no heartbeats is dropped, after a fail-over too", async (sim) => {
+  await sim.connect("gone");
+  await sim.connect("me");
+  sim.silence("gone");
+  await sim.pass(6_000);
+  await sim.failOver();
+  await sim.clock.until(
+    () => sim.followers.every((node) => !node.server!.machine.state.clients.has("gone")),
     60_000,
     "the end of the silent client",
   );
-  assert.ok((await world.leader()).server!.machine.state.clients.has("me"));
+  assert.ok((await sim.leader()).server!.machine.state.clients.has("me"));
 });
 
-test("a ping with an unknown connection id gets one error, from the leader alone", async (world) => {
+test("a ping with an unknown connection id gets one error, from the leader alone", async (sim) => {
   let answers = 0;
-  world.client.subscribe("pongs", () => answers++);
+  sim.client.subscribe("pongs", () => answers++);
   const text = new TextEncoder();
-  world.client.publishRequest(text.encode("_STAN.discover.sim.pings"), text.encode("pongs"), Uint8Array.of(10, 1, 120));
-  await world.pass(1_000);
+  sim.client.publishRequest(text.encode("_STAN.discover.sim.pings"), text.encode("pongs"), Uint8Array.of(10, 1, 120));
+  await sim.pass(1_000);
   assert.equal(answers, 1);
-  assert.equal(await world.ping("x"), Text.unknownConnection);
+  assert.equal(await sim.ping("x"), Text.unknownConnection);
 });
 
-test("a subscription for new messages only starts where it was made, whatever is restarted", async (world) => {
-  await world.connect("me");
-  await publishAll(world, "foo", "1", "2");
-  const held = await world.subscribe("me", "foo", { durableName: "d", startPosition: NEW_ONLY, maxInFlight: 1 });
+test("a subscription for new messages only starts where it was made, whatever is restarted", async (sim) => {
+  await sim.connect("me");
+  await publishAll(sim, "foo", "1", "2");
+  const held = await sim.subscribe("me", "foo", { durableName: "d", startPosition: NEW_ONLY, maxInFlight: 1 });
   held.auto = false;
-  await publishAll(world, "foo", "3", "4");
-  await world.received(held, 1);
-  await world.pass(1_500);
-  await world.restartAll();
+  await publishAll(sim, "foo", "3", "4");
+  await sim.received(held, 1);
+  await sim.pass(1_500);
+  await sim.restartAll();
   held.auto = true;
-  await world.clock.until(() => sequences(held).includes(4), 20_000, "the fourth message");
+  await sim.clock.until(() => sequences(held).includes(4), 20_000, "the fourth message");
   assert.deepEqual([...new Set(sequences(held))], [3, 4]);
 });
 
-test("all start modes on an empty channel, filled later", async (world) => {
-  await world.connect("me");
+test("all start modes on an empty channel, filled later", async (sim) => {
+  await sim.connect("me");
   const held = [];
   for (const startPosition of [0, 1, 2, 3, 4]) {
-    held.push(await world.subscribe("me", "foo", { startPosition, startSequence: startPosition === 3 ? 5 : 0 }));
+    held.push(await sim.subscribe("me", "foo", { startPosition, startSequence: startPosition === 3 ? 5 : 0 }));
   }
-  await publishAll(world, "foo", "1", "2");
+  await publishAll(sim, "foo", "1", "2");
   for (const each of held) {
-    await world.received(each, 2);
+    await sim.received(each, 2);
     assert.deepEqual(sequences(each), [1, 2]);
   }
 });
 
-test("a durable that is online refuses a second subscription", async (world) => {
-  await world.connect("me");
-  await world.subscribe("me", "foo", { durableName: "d" });
-  await assert.rejects(world.subscribe("me", "foo", { durableName: "d" }), { message: Text.duplicateDurable });
+test("a durable that is online refuses a second subscription", async (sim) => {
+  await sim.connect("me");
+  await sim.subscribe("me", "foo", { durableName: "d" });
+  await assert.rejects(sim.subscribe("me", "foo", { durableName: "d" }), { message: Text.duplicateDurable });
 });
 
-test("with replace_durable the old one is closed on all nodes", async (world) => {
-  await world.connect("me");
-  const first = await world.subscribe("me", "foo", { durableName: "d" });
-  const second = await world.subscribe("me", "foo", { durableName: "d" });
-  await publishAll(world, "foo", "1");
-  await world.received(second, 1);
+test("with replace_durable the old one is closed on all nodes", async (sim) => {
+  await sim.connect("me");
+  const first = await sim.subscribe("me", "foo", { durableName: "d" });
+  const second = await sim.subscribe("me", "foo", { durableName: "d" });
+  await publishAll(sim, "foo", "1");
+  await sim.received(second, 1);
   assert.deepEqual(first.received, []);
-  assert.deepEqual((await world.agreed(view) as { channels: unknown }).channels, [["foo", [[1, "me", "d", false]]]]);
+  assert.deepEqual((await sim.agreed(view) as { channels: unknown }).channels, [["foo", [[1, "me", "d", false]]]]);
 }, { replaceDurable: true });
 
 const ONE_SUBSCRIPTION = {
@@ -194,101 +194,101 @@ const ONE_SUBSCRIPTION = {
   channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxSubscriptions: 1 }],
 };
 
-test("max_subs counts the same after a replay of the log", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo");
-  await assert.rejects(world.subscribe("me", "foo"), { message: Text.tooManySubscriptions });
-  assert.equal(await world.end("unsub", "me", held), "");
-  await world.subscribe("me", "foo");
-  await world.restartAll();
-  await assert.rejects(world.subscribe("me", "foo"), { message: Text.tooManySubscriptions });
+test("max_subs counts the same after a replay of the log", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo");
+  await assert.rejects(sim.subscribe("me", "foo"), { message: Text.tooManySubscriptions });
+  assert.equal(await sim.end("unsub", "me", held), "");
+  await sim.subscribe("me", "foo");
+  await sim.restartAll();
+  await assert.rejects(sim.subscribe("me", "foo"), { message: Text.tooManySubscriptions });
 }, { limits: ONE_SUBSCRIPTION });
 
-test("subscription ids are not used again after deletion, snapshot and restart", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo");
-  await world.end("unsub", "me", held);
-  for (let i = 0; i < 100; i++) assert.equal(await world.publish("me", "foo", String(i)), "");
-  await world.restartAll();
-  await world.subscribe("me", "foo");
-  const { channels } = await world.agreed(view) as { channels: [string, [number][]][] };
+test("subscription ids are not used again after deletion, snapshot and restart", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo");
+  await sim.end("unsub", "me", held);
+  for (let i = 0; i < 100; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
+  await sim.restartAll();
+  await sim.subscribe("me", "foo");
+  const { channels } = await sim.agreed(view) as { channels: [string, [number][]][] };
   assert.deepEqual(channels.map(([, subscriptions]) => subscriptions.map(([id]) => id)), [[2]]);
 });
 
-test("while one queue member is stalled the others are served, by every leader", async (world) => {
-  await world.connect("me");
-  const stalled = await world.subscribe("me", "foo", { queueGroup: "q", maxInFlight: 1, ackWaitInSecs: 60 });
-  const other = await world.subscribe("me", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
+test("while one queue member is stalled the others are served, by every leader", async (sim) => {
+  await sim.connect("me");
+  const stalled = await sim.subscribe("me", "foo", { queueGroup: "q", maxInFlight: 1, ackWaitInSecs: 60 });
+  const other = await sim.subscribe("me", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
   stalled.auto = false;
-  await publishAll(world, "foo", "1", "2", "3", "4");
-  await world.clock.until(() => stalled.received.length + other.received.length >= 4, 10_000, "four messages");
-  await world.pass(1_500);
-  await world.failOver();
-  await publishAll(world, "foo", "5", "6");
-  await world.clock.until(() => sequences(other).includes(6), 10_000, "the sixth message");
+  await publishAll(sim, "foo", "1", "2", "3", "4");
+  await sim.clock.until(() => stalled.received.length + other.received.length >= 4, 10_000, "four messages");
+  await sim.pass(1_500);
+  await sim.failOver();
+  await publishAll(sim, "foo", "5", "6");
+  await sim.clock.until(() => sequences(other).includes(6), 10_000, "the sixth message");
   assert.ok(new Set(sequences(stalled)).size <= 2);
 });
 
-test("a member that leaves hands over what it had, and followers agree", async (world) => {
-  await world.connect("me");
-  await world.connect("other");
-  const leaver = await world.subscribe("other", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
+test("a member that leaves hands over what it had, and followers agree", async (sim) => {
+  await sim.connect("me");
+  await sim.connect("other");
+  const leaver = await sim.subscribe("other", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
   leaver.auto = false;
-  await publishAll(world, "foo", "1", "2", "3");
-  await world.received(leaver, 3);
-  const heir = await world.subscribe("me", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
-  assert.equal(await world.close("other"), "");
-  await world.received(heir, 3);
-  assert.deepEqual(sequences(heir).sort(), [1, 2, 3]);
-  await world.pass(3_000);
+  await publishAll(sim, "foo", "1", "2", "3");
+  await sim.received(leaver, 3);
+  const successor = await sim.subscribe("me", "foo", { queueGroup: "q", ackWaitInSecs: 60 });
+  assert.equal(await sim.close("other"), "");
+  await sim.received(successor, 3);
+  assert.deepEqual(sequences(successor).sort(), [1, 2, 3]);
+  await sim.pass(3_000);
   const pending = (node: SimulatedNode) =>
     [...node.server!.machine.state.channels.get("foo")!.subscriptions.values()].map((each) => [...each.pending.keys()]);
-  assert.deepEqual(await world.agreed(pending), [[]]);
+  assert.deepEqual(await sim.agreed(pending), [[]]);
 });
 
 const ONE_CHANNEL = { ...DEFAULT_LIMITS, maxChannels: 1 };
 
 test(
   "of a publish batch only what goes to a channel that cannot be made fails; no gap, no phantom",
-  async (world) => {
-    await world.connect("me");
-    const held = await world.subscribe("me", "foo");
+  async (sim) => {
+    await sim.connect("me");
+    const held = await sim.subscribe("me", "foo");
     const results = await Promise.all(
-      Array.from({ length: 20 }, (_, i) => world.publish("me", i % 2 === 0 ? "foo" : "bar", String(i))),
+      Array.from({ length: 20 }, (_, i) => sim.publish("me", i % 2 === 0 ? "foo" : "bar", String(i))),
     );
     assert.deepEqual(results, Array.from({ length: 20 }, (_, i) => i % 2 === 0 ? "" : Text.tooManyChannels));
-    await world.received(held, 10);
+    await sim.received(held, 10);
     assert.deepEqual(sequences(held), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
     assert.ok(held.received.every(({ payload }) => payload !== ""));
   },
   { limits: ONE_CHANNEL },
 );
 
-test("a publish that was in flight when the leader died is stored once and acknowledged", async (world) => {
-  await world.connect("me");
-  await publishAll(world, "foo", "0");
-  const leader = await world.leader();
-  const publishing = Array.from({ length: 30 }, (_, i) => world.publish("me", "foo", `in flight ${i}`));
-  await world.pass(0.5);
+test("a publish that was in flight when the leader died is stored once and acknowledged", async (sim) => {
+  await sim.connect("me");
+  await publishAll(sim, "foo", "0");
+  const leader = await sim.leader();
+  const publishing = Array.from({ length: 30 }, (_, i) => sim.publish("me", "foo", `in flight ${i}`));
+  await sim.pass(0.5);
   leader.kill();
   assert.deepEqual(await Promise.all(publishing), Array.from({ length: 30 }, () => ""));
-  await world.leader();
-  const held = await world.subscribe("me", "foo");
-  await world.received(held, 31);
-  await world.pass(1_000);
+  await sim.leader();
+  const held = await sim.subscribe("me", "foo");
+  await sim.received(held, 31);
+  await sim.pass(1_000);
   assert.equal(held.received.length, 31);
   assert.equal(new Set(held.received.map(({ payload }) => payload)).size, 31);
 });
 
-test("a follower that was away while the log was compacted catches up completely", async (world) => {
-  await world.connect("me");
-  await world.subscribe("me", "foo", { durableName: "d" });
-  const away = world.followers[0]!;
+test("a follower that was away while the log was compacted catches up completely", async (sim) => {
+  await sim.connect("me");
+  await sim.subscribe("me", "foo", { durableName: "d" });
+  const away = sim.followers[0]!;
   away.kill();
-  for (let i = 0; i < 150; i++) assert.equal(await world.publish("me", "foo", String(i)), "");
-  const back = world.restart(away);
-  await world.clock.until(() => lastOf(back) === 150, 20_000, "all messages on the node that was away");
-  const seen = await world.agreed(view);
+  for (let i = 0; i < 150; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
+  const back = sim.restart(away);
+  await sim.clock.until(() => lastOf(back) === 150, 20_000, "all messages on the node that was away");
+  const seen = await sim.agreed(view);
   assert.deepEqual((seen as { clients: unknown[] }).clients.length, 1);
   assert.ok(back.log.lines.some((line) => line.includes("installed snapshot")), "it came by a snapshot");
 });
@@ -297,114 +297,114 @@ const FIVE_MESSAGES = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channe
 
 test(
   "what was trimmed meanwhile is not asked for; the follower ends with the leader's first and last",
-  async (world) => {
-    await world.connect("me");
-    const away = world.followers[0]!;
-    await publishAll(world, "foo", "before");
+  async (sim) => {
+    await sim.connect("me");
+    const away = sim.followers[0]!;
+    await publishAll(sim, "foo", "before");
     away.kill();
-    for (let i = 0; i < 150; i++) assert.equal(await world.publish("me", "foo", String(i)), "");
-    world.restart(away);
+    for (let i = 0; i < 150; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
+    sim.restart(away);
     const bounds = (node: SimulatedNode) => {
       const messages = node.server?.recorder.channels.get("foo")?.messages;
       return [messages?.first, messages?.last];
     };
-    assert.deepEqual(await world.agreed(bounds), [147, 151]);
+    assert.deepEqual(await sim.agreed(bounds), [147, 151]);
   },
   { limits: FIVE_MESSAGES },
 );
 
 Deno.test("where the limits of nodes differ, those of the leader apply on every node", async () => {
   const kept: Record<string, number> = { a: 5, b: 7, c: 9 };
-  const world = await Harness.start((name) => ({
+  const sim = await Harness.start((name) => ({
     limits: { maxChannels: 3, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxMessages: kept[name]! }] },
   }));
   try {
-    const leader = await world.leader();
-    await world.connect("me");
-    for (let i = 0; i < 20; i++) assert.equal(await world.publish("me", "foo", String(i)), "");
+    const leader = await sim.leader();
+    await sim.connect("me");
+    for (let i = 0; i < 20; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
     const counts = (node: SimulatedNode) => node.server?.recorder.channels.get("foo")?.messages.count;
-    assert.equal(await world.agreed(counts), kept[leader.name]);
-    await world.pass(3_000);
-    for (const node of world.nodes.values()) {
+    assert.equal(await sim.agreed(counts), kept[leader.name]);
+    await sim.pass(3_000);
+    for (const node of sim.nodes.values()) {
       const warned = node.log.lines.some((line) => line.startsWith("WRN The limits that the cluster committed"));
       assert.equal(warned, node !== leader, node.name);
     }
   } finally {
-    world.stop();
+    sim.stop();
   }
 });
 
 const SHORT_AGE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxAge: 2_000_000_000n }] };
 
-test("when everything has expired numbering goes on, on every leader, and nobody stalls", async (world) => {
-  await world.connect("me");
-  const held = await world.subscribe("me", "foo");
-  await publishAll(world, "foo", "1", "2", "3");
-  await world.received(held, 3);
-  await world.pass(5_000);
+test("when everything has expired numbering goes on, on every leader, and nobody stalls", async (sim) => {
+  await sim.connect("me");
+  const held = await sim.subscribe("me", "foo");
+  await publishAll(sim, "foo", "1", "2", "3");
+  await sim.received(held, 3);
+  await sim.pass(5_000);
   const counts = (node: SimulatedNode) => node.server!.recorder.channels.get("foo")!.messages.count;
-  assert.equal(await world.agreed(counts), 0);
-  await world.failOver();
-  await publishAll(world, "foo", "4");
-  await world.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
+  assert.equal(await sim.agreed(counts), 0);
+  await sim.failOver();
+  await publishAll(sim, "foo", "4");
+  await sim.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
 }, { limits: SHORT_AGE });
 
-test("a leader whose clock is wrong lets nothing expire, and the next one is not misled", async (world) => {
-  await world.connect("me");
-  await publishAll(world, "foo", "1");
-  const leader = await world.leader();
+test("a leader whose clock is wrong lets nothing expire, and the next one is not misled", async (sim) => {
+  await sim.connect("me");
+  await publishAll(sim, "foo", "1");
+  const leader = await sim.leader();
   leader.clock.shiftWall(7_200_000_000_000n);
-  await publishAll(world, "foo", "2");
-  await world.pass(1_000);
+  await publishAll(sim, "foo", "2");
+  await sim.pass(1_000);
   const counts = (node: SimulatedNode) => node.server!.recorder.channels.get("foo")!.messages.count;
-  assert.equal(await world.agreed(counts), 2);
-  await world.pass(30_000);
-  assert.equal(await world.agreed(counts), 2);
+  assert.equal(await sim.agreed(counts), 2);
+  await sim.pass(30_000);
+  assert.equal(await sim.agreed(counts), 2);
   assert.ok(leader.log.lines.some((line) => line.includes("expiry waits until most clocks agree")));
   leader.clock.shiftWall(-7_200_000_000_000n);
-  await world.clock.until(() => counts(leader) < 2, 20_000, "the expiry of the first message");
+  await sim.clock.until(() => counts(leader) < 2, 20_000, "the expiry of the first message");
 }, { limits: SHORT_AGE });
 
-test("after a leader whose clock was years ahead, messages carry the right time again, on every node", async (world) => {
-  await world.connect("me");
-  const leader = await world.leader();
+test("after a leader whose clock was years ahead, messages carry the right time again, on every node", async (sim) => {
+  await sim.connect("me");
+  const leader = await sim.leader();
   const years = 315_360_000_000_000_000n;
   leader.clock.shiftWall(years);
-  await publishAll(world, "foo", "1");
+  await publishAll(sim, "foo", "1");
   leader.clock.shiftWall(-years);
-  await world.pass(70_000);
-  await publishAll(world, "foo", "2");
+  await sim.pass(70_000);
+  await publishAll(sim, "foo", "2");
   const lastTime = (node: SimulatedNode) => `${node.server!.recorder.channels.get("foo")!.messages.lastTimestamp}`;
-  const ahead = BigInt(await world.agreed(lastTime)) - world.clock.wall();
+  const ahead = BigInt(await sim.agreed(lastTime)) - sim.clock.wall();
   assert.ok(ahead <= 0n && ahead > -60_000_000_000n, `${ahead}`);
-  await world.agreed((node) => node.server!.machine.state.digest);
+  await sim.agreed((node) => node.server!.machine.state.digest);
 });
 
 const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxInactivity: 3_000_000_000n }] };
 
-test("a channel deleted and recreated while a follower was away is the new one there", async (world) => {
-  await world.connect("me");
-  await publishAll(world, "foo", "old 1", "old 2", "old 3");
-  const away = world.followers[0]!;
+test("a channel deleted and recreated while a follower was away is the new one there", async (sim) => {
+  await sim.connect("me");
+  await publishAll(sim, "foo", "old 1", "old 2", "old 3");
+  const away = sim.followers[0]!;
   away.kill();
-  await world.clock.until(
-    () => [...world.nodes.values()].every((node) => !node.alive || !node.server!.machine.state.channels.has("foo")),
+  await sim.clock.until(
+    () => [...sim.nodes.values()].every((node) => !node.alive || !node.server!.machine.state.channels.has("foo")),
     30_000,
     "the deletion",
   );
-  await publishAll(world, "foo", "new 1");
-  const back = world.restart(away);
-  await world.clock.until(() => lastOf(back) === 1, 20_000, "the new channel on the node that was away");
+  await publishAll(sim, "foo", "new 1");
+  const back = sim.restart(away);
+  await sim.clock.until(() => lastOf(back) === 1, 20_000, "the new channel on the node that was away");
   assert.equal(payloadOf(back, 1), "new 1");
 }, { limits: IDLE });
 
-test("a channel with traffic on the leader stays on the followers", async (world) => {
-  await world.connect("me");
+test("a channel with traffic on the leader stays on the followers", async (sim) => {
+  await sim.connect("me");
   for (let i = 0; i < 12; i++) {
-    await publishAll(world, "foo", String(i));
-    await world.pass(1_000);
+    await publishAll(sim, "foo", String(i));
+    await sim.pass(1_000);
   }
-  assert.equal(await world.agreed((node) => node.server!.machine.state.channels.has("foo")), true);
+  assert.equal(await sim.agreed((node) => node.server!.machine.state.channels.has("foo")), true);
 }, { limits: IDLE });
 
 function lastOf(node: SimulatedNode): number {

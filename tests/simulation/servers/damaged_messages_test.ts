@@ -9,19 +9,19 @@ const COUNT = 60;
 const DATA = "/store/foo/msgs.1.dat";
 
 /** Returns three cleanly stopped nodes that hold messages 1 to 60. */
-async function stopped(store = {}): Promise<{ world: Harness; disks: Map<string, MemoryFiles>; texts: string[] }> {
-  const world = await Harness.start({}, 1, { store });
-  await world.connect("me");
-  for (let i = 1; i <= COUNT; i++) assert.equal(await world.publish("me", "foo", `message ${i};`), "");
-  const texts = await world.agreed((node) => stored(node));
-  await world.pass(500);
-  const nodes = [...world.nodes.values()];
+async function stopped(store = {}): Promise<{ sim: Harness; disks: Map<string, MemoryFiles>; texts: string[] }> {
+  const sim = await Harness.start({}, 1, { store });
+  await sim.connect("me");
+  for (let i = 1; i <= COUNT; i++) assert.equal(await sim.publish("me", "foo", `message ${i};`), "");
+  const texts = await sim.agreed((node) => stored(node));
+  await sim.pass(500);
+  const nodes = [...sim.nodes.values()];
   let open = nodes.length;
   for (const node of nodes) void node.server!.stop().then(() => open--);
-  await world.clock.until(() => open === 0, 10_000, "the stops");
+  await sim.clock.until(() => open === 0, 10_000, "the stops");
   const disks = new Map(nodes.map((node) => [node.name, node.files.afterKill()]));
   for (const node of nodes) node.kill();
-  return { world, disks, texts };
+  return { sim, disks, texts };
 }
 
 /** Flips a bit in each of these messages. */
@@ -41,69 +41,69 @@ function readable(node: SimulatedNode): string[] {
   }
 }
 
-async function received(world: Harness, count: number): Promise<number[]> {
-  const subscription = await world.subscribe("me", "foo", { maxInFlight: 1 });
-  return (await world.received(subscription, count)).map(({ sequence }) => sequence);
+async function received(sim: Harness, count: number): Promise<number[]> {
+  const subscription = await sim.subscribe("me", "foo", { maxInFlight: 1 });
+  return (await sim.received(subscription, count)).map(({ sequence }) => sequence);
 }
 
 const ALL = Array.from({ length: COUNT }, (_, i) => i + 1);
 
 Deno.test("a leader repairs corrupt messages from its peers, and subscribers get all in order", async () => {
-  const { world, disks, texts } = await stopped();
+  const { sim, disks, texts } = await stopped();
   try {
     const damaged = { a: [5, 6, 30], b: [7, 30], c: [8] };
     for (const [name, files] of disks) {
       spoil(files, damaged[name as keyof typeof damaged]);
-      world.begin(name, files);
+      sim.begin(name, files);
     }
-    await world.leader();
-    assert.deepEqual(await received(world, COUNT), ALL);
-    const leader = await world.leader();
+    await sim.leader();
+    assert.deepEqual(await received(sim, COUNT), ALL);
+    const leader = await sim.leader();
     assert.deepEqual(readable(leader), texts);
     assert.deepEqual(leader.server!.losses, []);
     assert.match(
       leader.log.lines.join("\n"),
       /channel "foo": message.* cannot be read: .* offset \d+\)\. Another node has it/,
     );
-    const next = await world.failOver();
-    assert.deepEqual(await received(world, COUNT), ALL);
+    const next = await sim.failOver();
+    assert.deepEqual(await received(sim, COUNT), ALL);
     assert.deepEqual(readable(next), texts);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });
 
 Deno.test("a message that is corrupt on all nodes is lost: subscribers get the rest, and each node reports it", async () => {
-  const { world, disks } = await stopped();
+  const { sim, disks } = await stopped();
   try {
     for (const [name, files] of disks) {
       spoil(files, [9, 10]);
-      world.begin(name, files);
+      sim.begin(name, files);
     }
-    const leader = await world.leader();
+    const leader = await sim.leader();
     const left = ALL.filter((sequence) => sequence !== 9 && sequence !== 10);
-    assert.deepEqual(await received(world, COUNT - 2), left);
+    assert.deepEqual(await received(sim, COUNT - 2), left);
     assert.match(leader.server!.losses.join("\n"), /^channel "foo": messages 9 to 10 cannot be read: .*msgs\.1\.dat/);
     assert.match(leader.log.lines.join("\n"), /messages? 9 .*cannot be read.*Subscribers get all others/);
-    await world.failOver();
-    assert.deepEqual(await received(world, COUNT - 2), left);
+    await sim.failOver();
+    assert.deepEqual(await received(sim, COUNT - 2), left);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });
 
 Deno.test("a new node gets everything, whichever messages its peers cannot read", async () => {
-  const { world, disks, texts } = await stopped();
+  const { sim, disks, texts } = await stopped();
   try {
     spoil(disks.get("a")!, [1, 12, 60]);
     spoil(disks.get("b")!, [2, 13, 59]);
-    world.begin("a", disks.get("a")!);
-    world.begin("b", disks.get("b")!);
-    await world.leader();
-    const fresh = world.begin("c", new MemoryFiles());
-    await world.clock.until(() => readable(fresh).length === COUNT, 60_000, "the messages");
+    sim.begin("a", disks.get("a")!);
+    sim.begin("b", disks.get("b")!);
+    await sim.leader();
+    const fresh = sim.begin("c", new MemoryFiles());
+    await sim.clock.until(() => readable(fresh).length === COUNT, 60_000, "the messages");
     assert.deepEqual(readable(fresh), texts);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });

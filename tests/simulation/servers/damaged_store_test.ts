@@ -7,36 +7,36 @@ import type { SimulatedNode } from "./simulated_node.ts";
 
 const FOO = "/store/foo";
 
-function test(name: string, run: (world: Harness) => Promise<void>, maxMessages = 0): void {
+function test(name: string, run: (sim: Harness) => Promise<void>, maxMessages = 0): void {
   Deno.test(name, async () => {
     const limits = { maxChannels: 0, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxMessages }] };
-    const world = await Harness.start({ limits }, 1, { store: { sliceMaxMessages: 20 } });
+    const sim = await Harness.start({ limits }, 1, { store: { sliceMaxMessages: 20 } });
     try {
-      await world.connect("me");
-      await run(world);
+      await sim.connect("me");
+      await run(sim);
     } finally {
-      world.stop();
+      sim.stop();
     }
   });
 }
 
-async function publish(world: Harness, count: number, channel = "foo"): Promise<void> {
-  for (let i = 0; i < count; i++) assert.equal(await world.publish("me", channel, `message ${i}`), "");
+async function publish(sim: Harness, count: number, channel = "foo"): Promise<void> {
+  for (let i = 0; i < count; i++) assert.equal(await sim.publish("me", channel, `message ${i}`), "");
 }
 
 /** Stops a node cleanly, so that its files end with their last message, then changes its disk and restarts it. */
 async function restartWith(
-  world: Harness,
+  sim: Harness,
   node: SimulatedNode,
   change: (files: MemoryFiles) => void,
 ): Promise<SimulatedNode> {
   let isStopped = false;
   void node.server!.stop().then(() => isStopped = true);
-  await world.clock.until(() => isStopped, 10_000, "the stop");
+  await sim.clock.until(() => isStopped, 10_000, "the stop");
   node.kill();
   const files = node.files.afterKill();
   change(files);
-  return world.begin(node.name, files);
+  return sim.begin(node.name, files);
 }
 
 function tells(node: SimulatedNode, text: RegExp): void {
@@ -139,104 +139,104 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp
 ];
 
 for (const [what, damage, says, kept] of DAMAGES) {
-  test(`${what}: the node reports it and is repaired before it may lead`, async (world) => {
-    await publish(world, 150);
-    await publish(world, 5, "bar");
-    await world.pass(500);
-    const [one, other] = world.followers;
-    const back = await restartWith(world, one!, damage);
+  test(`${what}: the node reports it and is repaired before it may lead`, async (sim) => {
+    await publish(sim, 150);
+    await publish(sim, 5, "bar");
+    await sim.pass(500);
+    const [one, other] = sim.followers;
+    const back = await restartWith(sim, one!, damage);
     // An election can proceed, but this node is not elected until it is repaired.
     other!.kill();
-    (await world.leader()).kill();
-    world.restart(other!);
-    await world.leader();
-    await world.clock.until(() => stored(back).length === 150, 20_000, "the messages");
+    (await sim.leader()).kill();
+    sim.restart(other!);
+    await sim.leader();
+    await sim.clock.until(() => stored(back).length === 150, 20_000, "the messages");
     tells(back, says);
     tells(back, kept);
-    await publish(world, 1);
-    assert.equal((await world.agreed(stored)).length, 151);
-    assert.equal((await world.agreed((node) => stored(node, "bar"))).length, 5);
-    await world.agreed((node) => node.server!.machine.state.digest);
+    await publish(sim, 1);
+    assert.equal((await sim.agreed(stored)).length, 151);
+    assert.equal((await sim.agreed((node) => stored(node, "bar"))).length, 5);
+    await sim.agreed((node) => node.server!.machine.state.digest);
     // The repair survives a restart.
-    world.restart(back);
-    assert.equal((await world.agreed(stored)).length, 151);
+    sim.restart(back);
+    assert.equal((await sim.agreed(stored)).length, 151);
   });
 }
 
-test("what others have in their logs, and have not stored yet, is not lost", async (world) => {
-  await publish(world, 60);
-  await world.agreed(stored);
-  const leader = await world.leader();
-  const { followers } = world;
+test("what others have in their logs, and have not stored yet, is not lost", async (sim) => {
+  await publish(sim, 60);
+  await sim.agreed(stored);
+  const leader = await sim.leader();
+  const { followers } = sim;
   for (const { files } of followers) {
     files.onCall = ({ kind, path }) => kind === "write" && path.startsWith("/store") ? { code: "full" } : undefined;
   }
-  await publish(world, 50);
+  await publish(sim, 50);
   assert.ok(followers.every((node) => stored(node).length < 110), "they have to lag");
   leader.kill();
   const files = leader.files.afterKill();
   files.removeTree(FOO);
-  const back = world.begin(leader.name, files);
-  await world.pass(2_000);
+  const back = sim.begin(leader.name, files);
+  await sim.pass(2_000);
   for (const node of followers) node.files.onCall = undefined;
-  const all = () => [...world.nodes.values()].every((node) => stored(node).length === 110);
-  await world.clock.until(all, 30_000, "all messages on all nodes");
+  const all = () => [...sim.nodes.values()].every((node) => stored(node).length === 110);
+  await sim.clock.until(all, 30_000, "all messages on all nodes");
   tells(back, /disagreed: the store lacks messages/);
   assert.doesNotMatch(back.log.lines.join("\n"), /any more/);
 });
 
-test("what the log still holds needs no other node", async (world) => {
-  await publish(world, 30);
-  await world.pass(500);
-  const back = await restartWith(world, world.followers[0]!, (files) => ruin(files, 1));
-  assert.equal((await world.agreed(stored)).length, 30);
+test("what the log still holds needs no other node", async (sim) => {
+  await publish(sim, 30);
+  await sim.pass(500);
+  const back = await restartWith(sim, sim.followers[0]!, (files) => ruin(files, 1));
+  assert.equal((await sim.agreed(stored)).length, 30);
   tells(back, /done: nothing of channel "foo" could be kept/);
   assert.doesNotMatch(back.log.lines.join("\n"), /is fetched from other nodes/);
 });
 
-test("messages evicted by limits are not treated as lost", async (world) => {
-  await publish(world, 150);
-  await world.pass(500);
-  for (const node of world.followers) {
-    const back = await restartWith(world, node, (files) => assert.ok(!files.exists(`${FOO}/msgs.1.dat`)));
-    assert.equal((await world.agreed(stored)).length, 30);
+test("messages evicted by limits are not treated as lost", async (sim) => {
+  await publish(sim, 150);
+  await sim.pass(500);
+  for (const node of sim.followers) {
+    const back = await restartWith(sim, node, (files) => assert.ok(!files.exists(`${FOO}/msgs.1.dat`)));
+    assert.equal((await sim.agreed(stored)).length, 30);
     tells(back, /disagreed: nothing/);
   }
 }, 30);
 
-test("the beginning is lost where limits had evicted some: only the rest is fetched again", async (world) => {
-  await publish(world, 150);
-  await world.pass(500);
-  const back = await restartWith(world, world.followers[0]!, (files) => {
+test("the beginning is lost where limits had evicted some: only the rest is fetched again", async (sim) => {
+  await publish(sim, 150);
+  await sim.pass(500);
+  const back = await restartWith(sim, sim.followers[0]!, (files) => {
     const slices = files.list(FOO).flatMap(({ name }) => /^msgs\.(\d+)\.dat$/.exec(name)?.[1] ?? []).map(Number);
     remove(files, Math.min(...slices));
   });
-  assert.equal((await world.agreed(stored)).length, 30);
+  assert.equal((await sim.agreed(stored)).length, 30);
   tells(back, /disagreed: channel "foo": messages 121 to \d+ are missing before file/);
 }, 30);
 
-test("damage on a majority: everybody starts, and gets all from the one that has it", async (world) => {
-  await publish(world, 150);
-  await world.pass(500);
-  const left = [...world.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
-  for (const node of world.nodes.values()) node.kill();
+test("damage on a majority: everybody starts, and gets all from the one that has it", async (sim) => {
+  await publish(sim, 150);
+  await sim.pass(500);
+  const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
+  for (const node of sim.nodes.values()) node.kill();
   for (const [name, files] of left) {
     if (name !== "a") spoil(files, 2);
-    world.begin(name, files);
+    sim.begin(name, files);
   }
-  await world.leader();
-  assert.equal((await world.agreed(stored)).length, 150);
+  await sim.leader();
+  assert.equal((await sim.agreed(stored)).length, 150);
 });
 
 Deno.test("a cluster of one node refuses a damaged channel with the store's own text, and leaves it as it is", async () => {
-  const world = await Harness.start({}, 1, { store: { sliceMaxMessages: 20 }, raft: { bootstrap: true } }, ["a"]);
+  const sim = await Harness.start({}, 1, { store: { sliceMaxMessages: 20 }, raft: { bootstrap: true } }, ["a"]);
   try {
-    await world.connect("me");
-    await publish(world, 50);
-    await world.pass(500);
-    const node = await world.leader();
-    const back = await restartWith(world, node, (files) => ruin(files, 2));
-    await world.clock.until(() => !back.alive, 5_000, "a refusal");
+    await sim.connect("me");
+    await publish(sim, 50);
+    await sim.pass(500);
+    const node = await sim.leader();
+    const back = await restartWith(sim, node, (files) => ruin(files, 2));
+    await sim.clock.until(() => !back.alive, 5_000, "a refusal");
     assert.match(
       back.fatal!,
       /^unable to recover message store for \[foo\]\(file: "foo\/msgs\.2\.dat"\): unable to verify file version: EOF/,
@@ -247,14 +247,14 @@ Deno.test("a cluster of one node refuses a damaged channel with the store's own 
     const files = node.files.afterKill();
     const whole = files.list(FOO).map(({ name }) => name);
     assert.ok(whole.includes("msgs.3.dat"));
-    const again = world.begin("a", withoutSlice(files, 1));
-    await world.leader();
+    const again = sim.begin("a", withoutSlice(files, 1));
+    await sim.leader();
     assert.equal(stored(again).length, 30);
     tells(again, /disagreed: channel "foo": messages 1 to 20 are missing/);
     tells(again, /done: that is left as it is: no other node holds more/);
     assert.match(alarmsOf(again), /^channel "foo": messages 1 to 20 are missing/);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });
 
@@ -263,39 +263,39 @@ function withoutSlice(files: MemoryFiles, slice: number): MemoryFiles {
   return files;
 }
 
-test("a node that repairs its store may be killed at any step: the next start goes on", async (world) => {
-  await publish(world, 90);
-  await world.pass(500);
-  const { name } = world.followers[0]!;
+test("a node that repairs its store may be killed at any step: the next start goes on", async (sim) => {
+  await publish(sim, 90);
+  await sim.pass(500);
+  const { name } = sim.followers[0]!;
   for (let moment = 0; moment < 40; moment++) {
-    const back = await restartWith(world, world.nodes.get(name)!, (files) => {
+    const back = await restartWith(sim, sim.nodes.get(name)!, (files) => {
       ruin(files, 2);
       let calls = 0;
       files.onCall = ({ path }) => path.startsWith(FOO) && calls++ >= 2 * moment ? { code: "other" } : undefined;
     });
-    await world.pass(600);
+    await sim.pass(600);
     if (back.alive) back.kill();
     const survives = moment % 3;
-    world.begin(name, survives === 2 ? back.files.afterKill() : back.files.afterCrash(() => survives));
-    assert.equal((await world.agreed(stored)).length, 90, `killed at step ${2 * moment}`);
+    sim.begin(name, survives === 2 ? back.files.afterKill() : back.files.afterCrash(() => survives));
+    assert.equal((await sim.agreed(stored)).length, 90, `killed at step ${2 * moment}`);
   }
 });
 
-test("all lost the end of a channel, and their logs hold only a part of it: what is before stays, and what comes next", async (world) => {
-  await publish(world, 150);
-  await world.agreed(stored);
-  await world.pass(500);
-  const left = [...world.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
-  for (const node of world.nodes.values()) node.kill();
+test("all lost the end of a channel, and their logs hold only a part of it: what is before stays, and what comes next", async (sim) => {
+  await publish(sim, 150);
+  await sim.agreed(stored);
+  await sim.pass(500);
+  const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
+  for (const node of sim.nodes.values()) node.kill();
   for (const [name, files] of left) {
     [6, 7, 8].forEach((slice) => remove(files, slice));
-    world.begin(name, files);
+    sim.begin(name, files);
   }
-  await world.leader();
-  await publish(world, 3);
-  await world.agreed((node) => stored(node).at(-1));
+  await sim.leader();
+  await publish(sim, 3);
+  await sim.agreed((node) => stored(node).at(-1));
   // How much of the tail each node finds in its log depends on its last snapshot.
-  for (const node of world.nodes.values()) {
+  for (const node of sim.nodes.values()) {
     const sequences = sequencesOf(node);
     const lost = Array.from({ length: 153 }, (_, i) => i + 1).filter((sequence) => !sequences.includes(sequence));
     assert.equal(lost[0], 101);
@@ -303,14 +303,14 @@ test("all lost the end of a channel, and their logs hold only a part of it: what
     tells(node, new RegExp(`disagreed: channel "foo": no node holds messages 101 to ${lost.at(-1)} any more`));
     assert.match(alarmsOf(node), /^channel "foo": no node holds messages 101 to /);
   }
-  const held = sequencesOf(await world.leader());
-  const subscription = await world.subscribe("me", "foo");
-  const received = await world.received(subscription, held.length);
+  const held = sequencesOf(await sim.leader());
+  const subscription = await sim.subscribe("me", "foo");
+  const received = await sim.received(subscription, held.length);
   assert.deepEqual(received.map(({ sequence }) => sequence), held);
   // The next start does not report this as corruption.
-  const before = [...world.nodes.values()].map(sequencesOf);
-  await world.restartAll();
-  await world.agreed((node) => stored(node).at(-1));
-  assert.deepEqual([...world.nodes.values()].map(sequencesOf), before);
-  for (const node of world.nodes.values()) assert.doesNotMatch(node.log.lines.join("\n"), /disagreed: (?!nothing)/);
+  const before = [...sim.nodes.values()].map(sequencesOf);
+  await sim.restartAll();
+  await sim.agreed((node) => stored(node).at(-1));
+  assert.deepEqual([...sim.nodes.values()].map(sequencesOf), before);
+  for (const node of sim.nodes.values()) assert.doesNotMatch(node.log.lines.join("\n"), /disagreed: (?!nothing)/);
 });

@@ -3,22 +3,22 @@ import assert from "node:assert/strict";
 import { Harness } from "./harness.ts";
 import type { SimulatedNode } from "./simulated_node.ts";
 
-function test(name: string, run: (world: Harness) => Promise<void>): void {
+function test(name: string, run: (sim: Harness) => Promise<void>): void {
   Deno.test(name, async () => {
-    const world = await Harness.start();
+    const sim = await Harness.start();
     try {
-      await world.connect("me");
-      await publish(world, 5);
-      await world.agreed(stored);
-      await run(world);
+      await sim.connect("me");
+      await publish(sim, 5);
+      await sim.agreed(stored);
+      await run(sim);
     } finally {
-      world.stop();
+      sim.stop();
     }
   });
 }
 
-async function publish(world: Harness, count: number): Promise<void> {
-  for (let i = 0; i < count; i++) assert.equal(await world.publish("me", "foo", `message ${i}`), "");
+async function publish(sim: Harness, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) assert.equal(await sim.publish("me", "foo", `message ${i}`), "");
 }
 
 /** Flips a bit of the state. */
@@ -36,12 +36,12 @@ function stored(node: SimulatedNode): string[] {
   return texts;
 }
 
-test("a follower whose state differs is reported, stops, and is rebuilt", async (world) => {
-  const leader = await world.leader();
-  const [victim] = world.followers;
+test("a follower whose state differs is reported, stops, and is rebuilt", async (sim) => {
+  const leader = await sim.leader();
+  const [victim] = sim.followers;
   spoil(victim!);
-  await publish(world, 3);
-  await world.clock.until(() => !victim!.alive, 10_000, "the end of the spoiled node");
+  await publish(sim, 3);
+  await sim.clock.until(() => !victim!.alive, 10_000, "the end of the spoiled node");
   assert.match(victim!.fatal!, /the state of this node differs from that of the leader, node "\w": this node stops/);
   assert.ok(
     leader.log.lines.some((line) =>
@@ -49,51 +49,51 @@ test("a follower whose state differs is reported, stops, and is rebuilt", async 
     ),
     leader.log.lines.join("\n"),
   );
-  await publish(world, 3);
-  const again = world.restart(victim!);
-  await world.clock.until(
+  await publish(sim, 3);
+  const again = sim.restart(victim!);
+  await sim.clock.until(
     () => again.journal?.status().members.every((member) => member.voter) === true,
     20_000,
     "three voters",
   );
-  assert.equal((await world.agreed(stored)).length, 11);
-  await world.agreed((node) => node.server!.machine.state.digest);
-  assert.equal(await world.agreed((node) => node.server!.machine.state.channels.get("foo")!.lastSubscriptionId), 0);
-  await world.pass(10_000);
-  assert.ok([...world.nodes.values()].every((node) => node.alive));
+  assert.equal((await sim.agreed(stored)).length, 11);
+  await sim.agreed((node) => node.server!.machine.state.digest);
+  assert.equal(await sim.agreed((node) => node.server!.machine.state.channels.get("foo")!.lastSubscriptionId), 0);
+  await sim.pass(10_000);
+  assert.ok([...sim.nodes.values()].every((node) => node.alive));
   assert.ok(again.log.lines.some((line) => line.includes("the former state was moved to /raft/sim/damaged")));
 });
 
-test("a leader whose state differs from the majority's is the one that stops", async (world) => {
-  const leader = await world.leader();
+test("a leader whose state differs from the majority's is the one that stops", async (sim) => {
+  const leader = await sim.leader();
   spoil(leader);
-  await publish(world, 3);
-  await world.clock.until(() => !leader.alive, 10_000, "the end of the spoiled leader");
+  await publish(sim, 3);
+  await sim.clock.until(() => !leader.alive, 10_000, "the end of the spoiled leader");
   assert.match(leader.fatal!, /the state of this leader differs from that of a majority/);
-  await world.leader();
-  await publish(world, 3);
-  world.restart(leader);
-  assert.equal((await world.agreed(stored)).length, 11);
-  await world.agreed((node) => node.server!.machine.state.digest);
+  await sim.leader();
+  await publish(sim, 3);
+  sim.restart(leader);
+  assert.equal((await sim.agreed(stored)).length, 11);
+  await sim.agreed((node) => node.server!.machine.state.digest);
 });
 
-test("without a majority digest no node stops, but the divergence is reported", async (world) => {
-  const leader = await world.leader();
-  const [one, other] = world.followers;
+test("without a majority digest no node stops, but the divergence is reported", async (sim) => {
+  const leader = await sim.leader();
+  const [one, other] = sim.followers;
   spoil(one!);
   other!.kill();
-  await publish(world, 3);
-  await world.pass(10_000);
+  await publish(sim, 3);
+  await sim.pass(10_000);
   assert.ok(one!.alive && leader.alive);
   assert.ok(leader.log.lines.some((line) => line.includes("differs from this leader's")));
   assert.deepEqual(leader.journal!.status().different, [one!.name]);
 });
 
-test("members that report no digest are left alone", async (world) => {
-  const leader = await world.leader();
-  for (const follower of world.followers) follower.server!.machine.state.digest = 0;
-  await publish(world, 600);
-  await world.pass(5_000);
-  assert.ok([...world.nodes.values()].every((node) => node.alive));
+test("members that report no digest are left alone", async (sim) => {
+  const leader = await sim.leader();
+  for (const follower of sim.followers) follower.server!.machine.state.digest = 0;
+  await publish(sim, 600);
+  await sim.pass(5_000);
+  assert.ok([...sim.nodes.values()].every((node) => node.alive));
   assert.deepEqual(leader.journal!.status().different, []);
 });

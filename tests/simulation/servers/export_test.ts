@@ -11,7 +11,7 @@ import { clientsAsTold, subscriptionsAsTold } from "../../support/go_cluster_fix
 import { type MemoryFiles, randomSurvival } from "../../support/memory_files.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { VirtualClock } from "../../support/virtual_clock.ts";
-import { InheritingWorld } from "./inheriting_world.ts";
+import { TakeoverSimulation } from "./takeover_simulation.ts";
 
 const OPTIONS = ["-store", "file", "-dir", "/store", "-clustered", "-cluster_log_path", "/raft"];
 
@@ -39,13 +39,13 @@ async function exportGo(files: MemoryFiles): Promise<{ code: number; text: strin
 }
 
 Deno.test("exporting a node that loses power at any call can be done again, and gives the same", async () => {
-  const world = new InheritingWorld("single", 1);
-  world.start();
-  await world.leader();
-  await world.settled();
-  const [node] = world.nodes.values();
+  const sim = new TakeoverSimulation("single", 1);
+  sim.start();
+  await sim.leader();
+  await sim.settled();
+  const [node] = sim.nodes.values();
   const before = node!.files.afterKill();
-  world.stop();
+  sim.stop();
   before.settle();
 
   let calls = 0;

@@ -29,8 +29,8 @@ class Scenario {
   readonly replies = new Map<string, { seq: number; error?: object }[]>();
   readonly sent = new Map<StreamName, string[]>();
 
-  constructor(readonly world: Harness) {
-    world.client.subscribe("reply.>", ({ buffer, subjectStart, subjectEnd, payloadStart, payloadEnd }) => {
+  constructor(readonly sim: Harness) {
+    sim.client.subscribe("reply.>", ({ buffer, subjectStart, subjectEnd, payloadStart, payloadEnd }) => {
       const subject = decoder.decode(buffer.subarray(subjectStart, subjectEnd));
       const reply = JSON.parse(decoder.decode(buffer.subarray(payloadStart, payloadEnd)));
       this.replies.set(subject, [...this.replies.get(subject) ?? [], reply]);
@@ -39,12 +39,12 @@ class Scenario {
 
   async configure(verb: "CREATE" | "UPDATE", name: string, config: object): Promise<void> {
     const request = JSON.stringify({ name, subjects: [`${name}.*`], ...config });
-    const reply = await this.world.request(`$JS.API.STREAM.${verb}.${name}`, encoder.encode(request));
+    const reply = await this.sim.request(`$JS.API.STREAM.${verb}.${name}`, encoder.encode(request));
     assert.equal(JSON.parse(decoder.decode(reply)).error, undefined);
   }
 
   publish(stream: StreamName, payload: string, reply?: string): void {
-    const { client } = this.world;
+    const { client } = this.sim;
     const subject = encoder.encode(`${stream}.x`);
     if (reply === undefined) client.publish(subject, encoder.encode(payload));
     else client.publishRequest(subject, encoder.encode(`reply.${reply}`), encoder.encode(payload));
@@ -53,7 +53,7 @@ class Scenario {
 
   /** The payloads by sequence, from 1. */
   async payloads(stream: StreamName): Promise<string[]> {
-    const { machine, recorder } = (await this.world.leader()).server!;
+    const { machine, recorder } = (await this.sim.leader()).server!;
     const { messages } = recorder.channels.get(machine.state.streams.get(stream)!.name)!;
     const parts = new MessageParts();
     const payloads: string[] = [];
@@ -68,40 +68,40 @@ class Scenario {
 
 /** Publishes before, during and after a kill (even seeds) or a leadership transfer. Followers receive clients late. */
 async function changeLeader(seed: number): Promise<void> {
-  const world = await Harness.start({}, seed, { jetstream: true });
+  const sim = await Harness.start({}, seed, { jetstream: true });
   try {
-    const scenario = new Scenario(world);
+    const scenario = new Scenario(sim);
     for (const [name, config] of Object.entries(STREAMS)) await scenario.configure("CREATE", name, config);
-    await world.pass(1_500);
-    const leader = await world.leader();
+    await sim.pass(1_500);
+    const leader = await sim.leader();
     const lag = [0.2, 150, 700][seed % 3]!;
-    world.net.delay = (from, to) => from === "client" && !to.startsWith(leader.name) ? lag : 0.2;
+    sim.net.delay = (from, to) => from === "client" && !to.startsWith(leader.name) ? lag : 0.2;
     for (let i = 0; i < 3; i++) {
       scenario.publish("small", `small ${i}`, `small.${i}`);
       scenario.publish("full", `full ${i}`, `full.${i}`);
     }
-    await world.pass(20);
+    await sim.pass(20);
     const refused = [...scenario.replies.values()].filter(([reply]) => reply!.error !== undefined);
     assert.equal(refused.length, 5);
     await scenario.configure("UPDATE", "small", {});
     await scenario.configure("UPDATE", "full", {});
-    const changeAt = world.random.between(5, 25);
+    const changeAt = sim.random.between(5, 25);
     for (let i = 0; i < 30; i++) {
       scenario.publish("unique", `unique ${i}`, `unique.${i}`);
       scenario.publish("shared", `shared ${i}`, "shared");
       scenario.publish("silent", `silent ${i}`);
       scenario.publish("identical", "identical");
       scenario.publish("transformed", `transformed ${i}`);
-      await world.pass(i === changeAt ? world.random.below(12) / 10 : 10);
+      await sim.pass(i === changeAt ? sim.random.below(12) / 10 : 10);
       if (i !== changeAt) continue;
       if (seed % 2 === 0) leader.kill();
       else void leader.journal!.handOver();
     }
-    await world.pass(3_000);
-    assert.notEqual(await world.leader(), leader);
+    await sim.pass(3_000);
+    assert.notEqual(await sim.leader(), leader);
     await check(scenario);
   } finally {
-    world.stop();
+    sim.stop();
   }
 }
 
@@ -161,30 +161,30 @@ for (const [bug, finding, prototype, methods] of PLANTED_BUGS) {
 }
 
 Deno.test("a STAN publish that was refused for an unknown client is not stored once that client has connected", async () => {
-  const world = await Harness.start();
+  const sim = await Harness.start();
   try {
     const message = PubMsg.encode({ clientId: "late", guid: "g", subject: "foo", data: encoder.encode("refused") });
-    const reply = await world.request(`_STAN.pub.${CLUSTER}.foo`, message);
+    const reply = await sim.request(`_STAN.pub.${CLUSTER}.foo`, message);
     assert.equal(PubAck.decode(reply!).error, "stan: invalid publish request");
-    assert.equal(await world.connect("late"), "");
-    const next = await world.failOver();
-    assert.equal(await world.publish("late", "foo", "accepted"), "");
+    assert.equal(await sim.connect("late"), "");
+    const next = await sim.failOver();
+    assert.equal(await sim.publish("late", "foo", "accepted"), "");
     assert.equal(stored(next).length, 1);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });
 
 Deno.test("a STAN connect that was refused as a duplicate does not replace the client under the next leader", async () => {
-  const world = await Harness.start();
+  const sim = await Harness.start();
   try {
-    assert.equal(await world.connect("me", "first"), "");
-    assert.equal(await world.connect("me", "second"), "stan: clientID already registered");
-    world.silence("me", "first");
-    const next = await world.failOver();
-    await world.pass(1_000);
+    assert.equal(await sim.connect("me", "first"), "");
+    assert.equal(await sim.connect("me", "second"), "stan: clientID already registered");
+    sim.silence("me", "first");
+    const next = await sim.failOver();
+    await sim.pass(1_000);
     assert.equal(next.server!.machine.state.clients.get("me")!.heartbeatInbox, "_INBOX.hb.me.first");
   } finally {
-    world.stop();
+    sim.stop();
   }
 });

@@ -91,58 +91,58 @@ function contents(server: StreamingServer, channel: string): string[] {
 }
 
 Deno.test("a full disk refuses publishes with a reason and accepts them again once space is free; nothing acked is lost", async () => {
-  const world = new Alone();
+  const sim = new Alone();
   const files = new MemoryFiles();
-  const server = await world.serve(files);
-  await world.connect();
-  assert.deepEqual(await world.publish(["foo", "foo 1"], ["bar", "bar 1"]), ["", ""]);
+  const server = await sim.serve(files);
+  await sim.connect();
+  assert.deepEqual(await sim.publish(["foo", "foo 1"], ["bar", "bar 1"]), ["", ""]);
 
   files.capacity = 0;
   // Files are preallocated, so only a larger message runs out of space.
   const large = "x".repeat(500_000);
-  const refused = await world.publish(["foo", large], ["bar", large], ["new", large]);
+  const refused = await sim.publish(["foo", large], ["bar", large], ["new", large]);
   assert.ok(refused.every((error) => error !== ""), refused.join());
   assert.deepEqual([contents(server, "foo"), contents(server, "bar")], [["1 foo 1"], ["1 bar 1"]]);
-  assert.equal(world.fatal, undefined);
+  assert.equal(sim.fatal, undefined);
 
   files.capacity = Infinity;
-  assert.deepEqual(await world.publish(["foo", "foo 2"], ["bar", "bar 2"], ["new", "new 1"]), ["", "", ""]);
+  assert.deepEqual(await sim.publish(["foo", "foo 2"], ["bar", "bar 2"], ["new", "new 1"]), ["", "", ""]);
   assert.deepEqual(contents(server, "foo"), ["1 foo 1", "2 foo 2"]);
 
-  const again = await world.serve(files.afterKill());
+  const again = await sim.serve(files.afterKill());
   assert.deepEqual(contents(again, "foo"), ["1 foo 1", "2 foo 2"]);
   assert.deepEqual(contents(again, "bar"), ["1 bar 1", "2 bar 2"]);
   assert.deepEqual(contents(again, "new"), ["1 new 1"]);
 });
 
 Deno.test("when the store is full for one channel of a batch the others' messages are stored, acked and not stored over", async () => {
-  const world = new Alone();
+  const sim = new Alone();
   const files = new MemoryFiles();
-  const server = await world.serve(files);
-  await world.connect();
-  assert.deepEqual(await world.publish(["foo", "foo 1"], ["bar", "bar 1"]), ["", ""]);
+  const server = await sim.serve(files);
+  await sim.connect();
+  assert.deepEqual(await sim.publish(["foo", "foo 1"], ["bar", "bar 1"]), ["", ""]);
 
   files.onCall = ({ kind, path }) => kind === "write" && path.includes("/bar/msgs") ? { code: "full" } : undefined;
-  const [foo, bar] = await world.publish(["foo", "foo 2"], ["bar", "bar 2"]);
+  const [foo, bar] = await sim.publish(["foo", "foo 2"], ["bar", "bar 2"]);
   assert.equal(foo, "");
   assert.notEqual(bar, "");
   files.onCall = undefined;
-  assert.deepEqual(await world.publish(["foo", "foo 3"], ["bar", "bar 3"]), ["", ""]);
+  assert.deepEqual(await sim.publish(["foo", "foo 3"], ["bar", "bar 3"]), ["", ""]);
   assert.deepEqual(contents(server, "foo"), ["1 foo 1", "2 foo 2", "3 foo 3"]);
   assert.deepEqual(contents(server, "bar"), ["1 bar 1", "2 bar 3"]);
-  const again = await world.serve(files.afterKill());
+  const again = await sim.serve(files.afterKill());
   assert.deepEqual(contents(again, "foo"), ["1 foo 1", "2 foo 2", "3 foo 3"]);
   assert.deepEqual(contents(again, "bar"), ["1 bar 1", "2 bar 3"]);
 });
 
 Deno.test("a disk that fails ends the server, without an acknowledgement", async () => {
-  const world = new Alone();
+  const sim = new Alone();
   const files = new MemoryFiles();
-  await world.serve(files);
-  await world.connect();
-  assert.deepEqual(await world.publish(["foo", "foo 1"]), [""]);
+  await sim.serve(files);
+  await sim.connect();
+  assert.deepEqual(await sim.publish(["foo", "foo 1"]), [""]);
   files.onCall = ({ kind }) => kind === "sync" ? { code: "other" } : undefined;
-  const [error] = await world.publish(["foo", "foo 2"]);
+  const [error] = await sim.publish(["foo", "foo 2"]);
   assert.notEqual(error, "");
-  assert.notEqual(world.fatal, undefined);
+  assert.notEqual(sim.fatal, undefined);
 });

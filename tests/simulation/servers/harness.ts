@@ -261,15 +261,15 @@ function isReady(node: SimulatedNode): boolean {
 }
 
 /** Declares a test with three servers and the connected client "me". */
-export function connectedTest(name: string, run: (world: Harness) => Promise<void>): void {
+export function connectedTest(name: string, run: (sim: Harness) => Promise<void>): void {
   Deno.test(name, async () => {
-    const world = await Harness.start();
+    const sim = await Harness.start();
     try {
-      const refusal = await world.connect("me");
+      const refusal = await sim.connect("me");
       if (refusal !== "") throw new Error(refusal);
-      await run(world);
+      await run(sim);
     } finally {
-      world.stop();
+      sim.stop();
     }
   });
 }

@@ -5,7 +5,7 @@ import type { ServerSettings } from "../../../src/server/mod.ts";
 import { MemoryFiles } from "../../support/memory_files.ts";
 import { ProcessClock } from "../../support/virtual_clock.ts";
 import { LogWatch } from "./log_watch.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 import { CLUSTER, SimulatedNode } from "./simulated_node.ts";
 
 /** The state of a process at the previous check. */
@@ -65,12 +65,12 @@ export class Host {
   readonly logsBefore: LogWatch[] = [];
   /** The rate of its clock. */
   speed = 1;
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
 
-  constructor(world: ServerWorld, readonly name: string) {
-    this.#world = world;
+  constructor(sim: ServerSimulation, readonly name: string) {
+    this.#sim = sim;
     this.log = this.#watch();
-    this.speed = world.random.pick([1, 1, 1, 0.9, 0.95, 1.05, 1.1]);
+    this.speed = sim.random.pick([1, 1, 1, 0.9, 0.95, 1.05, 1.1]);
   }
 
   /** The log on its own disk, even while it runs on another directory. */
@@ -96,7 +96,7 @@ export class Host {
   }
 
   get lagging(): boolean {
-    return this.#world.clock.now() < this.lagsUntil;
+    return this.#sim.clock.now() < this.lagsUntil;
   }
 
   /** Whether its server would serve clients now. */
@@ -107,24 +107,24 @@ export class Host {
   /** Starts the server on the current disk, unless it is running. */
   start(): void {
     if (this.up) return;
-    const world = this.#world;
+    const sim = this.#sim;
     this.boot++;
     this.seen = NOTHING_SEEN;
     this.compared.clear();
     this.log = this.#watch();
     this.files.watcher = this.log;
-    const clock = new ProcessClock(world.clock);
-    clock.pace(this.speed, world.random.below(1_000_000));
+    const clock = new ProcessClock(sim.clock);
+    clock.pace(this.speed, sim.random.below(1_000_000));
     clock.onRun = () => this.touched = true;
     this.touched = true;
-    this.startedAt = world.clock.now();
-    world.note(`${this.name} starts (boot ${this.boot})`);
-    const { settings, raft, peers, clusterId, code, sockets } = world.startOptions(this);
+    this.startedAt = sim.clock.now();
+    sim.note(`${this.name} starts (boot ${this.boot})`);
+    const { settings, raft, peers, clusterId, code, sockets } = sim.startOptions(this);
     const founders = [...new Set([this.name, ...peers])];
     this.founders = founders.length > 1 ? founders.sort().join() : "";
     this.hadLog = this.log.lastIndex > 0;
-    this.node = new SimulatedNode(world, this.name, this.files, peers, { ...settings, ...this.settings }, clock, {
-      ...{ raft, clusterId, store: { sync: world.synced } },
+    this.node = new SimulatedNode(sim, this.name, this.files, peers, { ...settings, ...this.settings }, clock, {
+      ...{ raft, clusterId, store: { sync: sim.synced } },
       ...(code === undefined ? {} : { code }),
       ...(sockets === undefined ? {} : { sockets }),
     });
@@ -137,16 +137,16 @@ export class Host {
 
   /** Simulates a power loss, which drops part of the unsynced writes. */
   losePower(): void {
-    this.#end(() => this.files.afterCrash(this.#world.survival()));
+    this.#end(() => this.files.afterCrash(this.#sim.survival()));
     this.machineBoot++;
-    if (this.#world.synced) return;
+    if (this.#sim.synced) return;
     this.logsBefore.push(this.ownLog);
     this.log = this.#watch();
   }
 
   /** Simulates a power loss on a disk that lied about fsync, and returns what survives. */
   loseLies(): MemoryFiles {
-    const left = this.files.afterCrash(this.#world.survival());
+    const left = this.files.afterCrash(this.#sim.survival());
     this.files.settle();
     return left;
   }
@@ -193,7 +193,7 @@ export class Host {
     if (this.files.lies) this.files.settle();
     const files = left();
     if (this.up) {
-      this.#world.note(`${this.name} is gone`);
+      this.#sim.note(`${this.name} is gone`);
       this.node!.kill();
     }
     this.files = files;
@@ -201,9 +201,9 @@ export class Host {
 
   #watch(): LogWatch {
     return new LogWatch(this.files, {
-      appended: (entry, previousTerm, payload) => this.#world.appended(this, entry, previousTerm, payload),
-      cutFrom: (index) => this.#world.cut(this, index),
-      dropped: (index, restarts) => this.#world.dropped(this, index, restarts),
+      appended: (entry, previousTerm, payload) => this.#sim.appended(this, entry, previousTerm, payload),
+      cutFrom: (index) => this.#sim.cut(this, index),
+      dropped: (index, restarts) => this.#sim.dropped(this, index, restarts),
     });
   }
 }

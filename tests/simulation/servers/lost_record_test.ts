@@ -39,59 +39,59 @@ function said(node: SimulatedNode): string {
 for (const names of [["a"], ["a", "b", "c"]]) {
   for (const [what, damage, says] of DAMAGES) {
     Deno.test(`a node of ${names.length} whose server.dat ${what} rebuilds it from its log, and reports that`, async () => {
-      const world = await Harness.start({}, 1, names.length === 1 ? { raft: { bootstrap: true } } : {}, names);
+      const sim = await Harness.start({}, 1, names.length === 1 ? { raft: { bootstrap: true } } : {}, names);
       try {
-        await world.connect("me");
-        for (let i = 0; i < 70; i++) assert.equal(await world.publish("me", "foo", `message ${i}`), "");
-        await world.pass(2_000);
-        const leader = await world.leader();
+        await sim.connect("me");
+        for (let i = 0; i < 70; i++) assert.equal(await sim.publish("me", "foo", `message ${i}`), "");
+        await sim.pass(2_000);
+        const leader = await sim.leader();
         leader.kill();
         const files = leader.files.afterKill();
         damage(files);
-        const back = world.begin(leader.name, files);
-        await world.leader();
-        assert.equal(await world.publish("me", "foo", "message 70"), "");
-        assert.equal((await world.agreed(stored)).length, 71);
+        const back = sim.begin(leader.name, files);
+        await sim.leader();
+        assert.equal(await sim.publish("me", "foo", "message 70"), "");
+        assert.equal((await sim.agreed(stored)).length, 71);
         assert.match(said(back), says);
         assert.match(said(back), /done: .*server\.dat.* was rebuilt/);
         assert.equal(files.exists(`${RECORD}.damaged`), what !== "is lost");
         // The store is repaired.
-        const again = world.restart(back);
-        await world.leader();
-        assert.equal((await world.agreed(stored)).length, 71);
+        const again = sim.restart(back);
+        await sim.leader();
+        assert.equal((await sim.agreed(stored)).length, 71);
         assert.doesNotMatch(said(again), /server\.dat|server state/);
         assert.equal(again.server!.info.nodeId, leader.name);
         assert.equal(again.server!.info.clusterIdentity, again.journal!.status().identity);
       } finally {
-        world.stop();
+        sim.stop();
       }
     });
   }
 }
 
 Deno.test("without a log that identifies the store, the node does not start", async () => {
-  const world = await Harness.start({}, 1, { raft: { bootstrap: true } }, ["a"]);
+  const sim = await Harness.start({}, 1, { raft: { bootstrap: true } }, ["a"]);
   try {
-    await world.connect("me");
-    assert.equal(await world.publish("me", "foo", "message"), "");
-    await world.pass(2_000);
-    const node = await world.leader();
+    await sim.connect("me");
+    assert.equal(await sim.publish("me", "foo", "message"), "");
+    await sim.pass(2_000);
+    const node = await sim.leader();
     node.kill();
     const files = node.files.afterKill();
     const kept = node.files.afterKill();
     rot(files);
     files.removeTree("/raft");
-    const back = world.begin("a", files);
-    await world.clock.until(() => back.fatal !== undefined, 10_000, "the refusal");
+    const back = sim.begin("a", files);
+    await sim.clock.until(() => back.fatal !== undefined, 10_000, "the refusal");
     assert.match(back.fatal!, /streaming state was recovered but cluster log path "\/raft" is empty/);
     assert.equal(files.exists(`${RECORD}.damaged`), false);
     // Nothing was modified: the node starts once it has its log.
     const left = back.files.afterKill();
     copyTree(kept, left, "/raft");
-    world.begin("a", left);
-    await world.leader();
-    assert.equal((await world.agreed(stored)).length, 1);
+    sim.begin("a", left);
+    await sim.leader();
+    assert.equal((await sim.agreed(stored)).length, 1);
   } finally {
-    world.stop();
+    sim.stop();
   }
 });

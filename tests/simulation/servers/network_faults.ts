@@ -1,60 +1,60 @@
 /** Faults of NATS and of the connections to it. */
 import type { MemoryBus } from "../../support/memory_bus.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 import { type ServerFault, victim } from "./victim.ts";
 
 /** The smallest maximum payload that is simulated. */
 const SMALL_PAYLOAD = 9_000;
 const USUAL_PAYLOAD = 1_048_576;
 
-function names(world: ServerWorld): string[] {
-  const clients = world.population.clients.filter(() => world.random.chance(0.2)).map(({ id }) => id);
-  return [...world.hosts.keys(), ...clients];
+function names(sim: ServerSimulation): string[] {
+  const clients = sim.population.clients.filter(() => sim.random.chance(0.2)).map(({ id }) => id);
+  return [...sim.hosts.keys(), ...clients];
 }
 
 /** Partitions everything into two sides. */
-const split: ServerFault = (world) => {
-  const all = names(world);
-  const left = all.filter(() => world.random.chance(0.5));
-  world.trouble.split(left, all.filter((name) => !left.includes(name)), world.random.chance(0.3));
+const split: ServerFault = (sim) => {
+  const all = names(sim);
+  const left = all.filter(() => sim.random.chance(0.5));
+  sim.problem.split(left, all.filter((name) => !left.includes(name)), sim.random.chance(0.3));
 };
 
 /** Cuts the link between two nodes, which both still reach all others. */
-const cutOneLink: ServerFault = (world) => {
-  const all = [...world.hosts.keys()];
-  world.trouble.split([world.random.pick(all)], [world.random.pick(all)], world.random.chance(0.5));
+const cutOneLink: ServerFault = (sim) => {
+  const all = [...sim.hosts.keys()];
+  sim.problem.split([sim.random.pick(all)], [sim.random.pick(all)], sim.random.chance(0.5));
 };
 
-const isolateLeader: ServerFault = (world) => {
-  const leader = world.leader();
+const isolateLeader: ServerFault = (sim) => {
+  const leader = sim.leader();
   if (leader === undefined) return false;
-  const others = [...world.hosts.keys()].filter((name) => name !== leader.name);
-  world.trouble.split([leader.name], others, world.random.chance(0.3));
+  const others = [...sim.hosts.keys()].filter((name) => name !== leader.name);
+  sim.problem.split([leader.name], others, sim.random.chance(0.3));
 };
 
 /** A link flaps. */
-const flap: ServerFault = (world) => {
-  const all = [...world.hosts.keys()];
-  const one = world.random.pick(all);
-  const flips = world.random.between(2, 8);
-  const pause = world.random.pick([5, 30, 120]);
+const flap: ServerFault = (sim) => {
+  const all = [...sim.hosts.keys()];
+  const one = sim.random.pick(all);
+  const flips = sim.random.between(2, 8);
+  const pause = sim.random.pick([5, 30, 120]);
   for (let i = 0; i < flips; i++) {
-    world.later(i * pause, () => {
-      if (!world.troubled) return;
-      if (i % 2 === 0) world.trouble.split([one], all.filter((name) => name !== one), false);
-      else world.trouble.cut.clear();
+    sim.later(i * pause, () => {
+      if (!sim.troubled) return;
+      if (i % 2 === 0) sim.problem.split([one], all.filter((name) => name !== one), false);
+      else sim.problem.cut.clear();
     });
   }
 };
 
-const healNetwork: ServerFault = (world) => {
-  world.trouble.heal();
+const healNetwork: ServerFault = (sim) => {
+  sim.problem.heal();
 };
 
 /** A mix of loss, duplication and reordering. */
-const badNetwork: ServerFault = (world) => {
-  const { random } = world;
-  Object.assign(world.trouble.odds, {
+const badNetwork: ServerFault = (sim) => {
+  const { random } = sim;
+  Object.assign(sim.problem.odds, {
     drop: random.pick([0, 0.01, 0.1]),
     duplicate: random.pick([0, 0.05, 0.3]),
     reorder: random.pick([0, 0.05, 0.3]),
@@ -62,46 +62,46 @@ const badNetwork: ServerFault = (world) => {
   });
 };
 
-const spoil: ServerFault = (world) => {
-  const { random } = world;
-  Object.assign(world.trouble.odds, { corrupt: random.pick([0, 0.01, 0.05]), truncate: random.pick([0, 0.01, 0.05]) });
+const spoil: ServerFault = (sim) => {
+  const { random } = sim;
+  Object.assign(sim.problem.odds, { corrupt: random.pick([0, 0.01, 0.05]), truncate: random.pick([0, 0.01, 0.05]) });
 };
 
-const repeatOld: ServerFault = (world) => {
-  world.trouble.repeatOld();
+const repeatOld: ServerFault = (sim) => {
+  sim.problem.repeatOld();
 };
 
-const lieAboutResponders: ServerFault = (world) => {
-  const { random } = world;
-  world.trouble.falseNoResponders = random.pick([0, 0.1, 0.5]);
-  world.trouble.missingNoResponders = random.pick([0, 0.3, 1]);
+const lieAboutResponders: ServerFault = (sim) => {
+  const { random } = sim;
+  sim.problem.falseNoResponders = random.pick([0, 0.1, 0.5]);
+  sim.problem.missingNoResponders = random.pick([0, 0.3, 1]);
 };
 
-function reconnectLater(world: ServerWorld, buses: readonly MemoryBus[], after: number): void {
+function reconnectLater(sim: ServerSimulation, buses: readonly MemoryBus[], after: number): void {
   for (const bus of buses) bus.disconnect();
-  world.later(after, () => {
+  sim.later(after, () => {
     for (const bus of buses) bus.reconnect();
   });
 }
 
 /** All connections break, and NATS may come back with a smaller maximum payload. */
-const restartBroker: ServerFault = (world) => {
-  const { random } = world;
-  reconnectLater(world, world.buses(), random.pick([1, 20, 200, 600]));
-  world.net.maxPayload = random.pick([SMALL_PAYLOAD, USUAL_PAYLOAD]);
+const restartBroker: ServerFault = (sim) => {
+  const { random } = sim;
+  reconnectLater(sim, sim.buses(), random.pick([1, 20, 200, 600]));
+  sim.net.maxPayload = random.pick([SMALL_PAYLOAD, USUAL_PAYLOAD]);
 };
 
 /** NATS disconnects a slow consumer, which reconnects at once. */
-const cutSlowConsumer: ServerFault = (world) => {
-  const buses = world.buses();
+const cutSlowConsumer: ServerFault = (sim) => {
+  const buses = sim.buses();
   if (buses.length === 0) return false;
-  reconnectLater(world, [world.random.pick(buses)], world.random.pick([1, 5, 30]));
+  reconnectLater(sim, [sim.random.pick(buses)], sim.random.pick([1, 5, 30]));
 };
 
-const disconnectNode: ServerFault = (world) => {
-  const host = victim(world);
+const disconnectNode: ServerFault = (sim) => {
+  const host = victim(sim);
   if (host === undefined) return false;
-  reconnectLater(world, host.node!.buses, world.random.pick([5, 100, 500]));
+  reconnectLater(sim, host.node!.buses, sim.random.pick([5, 100, 500]));
 };
 
 export const NETWORK_FAULTS = {

@@ -6,7 +6,7 @@ import type { Millis } from "../../../src/protocol/units.ts";
 import { MemoryFiles } from "../../support/memory_files.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 
 /** Matches startup errors that tell the operator to remove the node's data. */
 export const BEYOND_REPAIR =
@@ -35,7 +35,7 @@ export class Operator {
   readonly #forgetful = new Set<Host>();
   /** The time of the last scheduled start. */
   busyUntil: Millis = 0;
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
   readonly #planned = new Set<Host>();
   readonly #removed = new Set<Host>();
   /** Hosts whose removal request got no reply, and may still take effect. */
@@ -47,8 +47,8 @@ export class Operator {
   /** Functions that stop duplicate processes. */
   #stopExtras: (() => void)[] = [];
 
-  constructor(world: ServerWorld) {
-    this.#world = world;
+  constructor(sim: ServerSimulation) {
+    this.#sim = sim;
   }
 
   get isSettled(): boolean {
@@ -68,8 +68,8 @@ export class Operator {
   startLater(host: Host, after: Millis): void {
     if (this.#planned.has(host)) return;
     this.#planned.add(host);
-    this.busyUntil = Math.max(this.busyUntil, this.#world.clock.now() + after);
-    this.#world.later(after, () => {
+    this.busyUntil = Math.max(this.busyUntil, this.#sim.clock.now() + after);
+    this.#sim.later(after, () => {
       this.#planned.delete(host);
       host.start();
     });
@@ -77,11 +77,11 @@ export class Operator {
 
   /** Returns whether the disk of `host` may lose data now: no other has, and the rest of the cluster can survive it. */
   mayLose(host: Host): boolean {
-    const leader = this.#world.leader();
-    if (leader?.serving !== true || this.weak !== undefined || !this.#world.troubled) return false;
-    if (this.#world.storeTrouble?.victim !== undefined) return false;
+    const leader = this.#sim.leader();
+    if (leader?.serving !== true || this.weak !== undefined || !this.#sim.troubled) return false;
+    if (this.#sim.storeFaults?.victim !== undefined) return false;
     if (this.#removed.size > 0 || this.#forgetful.size > 0) return false;
-    if (!this.#everybodyVotes() || this.#world.hosts.size < 3) return false;
+    if (!this.#everybodyVotes() || this.#sim.hosts.size < 3) return false;
     const { members } = leader.node!.journal!.status();
     // A founder that has been down since the cluster formed knows as little as a wiped node. A node that is shutting
     // down acknowledges nothing.
@@ -91,27 +91,27 @@ export class Operator {
     };
     const isBound = (member: { readonly id: string; readonly incarnation?: string }) =>
       (member.incarnation ?? "") !== "";
-    if (![...this.#world.hosts.values()].every(knows)) return false;
+    if (![...this.#sim.hosts.values()].every(knows)) return false;
     return members.length >= 3 && members.every(isBound) && host.readIncarnation() !== "";
   }
 
   /** Returns whether `host` may lose unsynced writes: only a minority has, and the others are up to repair its log. */
   mayForget(host: Host): boolean {
     if (this.weak !== undefined || this.#removed.size > 0 || host.logAside !== undefined) return false;
-    return new Set([...this.#forgetful, host]).size <= (this.#world.hosts.size - 1) / 2;
+    return new Set([...this.#forgetful, host]).size <= (this.#sim.hosts.size - 1) / 2;
   }
 
   /** Whether all hosts may lose power at once: all know the cluster identity, and none is joining or leaving. */
   get mayForgetAll(): boolean {
     if (this.weak !== undefined || this.#removed.size > 0 || this.#wiped.size > 0) return false;
-    return [...this.#world.hosts.values()].every((host) => host.knowsCluster && host.logAside === undefined);
+    return [...this.#sim.hosts.values()].every((host) => host.knowsCluster && host.logAside === undefined);
   }
 
   /** Simulates a power loss with `sync` off. */
   forget(host: Host): void {
     this.#forgetful.add(host);
     host.losePower();
-    this.#world.note(
+    this.#sim.note(
       `${host.name} lost power without syncing: its log is (${host.log.baseIndex}, ${host.log.lastIndex}]`,
     );
   }
@@ -123,11 +123,11 @@ export class Operator {
     const before = host.incarnation;
     const now = host.readIncarnation();
     if (before === "" || before === now || this.#wiped.delete(host)) return;
-    this.#world.note(`${host.name} comes back as another incarnation`);
+    this.#sim.note(`${host.name} comes back as another incarnation`);
     if (!this.#rotten.delete(host)) {
       throw new Violation("committed entries stay", `${host.name} sets its log aside, which nothing happened to`);
     }
-    this.#world.book.lost.add(`${host.name}/${before}`);
+    this.#sim.book.lost.add(`${host.name}/${before}`);
   }
 
   /** Wipes the disk of `host`. */
@@ -136,8 +136,8 @@ export class Operator {
   }
 
   loseDisk(host: Host, left: MemoryFiles): void {
-    this.#world.book.lost.add(`${host.name}/${host.readIncarnation()}`);
-    this.#world.trouble.forgetOld();
+    this.#sim.book.lost.add(`${host.name}/${host.readIncarnation()}`);
+    this.#sim.problem.forgetOld();
     this.weak = host;
     this.#rotten.delete(host);
     this.#wiped.add(host);
@@ -146,7 +146,7 @@ export class Operator {
 
   /** Rolls the disk of `host` back to `left`. The node must detect missing entries that a leader relies on. */
   turnBack(host: Host, left: MemoryFiles): void {
-    const leader = this.#world.leader()!;
+    const leader = this.#sim.leader()!;
     const { peers, commit, term } = leader.node!.journal!.status();
     const counted = Math.min(commit, peers.find(({ id }) => id === host.name)?.match ?? 0);
     this.fragile = true;
@@ -168,7 +168,7 @@ export class Operator {
 
   /** Marks a disk as corrupt. A start may refuse it, and it is eventually replaced. */
   suspect(host: Host): void {
-    this.#world.book.lost.add(`${host.name}/${host.readIncarnation()}`);
+    this.#sim.book.lost.add(`${host.name}/${host.readIncarnation()}`);
     this.weak = host;
     host.excuse = BEYOND_REPAIR;
     host.isRotten = true;
@@ -202,7 +202,7 @@ export class Operator {
     host.excuse = undefined;
     if (OTHER_PEERS.test(reason) && this.#correctPeers()) {
       host.files = host.files.afterKill();
-      return this.startLater(host, this.#world.random.pick([10, 100, 600]));
+      return this.startLater(host, this.#sim.random.pick([10, 100, 600]));
     }
     if (REMOVED.test(reason)) this.#removed.add(host);
     else if (!excuses.some((excuse) => excuse?.test(reason))) {
@@ -210,12 +210,12 @@ export class Operator {
     }
     host.files = host.files.afterKill();
     if (!REMOVED.test(reason) && BEYOND_REPAIR.test(reason)) this.wipe(host);
-    this.startLater(host, this.#world.random.pick([10, 100, 600]));
+    this.startLater(host, this.#sim.random.pick([10, 100, 600]));
   }
 
   /** Gives all hosts the same peer list. Returns whether any had, or had heard of, a different one. */
   #correctPeers(): boolean {
-    for (const host of this.#world.hosts.values()) {
+    for (const host of this.#sim.hosts.values()) {
       if (host.peers === undefined) continue;
       this.#mistaken = true;
       host.peers = undefined;
@@ -225,21 +225,21 @@ export class Operator {
 
   /** Starts the periodic checks. */
   watch(): void {
-    const world = this.#world;
+    const sim = this.#sim;
     const round = () => {
       this.#strengthen();
       this.#trust();
-      if (!world.troubled || world.random.chance(0.2)) this.#addRemoved();
-      world.later(ROUND, round);
+      if (!sim.troubled || sim.random.chance(0.2)) this.#addRemoved();
+      sim.later(ROUND, round);
     };
-    world.later(ROUND, round);
+    sim.later(ROUND, round);
   }
 
   /** Heals all faults of all hosts. */
   heal(): void {
     this.stopExtras();
     this.#correctPeers();
-    for (const host of this.#world.hosts.values()) {
+    for (const host of this.#sim.hosts.values()) {
       if (host.node?.frozen) host.node.thaw();
       this.healDisk(host);
       host.node?.clock.stopWall(false);
@@ -247,7 +247,7 @@ export class Operator {
       if (!host.up) this.startLater(host, 1);
       else for (const bus of host.node!.buses) bus.reconnect();
     }
-    for (const client of this.#world.population.clients) client.bus.reconnect();
+    for (const client of this.#sim.population.clients) client.bus.reconnect();
   }
 
   healDisk({ files }: Host): void {
@@ -261,20 +261,20 @@ export class Operator {
   /** Clears the weak host once it is a voter and has caught up. */
   #strengthen(): void {
     const { weak } = this;
-    const leader = this.#world.leader();
+    const leader = this.#sim.leader();
     if (weak === undefined || this.#rotten.has(weak) || leader?.serving !== true || !weak.running) return;
     const { members, peers, commit, term } = leader.node!.journal!.status();
     const member = members.find(({ id }) => id === weak.name) as { voter: boolean; incarnation?: string } | undefined;
     if (member?.voter !== true || member.incarnation !== weak.readIncarnation()) return;
     const peer = peers.find(({ id }) => id === weak.name);
     // The leader's match index may predate the data loss.
-    const held = this.#world.synced ? weak.log.durableIndex : weak.log.lastIndex;
+    const held = this.#sim.synced ? weak.log.durableIndex : weak.log.lastIndex;
     if (weak !== leader && (peer === undefined || Math.min(peer.match, held) < commit)) return;
     if (member.incarnation === this.#turnedBack) this.#notice(weak, term);
     this.#unnoticed = undefined;
     this.weak = undefined;
     this.fragile = false;
-    this.#world.note(`${weak.name} is whole again`);
+    this.#sim.note(`${weak.name} is whole again`);
   }
 
   /** A host that trusts its log again has caught up. */
@@ -284,14 +284,14 @@ export class Operator {
       if (status === undefined || status.term === 0 || status.alarms.some((alarm) => DISTRUST.test(alarm))) continue;
       this.#forgetful.delete(host);
       host.logsBefore.length = 0;
-      this.#world.note(`${host.name} trusts its log again`);
+      this.#sim.note(`${host.name} trusts its log again`);
     }
   }
 
   #addRemoved(): void {
-    const leader = this.#world.leader();
+    const leader = this.#sim.leader();
     const members = leader?.serving === true ? leader.node!.journal!.status().members : undefined;
-    for (const host of this.#world.hosts.values()) {
+    for (const host of this.#sim.hosts.values()) {
       // A removal that got no reply took effect after all.
       if (members?.some(({ id }) => id === host.name) === false) this.#removed.add(host);
     }
@@ -303,21 +303,21 @@ export class Operator {
   }
 
   #isVoter(host: Host): boolean {
-    const leader = this.#world.leader();
+    const leader = this.#sim.leader();
     const members = leader?.serving === true ? leader.node!.journal!.status().members : [];
     return members.some(({ id, voter }) => id === host.name && voter);
   }
 
   #everybodyVotes(): boolean {
-    return [...this.#world.hosts.values()].every((host) => this.#isVoter(host));
+    return [...this.#sim.hosts.values()].every((host) => this.#isVoter(host));
   }
 
   /** Returns whether there was a reply. */
   async #ask(what: "add" | "remove", payload: string): Promise<boolean> {
-    const bus = this.#world.net.connect("operator");
+    const bus = this.#sim.net.connect("operator");
     const answer = await bus.request(`_STAN.raft.sim.node.${what}`, new TextEncoder().encode(payload), 3_000);
     const answered = answer.kind === "reply";
-    this.#world.note(`${what} ${payload}: ${answered ? new TextDecoder().decode(answer.payload) : answer.kind}`);
+    this.#sim.note(`${what} ${payload}: ${answered ? new TextDecoder().decode(answer.payload) : answer.kind}`);
     void bus.close();
     return answered;
   }

@@ -6,7 +6,7 @@ import type { SeededRandom } from "../../support/seeded_random.ts";
 import { Violation } from "../simulation.ts";
 import { POISON } from "./dead_letters.ts";
 import { IDLE } from "./idle_channel.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 import { Forgotten, type HeldSubscription, SimulatedClient, type Subscribing } from "./simulated_client.ts";
 
 export const CHANNELS = ["foo", "bar"] as const;
@@ -33,7 +33,7 @@ interface Habit {
   readonly window: number;
   /** Sends the same message again, under the same guid, until it is acknowledged. */
   readonly retries: boolean;
-  readonly patience: Millis;
+  readonly timeout: Millis;
   readonly pause: Millis;
 }
 
@@ -45,41 +45,41 @@ export class Population {
   /** The number of subscribers that have reached their final state. */
   #settled = 0;
   #subscribers = 0;
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
   readonly #random: SeededRandom;
 
-  constructor(world: ServerWorld) {
-    this.#world = world;
-    this.#random = world.random.fork();
+  constructor(sim: ServerSimulation) {
+    this.#sim = sim;
+    this.#random = sim.random.fork();
     const random = this.#random;
     const publishers = random.between(2, 3);
     for (let i = 0; i < publishers; i++) {
       this.#publisher(`pub${i}`, CHANNELS[i % 2]!, {
         window: random.pick([1, 3, 10]),
         retries: i === 0 || random.chance(0.3),
-        patience: random.pick([150, 400, 900]),
+        timeout: random.pick([150, 400, 900]),
         pause: random.pick([10, 25, 60]),
       });
     }
-    if (world.idleAfter > 0) this.#idlers();
+    if (sim.idleAfter > 0) this.#idlers();
     this.#subscriber("dur", { channel: "foo", durable: "d", queue: "" });
     const kinds = random.pick(["plain", "queue", "durable queue", "all"]);
     if (kinds === "plain" || kinds === "all") this.#subscriber("plain", { channel: "bar", durable: "", queue: "" });
     if (kinds === "queue" || kinds === "all") this.#group("bar", "", random.between(1, 3));
     if (kinds === "durable queue" || kinds === "all") this.#group("foo", "dq", 2);
-    if (world.letters === undefined) return;
-    this.#publisher("pubp", POISON, { window: 1, retries: false, patience: 400, pause: 100 });
+    if (sim.letters === undefined) return;
+    this.#publisher("pubp", POISON, { window: 1, retries: false, timeout: 400, pause: 100 });
     this.#subscriber("victim", { channel: POISON, durable: "v", queue: "" });
   }
 
   /** Starts the clients of the channel that is deleted after inactivity. */
   #idlers(): void {
-    const { idle } = this.#world;
+    const { idle } = this.#sim;
     const random = this.#random;
     this.#publisher("pubi", IDLE, {
       window: random.pick([1, 3]),
       retries: false,
-      patience: 400,
+      timeout: 400,
       pause: random.pick([60, 150]),
     });
     const kind = random.pick(["none", "none", "plain", "durable"]);
@@ -107,39 +107,39 @@ export class Population {
   }
 
   #client(id: string): SimulatedClient {
-    const client = new SimulatedClient(id, this.#world.net, this.#world.clock, (text) => this.#world.note(text));
+    const client = new SimulatedClient(id, this.#sim.net, this.#sim.clock, (text) => this.#sim.note(text));
     this.clients.push(client);
     return client;
   }
 
   #wait(time: Millis): Promise<void> {
-    const { clock } = this.#world;
+    const { clock } = this.#sim;
     return new Promise<void>((resolve) => void clock.wakeAt(clock.now() + time, resolve));
   }
 
   #publisher(id: string, channel: string, habit: Habit): void {
-    const world = this.#world;
+    const sim = this.#sim;
     const random = this.#random.fork();
     const client = this.#client(id);
     const work = async () => {
-      let { losses } = world;
+      let { losses } = sim;
       await client.connect();
       // Servers may have forgotten who is connected.
-      const isForgotten = async () => losses !== world.losses || await this.#isForgotten(client);
+      const isForgotten = async () => losses !== sim.losses || await this.#isForgotten(client);
       const comeBack = async () => {
-        losses = world.losses;
-        await this.#connectAnew(client);
+        losses = sim.losses;
+        await this.#reconnect(client);
       };
-      for (let n = 1; world.troubled; n++) {
+      for (let n = 1; sim.troubled; n++) {
         if (random.chance(0.01)) await this.#comeBack(client, random);
         if (this.publishing < 40) this.#publish(client, channel, `${id} ${n}${paddingOf(random)}`, habit);
         do {
           await this.#wait(random.between(1, 2 * habit.pause));
-          const looks = losses !== world.losses || (world.evicts && random.chance(0.2));
+          const looks = losses !== sim.losses || (sim.evicts && random.chance(0.2));
           if (looks && await isForgotten()) await comeBack();
         } while (this.publishing >= habit.window * 3);
       }
-      while (world.evicts || losses !== world.losses) {
+      while (sim.evicts || losses !== sim.losses) {
         await this.#wait(100);
         if (await isForgotten()) await comeBack();
       }
@@ -148,16 +148,16 @@ export class Population {
   }
 
   #publish(client: SimulatedClient, channel: string, payload: string, habit: Habit): void {
-    const world = this.#world;
+    const sim = this.#sim;
     const guid = client.newGuid();
-    world.attempted(guid, channel, payload);
+    sim.attempted(guid, channel, payload);
     this.publishing++;
     const send = async () => {
       for (;;) {
-        const result = await client.publish(channel, payload, guid, habit.patience);
-        if (result !== "acked") world.note(`${payload.slice(0, 20)}: ${result}`);
-        if (result === "acked" || !habit.retries || !world.retrying) break;
-        world.history.repeated.add(payload);
+        const result = await client.publish(channel, payload, guid, habit.timeout);
+        if (result !== "acked") sim.note(`${payload.slice(0, 20)}: ${result}`);
+        if (result === "acked" || !habit.retries || !sim.retrying) break;
+        sim.history.repeated.add(payload);
         if (result === "refused") await this.#wait(50);
       }
       this.publishing--;
@@ -167,18 +167,18 @@ export class Population {
 
   /** Returns whether the servers have evicted this client. After healing they have no cause to. */
   async #isForgotten(client: SimulatedClient): Promise<boolean> {
-    const world = this.#world;
+    const sim = this.#sim;
     const { connectedAt } = client;
-    if (!world.evicts || !await client.isForgotten()) return false;
-    world.note(`${client.id} was evicted`);
-    const healedAt = world.healedAt ?? Infinity;
-    if (connectedAt > healedAt && world.clock.now() > healedAt + SETTLED) {
+    if (!sim.evicts || !await client.isForgotten()) return false;
+    sim.note(`${client.id} was evicted`);
+    const healedAt = sim.healedAt ?? Infinity;
+    if (connectedAt > healedAt && sim.clock.now() > healedAt + SETTLED) {
       throw new Violation("recovery", `${client.id} was evicted, though it answers`);
     }
     return true;
   }
 
-  async #connectAnew(client: SimulatedClient): Promise<void> {
+  async #reconnect(client: SimulatedClient): Promise<void> {
     client.vanish();
     await client.connect();
   }
@@ -186,7 +186,7 @@ export class Population {
   /** Closes or drops the connection, and reconnects with the same id. */
   async #comeBack(client: SimulatedClient, random: SeededRandom): Promise<void> {
     const leaves = random.chance(0.5);
-    this.#world.note(`${client.id} ${leaves ? "closes" : "vanishes"} and comes back`);
+    this.#sim.note(`${client.id} ${leaves ? "closes" : "vanishes"} and comes back`);
     if (leaves) await client.close();
     else client.vanish();
     await this.#wait(random.between(1, 200));
@@ -211,13 +211,13 @@ export class Population {
     which: Pick<Subscribing, "channel" | "durable" | "queue">,
     reception = this.#reception(id, which.channel),
   ): void {
-    const world = this.#world;
+    const sim = this.#sim;
     const random = this.#random.fork();
     const client = this.#client(id);
     const wanted = { ...which, maxInFlight: random.pick([1, 3, 20]), ackWaitInSecs: ACK_WAIT, startPosition: 4 };
     const forgets = wanted.durable === "" && wanted.queue === "";
     this.#subscribers++;
-    let { losses } = world;
+    let { losses } = sim;
     const subscribe = async () => {
       if (forgets) reception.payloads.clear();
       const received = (sequence: Sequence, payload: string) => {
@@ -226,15 +226,15 @@ export class Population {
         return random.chance(0.5) ? 0 : random.between(1, 30);
       };
       for (;;) {
-        losses = world.losses;
+        losses = sim.losses;
         try {
-          const held = await client.subscribe(wanted, received, () => losses !== world.losses);
-          world.subscribed(held);
+          const held = await client.subscribe(wanted, received, () => losses !== sim.losses);
+          sim.subscribed(held);
           return held;
         } catch (error) {
           if (!(error instanceof Forgotten)) throw error;
-          world.note(`${client.id} is not known any more`);
-          await this.#connectAnew(client);
+          sim.note(`${client.id} is not known any more`);
+          await this.#reconnect(client);
         }
       }
     };
@@ -242,15 +242,15 @@ export class Population {
       await client.connect();
       let held = await subscribe();
       this.#settled++;
-      while (world.troubled || world.evicts || losses !== world.losses) {
-        await this.#wait(random.between(50, world.evicts ? 250 : 800));
-        if (losses !== world.losses || await this.#isForgotten(client)) {
+      while (sim.troubled || sim.evicts || losses !== sim.losses) {
+        await this.#wait(random.between(50, sim.evicts ? 250 : 800));
+        if (losses !== sim.losses || await this.#isForgotten(client)) {
           this.#settled--;
-          await this.#connectAnew(client);
+          await this.#reconnect(client);
           held = await subscribe();
           this.#settled++;
         }
-        if (!world.troubled || random.chance(world.evicts ? 0.7 : 0.4)) continue;
+        if (!sim.troubled || random.chance(sim.evicts ? 0.7 : 0.4)) continue;
         this.#settled--;
         held = await this.#change(client, held, random, subscribe);
         this.#settled++;
@@ -269,7 +269,7 @@ export class Population {
     const how = random.pick(["unsub", "subclose", "close", "vanish"] as const);
     // A new subscription would receive every message again, and again leave it unacknowledged.
     if (held.channel === POISON && how === "unsub") return held;
-    this.#world.note(`${client.id}: ${how}`);
+    this.#sim.note(`${client.id}: ${how}`);
     if (how === "close" || how === "vanish") {
       await this.#leave(client, how);
       await this.#wait(random.between(1, 200));
@@ -286,12 +286,12 @@ export class Population {
   #received(reception: Reception, sequence: Sequence, payload: string): void {
     const { name, channel, payloads } = reception;
     if (channel === POISON) return void payloads.set(sequence, payload);
-    if (channel === IDLE) return this.#world.idle.received(name, reception, sequence, payload);
-    const stored = this.#world.history.at(channel, sequence);
+    if (channel === IDLE) return this.#sim.idle.received(name, reception, sequence, payload);
+    const stored = this.#sim.history.at(channel, sequence);
     // The delivery was in flight when power failed.
-    if (stored?.payload !== payload && this.#world.history.isLost(channel, sequence, payload)) return;
+    if (stored?.payload !== payload && this.#sim.history.isLost(channel, sequence, payload)) return;
     // The message may have expired on all nodes between two checks.
-    if (stored === undefined && this.#world.history.hasGaps) return void payloads.set(sequence, payload);
+    if (stored === undefined && this.#sim.history.hasGaps) return void payloads.set(sequence, payload);
     if (stored?.payload !== payload) {
       throw new Violation(
         "state machine safety",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { serverSimulation } from "./server_world.ts";
+import { serverSimulation } from "./server_simulation.ts";
 
 Deno.test("a seed of the servers simulation repeats its events, traced or not", async () => {
   for (const seed of [77]) {

@@ -3,7 +3,7 @@ import { DISK_FAULTS } from "./disk_faults.ts";
 import { NETWORK_FAULTS } from "./network_faults.ts";
 import { OPERATION_FAULTS } from "./operation_faults.ts";
 import { PROCESS_FAULTS } from "./process_faults.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 import type { ServerFault } from "./victim.ts";
 
 const FAULTS = { ...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...OPERATION_FAULTS };
@@ -13,32 +13,32 @@ export type FaultName = keyof typeof FAULTS;
 const NAMES = Object.keys(FAULTS) as FaultName[];
 
 export class ServerFaults {
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
   readonly #favourites: readonly FaultName[];
   readonly #chosen: boolean;
 
   /** Each seed favours different faults, unless `favourites` is given. */
-  constructor(world: ServerWorld, favourites: readonly FaultName[] | undefined) {
-    this.#world = world;
+  constructor(sim: ServerSimulation, favourites: readonly FaultName[] | undefined) {
+    this.#sim = sim;
     this.#chosen = favourites !== undefined;
-    this.#favourites = favourites ?? Array.from({ length: 4 }, () => world.random.pick(NAMES));
+    this.#favourites = favourites ?? Array.from({ length: 4 }, () => sim.random.pick(NAMES));
   }
 
   /** Schedules one fault after another until the fault phase ends. */
   plan(): void {
-    const world = this.#world;
-    const { random } = world;
+    const sim = this.#sim;
+    const { random } = sim;
     const pause = random.pick([25, 60, 120]);
     const next = () => {
-      if (!world.troubled) return;
-      world.operator.stopExtras();
-      if (!world.operator.fragile) {
+      if (!sim.troubled) return;
+      sim.operator.stopExtras();
+      if (!sim.operator.fragile) {
         const name = random.chance(this.#chosen ? 0.8 : 0.5) ? random.pick(this.#favourites) : random.pick(NAMES);
         const fault: ServerFault = FAULTS[name];
-        if (fault(world) !== false) world.note(`FAULT ${name}`);
+        if (fault(sim) !== false) sim.note(`FAULT ${name}`);
       }
-      world.later(random.between(1, 2 * pause), next);
+      sim.later(random.between(1, 2 * pause), next);
     };
-    world.later(random.between(150, 400), next);
+    sim.later(random.between(150, 400), next);
   }
 }

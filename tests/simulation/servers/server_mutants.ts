@@ -5,7 +5,7 @@
 import type { OpenFiles } from "../raft_disk_files.ts";
 import type { InvariantName } from "../simulation.ts";
 import type { FaultName } from "./server_faults.ts";
-import type { ServerWorldOptions } from "./server_world.ts";
+import type { ServerSimulationOptions } from "./server_simulation.ts";
 import type { ServerCode } from "./simulated_node.ts";
 
 export interface ServerMutant {
@@ -19,7 +19,7 @@ export interface ServerMutant {
   /** Faults that expose the bug sooner. */
   readonly favourites: readonly FaultName[];
   /** Options of its simulations. */
-  readonly world?: Pick<ServerWorldOptions, "synced" | "mistaken" | "idleAfter" | "spoiled">;
+  readonly sim?: Pick<ServerSimulationOptions, "synced" | "mistaken" | "idleAfter" | "spoiled">;
 }
 
 interface Change {
@@ -163,7 +163,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["one identity"],
     favourites: ["kill"],
-    world: { mistaken: true },
+    sim: { mistaken: true },
   },
   {
     bug: "tells others the list of peers of an earlier start while it looks around",
@@ -171,7 +171,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     changes: [{ file: "raft/cluster.ts", find: "    this.#directory.updateMember({ founders: [] });\n", replace: "" }],
     caughtBy: ["one identity"],
     favourites: ["kill"],
-    world: { mistaken: true },
+    sim: { mistaken: true },
   },
   {
     bug: "does not notice that its disk has lost what it acknowledged",
@@ -183,7 +183,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["acknowledged is durable"],
     favourites: ["lieAboutSyncs"],
-    world: { synced: true },
+    sim: { synced: true },
   },
   {
     bug: "gives a member what it has lost again without a word about the loss",
@@ -195,7 +195,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["acknowledged is durable"],
     favourites: ["restoreBackup", "lieAboutSyncs"],
-    world: { synced: true },
+    sim: { synced: true },
   },
   {
     bug: "trusts its log though its machine lost power",
@@ -213,7 +213,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
       "committed entries stay",
     ],
     favourites: ["losePower", "isolateLeader", "healNetwork"],
-    world: { synced: false },
+    sim: { synced: false },
   },
   {
     bug: "lets a shorter log than the longest lead after power failed everywhere",
@@ -235,7 +235,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
       "committed entries stay",
     ],
     favourites: ["losePowerEverywhere", "cutOneLink", "healNetwork"],
-    world: { synced: false },
+    sim: { synced: false },
   },
   {
     bug: "cuts its log though its messages are in folders that were not synced",
@@ -247,7 +247,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["state machine safety", "stored once", "no gaps", "recovery"],
     favourites: ["losePowerEverywhere"],
-    world: { synced: false },
+    sim: { synced: false },
   },
   {
     bug: "keeps every entry in memory",
@@ -270,7 +270,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["stored once"],
     favourites: ["kill"],
-    world: { idleAfter: 80 },
+    sim: { idleAfter: 80 },
   },
   {
     bug: "deletes a channel that got a message after the deletion was proposed",
@@ -278,7 +278,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     changes: [{ file: "streaming/streams/channel.ts", find: " || channel.last !== operation.last) {", replace: ") {" }],
     caughtBy: ["stored once"],
     favourites: ["slowDisk", "cutOneLink", "healNetwork"],
-    world: { idleAfter: 80 },
+    sim: { idleAfter: 80 },
   },
   {
     bug: "does not look after idle channels when it begins to lead",
@@ -290,7 +290,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["recovery"],
     favourites: ["kill", "isolateLeader", "healNetwork"],
-    world: { idleAfter: 80 },
+    sim: { idleAfter: 80 },
   },
   {
     bug: "forgets where a durable stands when it takes a snapshot",
@@ -313,7 +313,7 @@ export const SERVER_MUTANTS: readonly ServerMutant[] = [
     }],
     caughtBy: ["recovery"],
     favourites: ["kill"],
-    world: { synced: true, spoiled: true },
+    sim: { synced: true, spoiled: true },
   },
 ];
 

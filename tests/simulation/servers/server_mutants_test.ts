@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { failureText, Violation } from "../simulation.ts";
 import { mutateServers, SERVER_MUTANTS, type ServerMutant } from "./server_mutants.ts";
-import { liveServerWorld } from "./server_world.ts";
+import { runServerSimulation } from "./server_simulation.ts";
 
 /** A planted bug must be caught within this many seeds. */
 const SEEDS = 80;
@@ -11,20 +11,20 @@ async function firstFailure(mutant: ServerMutant): Promise<Error> {
   const { code, remove } = await mutateServers(mutant);
   try {
     for (let seed = mutant.seed; seed < mutant.seed + SEEDS; seed++) {
-      const { failure } = await liveServerWorld({
+      const { failure } = await runServerSimulation({
         seed,
         code,
         linked: false,
         spoiled: false,
         favourites: mutant.favourites,
-        ...mutant.world,
+        ...mutant.sim,
       });
       if (failure !== undefined) return failure;
     }
   } finally {
     await remove();
   }
-  throw new Error(`nothing was found in ${SEEDS} worlds`);
+  throw new Error(`nothing was found in ${SEEDS} runs`);
 }
 
 for (const mutant of SERVER_MUTANTS) {

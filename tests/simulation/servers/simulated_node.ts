@@ -54,7 +54,7 @@ export interface NodeOptions {
 }
 
 /** The parts of a simulation that a node depends on. */
-export interface NodeWorld {
+export interface NodeFixture {
   readonly clock: VirtualClock;
   readonly net: MemoryNet;
   readonly random: SeededRandom;
@@ -76,12 +76,12 @@ export class SimulatedNode {
   readonly #network: SocketProcess | undefined;
 
   constructor(
-    readonly world: NodeWorld,
+    readonly sim: NodeFixture,
     readonly name: string,
     readonly files: MemoryFiles,
     peers: readonly string[],
     settings: Partial<ServerSettings> = {},
-    clock: ProcessClock = new ProcessClock(world.clock),
+    clock: ProcessClock = new ProcessClock(sim.clock),
     readonly options: NodeOptions = {},
   ) {
     this.clock = clock;
@@ -118,7 +118,7 @@ export class SimulatedNode {
   async #start(peers: readonly string[], settings: Partial<ServerSettings>): Promise<void> {
     const { log } = this;
     const { clock, files } = this.options.machine ?? this;
-    const random = this.world.random.fork();
+    const random = this.sim.random.fork();
     const ports = { files, clock, random, log };
     const network = this.options.machine?.network ?? this.#network;
     const sizes = { bufferSize: 4096, readBufferSize: 4096, flushLag: 50 };
@@ -180,7 +180,7 @@ export class SimulatedNode {
   #connect(role: string): MessageBus {
     const { machine, label = this.name } = this.options;
     if (machine !== undefined) return machine.openBus(`${label}-${role}`);
-    const bus = this.world.net.connect(`${label}-${role}`, this.clock);
+    const bus = this.sim.net.connect(`${label}-${role}`, this.clock);
     this.buses.push(bus);
     return bus;
   }
@@ -188,7 +188,7 @@ export class SimulatedNode {
   #fail(reason: string): void {
     if (!this.alive) return;
     this.fatal = reason;
-    this.world.note(`${this.name} stops: ${reason}`);
+    this.sim.note(`${this.name} stops: ${reason}`);
     this.kill();
   }
 }

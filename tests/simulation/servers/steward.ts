@@ -9,7 +9,7 @@ import type { MemoryBus } from "../../support/memory_bus.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { Violation } from "../simulation.ts";
 import type { Host } from "./host.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 import { CLUSTER } from "./simulated_node.ts";
 
 const CHANNEL = "steward";
@@ -36,7 +36,7 @@ interface Model {
 }
 
 // deno-lint-ignore no-explicit-any -- a test reads what it expects
-type Answer = any;
+type BusReply = any;
 
 /** All hosts lost power, so the effects of earlier commands may be lost. */
 class Lost extends Error {
@@ -44,7 +44,7 @@ class Lost extends Error {
 }
 
 export class Steward {
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
   readonly #random: SeededRandom;
   readonly #bus: MemoryBus;
   #model: Model | undefined;
@@ -53,15 +53,15 @@ export class Steward {
   #orders = 0;
   #isDone = false;
 
-  constructor(world: ServerWorld, seed: number) {
-    this.#world = world;
+  constructor(sim: ServerSimulation, seed: number) {
+    this.#sim = sim;
     this.#random = new SeededRandom(seed);
-    this.#bus = world.net.connect("steward");
-    this.#work().catch((error) => world.failed(error));
+    this.#bus = sim.net.connect("steward");
+    this.#work().catch((error) => sim.failed(error));
   }
 
   get isSettled(): boolean {
-    return this.#isDone && this.#losses === this.#world.losses;
+    return this.#isDone && this.#losses === this.#sim.losses;
   }
 
   get lack(): string {
@@ -69,33 +69,33 @@ export class Steward {
   }
 
   async #work(): Promise<void> {
-    const world = this.#world;
+    const sim = this.#sim;
     while (!this.isSettled) {
       this.#isDone = false;
-      this.#losses = world.losses;
+      this.#losses = sim.losses;
       try {
         await this.#begin();
-        do await this.#act(); while (world.troubled);
+        do await this.#act(); while (sim.troubled);
         this.#isDone = true;
       } catch (error) {
         if (!(error instanceof Lost)) throw error;
       }
-      while (this.isSettled && !world.troubled) await this.#wait(PAUSE);
+      while (this.isSettled && !sim.troubled) await this.#wait(PAUSE);
     }
   }
 
   #wait(time: Millis): Promise<void> {
-    const { clock } = this.#world;
+    const { clock } = this.#sim;
     return new Promise((resolve) => void clock.wakeAt(clock.now() + time, resolve));
   }
 
   /** Retries a command until it gets a reply. */
-  async #ask(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
+  async #ask(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<BusReply> {
     const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
     const payload = new Uint8Array([...head, ...bytes ?? []]);
     for (;;) {
       const answer = await this.#bus.request(adminSubject(CLUSTER, order), payload, REQUEST);
-      if (this.#losses !== this.#world.losses) throw new Lost();
+      if (this.#losses !== this.#sim.losses) throw new Lost();
       if (answer.kind === "reply") {
         this.#orders++;
         const end = answer.payload.indexOf(LINE_END);
@@ -107,13 +107,13 @@ export class Steward {
   }
 
   /** Sends a command that must succeed. */
-  async #order(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<Answer> {
+  async #order(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<BusReply> {
     let answer = await this.#ask(order, request, bytes);
     while (BROKEN_DISK.test(answer.error)) {
       await this.#wait(PAUSE);
       answer = await this.#ask(order, request, bytes);
     }
-    this.#world.note(`steward: ${order}`);
+    this.#sim.note(`steward: ${order}`);
     if (answer.error === undefined && answer.shared_since === undefined) return answer;
     throw new Violation("ordered once", `${order} ${JSON.stringify(request)}: ${JSON.stringify(answer)}`);
   }
@@ -193,7 +193,7 @@ export class Steward {
   async #compare(model: Model): Promise<void> {
     const { items: [channel, ...subscriptions] } = await this.#order("backup.state", { channels: [CHANNEL] });
     const { first_seq, last_seq } = channel;
-    const found = subscriptions.map(({ durable_name, last_sent, pending }: Answer) => {
+    const found = subscriptions.map(({ durable_name, last_sent, pending }: BusReply) => {
       const ofRuns = (runs: number[]): number[] =>
         runs.flatMap((from, i) => i % 2 ? [] : Array.from({ length: runs[i + 1]! - from + 1 }, (_, at) => from + at));
       return `${durable_name} ${last_sent} ${ofRuns(pending).filter((each) => each >= model.first)}`;

@@ -5,20 +5,20 @@ import { readFile } from "../../support/store_fixtures.ts";
 import { copyTree } from "./disk_copies.ts";
 import { Harness, stored } from "./harness.ts";
 
-function test(name: string, names: readonly string[], run: (world: Harness) => Promise<void>): void {
+function test(name: string, names: readonly string[], run: (sim: Harness) => Promise<void>): void {
   Deno.test(name, async () => {
-    const world = await Harness.start({}, 1, names.length === 1 ? { raft: { bootstrap: true } } : {}, [...names]);
+    const sim = await Harness.start({}, 1, names.length === 1 ? { raft: { bootstrap: true } } : {}, [...names]);
     try {
-      await world.connect("me");
-      await run(world);
+      await sim.connect("me");
+      await run(sim);
     } finally {
-      world.stop();
+      sim.stop();
     }
   });
 }
 
-async function publish(world: Harness, count: number, text: string, channel = "foo"): Promise<void> {
-  for (let i = 0; i < count; i++) assert.equal(await world.publish("me", channel, `${text} ${i}`), "");
+async function publish(sim: Harness, count: number, text: string, channel = "foo"): Promise<void> {
+  for (let i = 0; i < count; i++) assert.equal(await sim.publish("me", channel, `${text} ${i}`), "");
 }
 
 /** Returns a channel's payloads in order. The sequences must be consecutive from 1. */
@@ -38,12 +38,12 @@ function count(lines: readonly string[]): Record<string, number> {
 
 /** Kills and restarts all nodes. Those named in `logs` get their earlier log back. */
 function restartWithLogs(
-  world: Harness,
+  sim: Harness,
   logs: ReadonlyMap<string, MemoryFiles>,
   change: (files: MemoryFiles) => void = () => {},
 ): void {
-  const left = [...world.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
-  for (const node of world.nodes.values()) if (node.alive) node.kill();
+  const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
+  for (const node of sim.nodes.values()) if (node.alive) node.kill();
   for (const [name, files] of left) {
     const log = logs.get(name);
     if (log !== undefined) {
@@ -51,34 +51,34 @@ function restartWithLogs(
       copyTree(log, files, "/raft");
     }
     change(files);
-    world.begin(name, files);
+    sim.begin(name, files);
   }
 }
 
 /** Copies of the disks as they are now. */
-function copies(world: Harness, names: readonly string[]): Map<string, MemoryFiles> {
-  return new Map(names.map((name) => [name, world.nodes.get(name)!.files.afterKill()]));
+function copies(sim: Harness, names: readonly string[]): Map<string, MemoryFiles> {
+  return new Map(names.map((name) => [name, sim.nodes.get(name)!.files.afterKill()]));
 }
 
 for (const [what, old] of [["log", 20], ["log and snapshot", 70]] as const) {
   test(
     `alone, with an older ${what}: what the store holds beyond it is kept, and new messages follow on that`,
     ["a"],
-    async (world) => {
-      await publish(world, old, "old");
-      const before = copies(world, ["a"]);
-      await publish(world, 10, "lost");
-      await publish(world, 5, "lost", "bar");
-      await world.pass(2_000);
-      restartWithLogs(world, before);
-      await world.leader();
-      await publish(world, 15, "new");
-      await publish(world, 15, "new", "bar");
-      const [node] = world.nodes.values();
+    async (sim) => {
+      await publish(sim, old, "old");
+      const before = copies(sim, ["a"]);
+      await publish(sim, 10, "lost");
+      await publish(sim, 5, "lost", "bar");
+      await sim.pass(2_000);
+      restartWithLogs(sim, before);
+      await sim.leader();
+      await publish(sim, 15, "new");
+      await publish(sim, 15, "new", "bar");
+      const [node] = sim.nodes.values();
       assert.deepEqual(count(stored(node!)), { old, lost: 10, new: 15 });
       assert.deepEqual(count(stored(node!, "bar")), { lost: 5, new: 15 });
-      const subscription = await world.subscribe("me", "foo");
-      assert.equal((await world.received(subscription, old + 25)).length, old + 25);
+      const subscription = await sim.subscribe("me", "foo");
+      assert.equal((await sim.received(subscription, old + 25)).length, old + 25);
       const said = node!.log.lines.join("\n");
       assert.match(
         said,
@@ -92,18 +92,18 @@ for (const [what, old] of [["log", 20], ["log and snapshot", 70]] as const) {
 test(
   "alone, with an older log, and a damaged message beyond it: those behind keep their places",
   ["a"],
-  async (world) => {
-    await publish(world, 20, "old");
-    const before = copies(world, ["a"]);
-    await publish(world, 10, "lost");
-    await world.pass(2_000);
-    restartWithLogs(world, before, (files) => {
+  async (sim) => {
+    await publish(sim, 20, "old");
+    const before = copies(sim, ["a"]);
+    await publish(sim, 10, "lost");
+    await sim.pass(2_000);
+    restartWithLogs(sim, before, (files) => {
       const path = "/store/foo/msgs.1.dat";
       files.rot(path, new TextDecoder("latin1").decode(readFile(files, path)).indexOf("lost 4"));
     });
-    const node = await world.leader();
-    await publish(world, 5, "new");
-    const received = await world.received(await world.subscribe("me", "foo"), 34);
+    const node = await sim.leader();
+    await publish(sim, 5, "new");
+    const received = await sim.received(await sim.subscribe("me", "foo"), 34);
     const others = Array.from({ length: 35 }, (_, i) => i + 1).filter((sequence) => sequence !== 25);
     assert.deepEqual(received.map(({ sequence }) => sequence), others);
     assert.match(
@@ -117,49 +117,49 @@ test(
 const ALL = ["a", "b", "c"];
 
 /** Publishes 20 messages and then 10 more. Returns the disks as they were in between. */
-async function publishBeyond(world: Harness): Promise<Map<string, MemoryFiles>> {
-  await publish(world, 20, "old");
-  await world.agreed(stored);
-  const before = copies(world, ALL);
-  await publish(world, 10, "lost");
-  await world.agreed(stored);
-  await world.pass(2_000);
+async function publishBeyond(sim: Harness): Promise<Map<string, MemoryFiles>> {
+  await publish(sim, 20, "old");
+  await sim.agreed(stored);
+  const before = copies(sim, ALL);
+  await publish(sim, 10, "lost");
+  await sim.agreed(stored);
+  await sim.pass(2_000);
   return before;
 }
 
 test(
   "three nodes with older logs: one content under each sequence, and what was acknowledged is there",
   ALL,
-  async (world) => {
-    const before = await publishBeyond(world);
-    restartWithLogs(world, before);
-    await world.leader();
-    await publish(world, 15, "new");
-    assert.deepEqual(count(await world.agreed(stored)), { old: 20, lost: 10, new: 15 });
+  async (sim) => {
+    const before = await publishBeyond(sim);
+    restartWithLogs(sim, before);
+    await sim.leader();
+    await publish(sim, 15, "new");
+    assert.deepEqual(count(await sim.agreed(stored)), { old: 20, lost: 10, new: 15 });
   },
 );
 
 for (const ahead of ["the leader", "a follower"] as const) {
-  test(`three nodes with older logs, ${ahead} alone has a store beyond them`, ALL, async (world) => {
-    const before = await publishBeyond(world);
-    const after = copies(world, ["a"]);
-    for (const node of world.nodes.values()) node.kill();
+  test(`three nodes with older logs, ${ahead} alone has a store beyond them`, ALL, async (sim) => {
+    const before = await publishBeyond(sim);
+    const after = copies(sim, ["a"]);
+    for (const node of sim.nodes.values()) node.kill();
     for (const name of ALL) {
       const files = before.get(name)!;
       if (name === "a") {
         files.removeTree("/store/foo");
         copyTree(after.get("a")!, files, "/store/foo");
       }
-      world.begin(name, files);
+      sim.begin(name, files);
     }
     const wanted = ahead === "the leader";
-    for (let i = 0; ((await world.leader()).name === "a") !== wanted; i++) {
+    for (let i = 0; ((await sim.leader()).name === "a") !== wanted; i++) {
       assert.ok(i < 20);
-      void (await world.leader()).journal!.handOver(wanted ? "a" : "b");
-      await world.pass(100);
+      void (await sim.leader()).journal!.handOver(wanted ? "a" : "b");
+      await sim.pass(100);
     }
-    await publish(world, 15, "new");
-    const counts = count(await world.agreed(stored));
+    await publish(sim, 15, "new");
+    const counts = count(await sim.agreed(stored));
     assert.equal(counts.old, 20);
     assert.equal(counts.new, 15);
     if (wanted) assert.equal(counts.lost, 10);
@@ -170,18 +170,18 @@ for (const [path, new_] of [["the log", 10], ["a snapshot", 100]] as const) {
   test(
     `a follower with a store beyond its older log is brought in step by ${path}: what differs goes`,
     ALL,
-    async (world) => {
-      const before = await publishBeyond(world);
-      const after = copies(world, ["a"]).get("a")!;
-      for (const node of world.nodes.values()) node.kill();
-      for (const name of ["b", "c"]) world.begin(name, before.get(name)!);
-      await world.leader();
-      await publish(world, new_, "new");
+    async (sim) => {
+      const before = await publishBeyond(sim);
+      const after = copies(sim, ["a"]).get("a")!;
+      for (const node of sim.nodes.values()) node.kill();
+      for (const name of ["b", "c"]) sim.begin(name, before.get(name)!);
+      await sim.leader();
+      await publish(sim, new_, "new");
       const files = before.get("a")!;
       files.removeTree("/store/foo");
       copyTree(after, files, "/store/foo");
-      const back = world.begin("a", files);
-      assert.deepEqual(count(await world.agreed(stored)), { old: 20, new: new_ });
+      const back = sim.begin("a", files);
+      assert.deepEqual(count(await sim.agreed(stored)), { old: 20, new: new_ });
       const said = back.log.lines.join("\n");
       if (path === "the log") {
         assert.match(said, /channel "foo": messages 21 to 30 in the store are not those that were committed/);
@@ -189,8 +189,8 @@ for (const [path, new_] of [["the log", 10], ["a snapshot", 100]] as const) {
           said,
           /channel "foo": what the store holds, 21 to 30, is dropped: no other node holds the same/,
         );}
-      await publish(world, 5, "new");
-      assert.deepEqual(count(await world.agreed(stored)), { old: 20, new: new_ + 5 });
+      await publish(sim, 5, "new");
+      assert.deepEqual(count(await sim.agreed(stored)), { old: 20, new: new_ + 5 });
     },
   );
 }

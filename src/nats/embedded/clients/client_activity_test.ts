@@ -8,7 +8,7 @@ import { type NatsServer, startNatsServer } from "../mod.ts";
 
 const MINUTE = 60_000;
 
-interface World {
+interface Fixture {
   readonly clock: VirtualClock;
   readonly server: NatsServer;
   connect(): Promise<RawNatsClient>;
@@ -17,7 +17,7 @@ interface World {
 }
 
 /** Runs a server on an in-memory network with a virtual clock. The server pings every two minutes. */
-async function withWorld(test: (world: World) => Promise<void>): Promise<void> {
+async function withFixture(test: (fixture: Fixture) => Promise<void>): Promise<void> {
   const clock = new VirtualClock();
   const network = new MemoryNetwork().host("10.0.0.1");
   const ports = { network, clock, random: new SeededRandom(1), log: silentLog };
@@ -49,48 +49,48 @@ async function withWorld(test: (world: World) => Promise<void>): Promise<void> {
 }
 
 /** Advances the clock while clients reply to pings. Returns the number of pings that this client got. */
-async function pingsIn(minutes: number, { clock }: World, client: RawNatsClient): Promise<number> {
+async function pingsIn(minutes: number, { clock }: Fixture, client: RawNatsClient): Promise<number> {
   const before = client.pings;
   await clock.advance(minutes * MINUTE);
   return client.pings - before;
 }
 
 Deno.test("a client that only replies to pings is pinged at every interval and counts as idle", async () => {
-  await withWorld(async (world) => {
-    const client = await world.connect();
-    assert.equal(await pingsIn(21, world, client), 11);
-    assert.equal(world.idle(client), 21 * 60);
+  await withFixture(async (fixture) => {
+    const client = await fixture.connect();
+    assert.equal(await pingsIn(21, fixture, client), 11);
+    assert.equal(fixture.idle(client), 21 * 60);
   });
 });
 
 Deno.test("an active client is pinged only once an hour, to measure the round trip", async () => {
   for (const command of ["PUB a 0\r\n\r\n", "SUB a 1\r\n", "UNSUB 1\r\n", "PING\r\n"]) {
-    await withWorld(async (world) => {
-      const client = await world.connect();
+    await withFixture(async (fixture) => {
+      const client = await fixture.connect();
       let pings = 0;
       for (let minute = 0; minute < 119; minute++) {
-        pings += await pingsIn(1, world, client);
+        pings += await pingsIn(1, fixture, client);
         await client.send(command);
       }
       assert.equal(pings, 2, command);
-      assert.equal(world.idle(client), command === "PING\r\n" ? 119 * 60 : 0, command);
+      assert.equal(fixture.idle(client), command === "PING\r\n" ? 119 * 60 : 0, command);
     });
   }
 });
 
 Deno.test("a client that only receives messages is not idle, but is still pinged", async () => {
-  await withWorld(async (world) => {
-    const [client, publisher] = [await world.connect(), await world.connect()];
+  await withFixture(async (fixture) => {
+    const [client, publisher] = [await fixture.connect(), await fixture.connect()];
     await client.send("SUB a 1\r\n");
     let pings = 0;
     for (let minute = 0; minute < 21; minute++) {
-      pings += await pingsIn(1, world, client);
+      pings += await pingsIn(1, fixture, client);
       await publisher.send("PUB a 0\r\n\r\n");
-      await world.clock.settle();
+      await fixture.clock.settle();
     }
     assert.equal(pings, 11);
-    assert.equal(world.idle(client), 0);
-    await world.clock.advance(MINUTE);
-    assert.equal(world.idle(client), 60);
+    assert.equal(fixture.idle(client), 0);
+    await fixture.clock.advance(MINUTE);
+    assert.equal(fixture.idle(client), 60);
   });
 });

@@ -27,31 +27,31 @@ export interface InfoClient {
 const MAX_URL_BYTES = 2_800;
 
 /** The JSON of INFO for one client. */
-export function clientInfo(parts: InfoSource, client: InfoClient): object {
-  const { options } = parts;
-  const advertised = advertisedAddress(options, parts.port);
+export function clientInfo(deps: InfoSource, client: InfoClient): object {
+  const { options } = deps;
+  const advertised = advertisedAddress(options, deps.port);
   const tls = options.tls;
-  const urls = connectUrls(parts);
+  const urls = connectUrls(deps);
   return {
-    server_id: parts.serverId,
-    server_name: parts.serverName,
-    version: parts.version,
+    server_id: deps.serverId,
+    server_name: deps.serverName,
+    version: deps.version,
     proto: 1,
     go: "deno",
     host: advertised?.host ?? options.host,
-    port: advertised?.port ?? parts.port,
+    port: advertised?.port ?? deps.port,
     headers: options.noHeaderSupport !== true,
-    ...(parts.authRequired ? { auth_required: true } : {}),
+    ...(deps.authRequired ? { auth_required: true } : {}),
     ...(tls === undefined ? {} : tls.allowNonTls === true ? { tls_available: true } : { tls_required: true }),
     ...(tls?.verify === true || tls?.verifyAndMap === true ? { tls_verify: true } : {}),
     ...(options.jetstream === true ? { jetstream: true, api_lvl: API_LEVEL } : {}),
-    max_payload: parts.maxPayload,
+    max_payload: deps.maxPayload,
     client_id: client.id,
     client_ip: client.address,
     ...(client.nonce === undefined ? {} : { nonce: client.nonce }),
-    ...(parts.cluster.name === undefined ? {} : { cluster: parts.cluster.name }),
+    ...(deps.cluster.name === undefined ? {} : { cluster: deps.cluster.name }),
     ...(urls.length === 0 ? {} : { connect_urls: urls }),
-    ...(parts.lameDuck ? { ldm: true } : {}),
+    ...(deps.lameDuck ? { ldm: true } : {}),
   };
 }
 
@@ -59,12 +59,12 @@ export function clientInfo(parts: InfoSource, client: InfoClient): object {
  * Returns the client URLs of the cluster, this server's first. The list is empty with `no_advertise`, and until there
  * has been another server: behind a container's published port, the server's own address may be unreachable.
  */
-function connectUrls(parts: InfoSource): string[] {
-  if (!parts.cluster.hadPeers || parts.options.cluster?.noAdvertise === true) return [];
-  const own = parts.lameDuck ? [] : ownUrls(parts.options, parts.port);
+function connectUrls(deps: InfoSource): string[] {
+  if (!deps.cluster.hadPeers || deps.options.cluster?.noAdvertise === true) return [];
+  const own = deps.lameDuck ? [] : ownUrls(deps.options, deps.port);
   const urls: string[] = [];
   let bytes = 0;
-  for (const url of new Set([...own, ...parts.cluster.peerUrls])) {
+  for (const url of new Set([...own, ...deps.cluster.peerUrls])) {
     bytes += url.length + 3;
     if (bytes > MAX_URL_BYTES) break;
     urls.push(url);

@@ -61,12 +61,12 @@ export interface TraceDependencies {
 
 /** Delivers one message and records its recipients. */
 export class TracedDelivery extends Delivery {
-  readonly #parts: TraceDependencies;
+  readonly #deps: TraceDependencies;
   readonly #events: object[] = [];
 
-  constructor(parts: TraceDependencies) {
-    super(parts.random);
-    this.#parts = parts;
+  constructor(deps: TraceDependencies) {
+    super(deps.random);
+    this.#deps = deps;
   }
 
   /** Delivers the message, and returns the report if the destination is a valid subject. `server` is JSON. */
@@ -77,7 +77,7 @@ export class TracedDelivery extends Delivery {
     message: Message,
     server: string,
   ): { readonly delivered: boolean; readonly report?: Message } {
-    const { order, now } = this.#parts;
+    const { order, now } = this.#deps;
     const [acc, subj] = [utf8(account.name), message.subjectText];
     this.#events.push({ type: "in", ts: now(), kind: Kind.client, ...shown(from), acc, subj });
     const delivered = this.fromClient(account.name, interested, message);
@@ -88,7 +88,7 @@ export class TracedDelivery extends Delivery {
   }
 
   protected override hand(subscription: NatsSubscription, message: Message): boolean {
-    const { order, endOf, now } = this.#parts;
+    const { order, endOf, now } = this.#deps;
     const end = endOf(subscription.target);
     const taken = order.isOnly || super.hand(subscription, message);
     if (taken && end !== undefined) {
@@ -99,7 +99,7 @@ export class TracedDelivery extends Delivery {
   }
 
   protected override pass(link: ServerLink, account: string, message: Message, queues: readonly string[]): boolean {
-    const { order, endOf, now } = this.#parts;
+    const { order, endOf, now } = this.#deps;
     const sent = !order.isOnly && super.pass(link, account, message, queues);
     if (!sent && !order.isOnly) return false;
     const kind = link.relation === "member" ? Kind.member : Kind.leaf;

@@ -23,12 +23,12 @@ class Link implements ServerLink {
   }
 }
 
-function wish(link: Link, queue?: string, weight = 1) {
+function options(link: Link, queue?: string, weight = 1) {
   const far = { isFar: link.relation !== "member", leafCluster: link.leafCluster };
   return new RemoteInterest<ServerLink>(link, "x", queue, weight, far);
 }
 
-function world() {
+function fixture() {
   const delivery = new Delivery(new SeededRandom(1));
   const told: string[] = [];
   const account = new Account("A", (_account, { queue, leafCluster, count }) => {
@@ -43,7 +43,7 @@ function world() {
 }
 
 Deno.test("messages are forwarded from and to leaf nodes, but not between servers that are connected anyway", () => {
-  const { account, from } = world();
+  const { account, from } = fixture();
   const links = {
     member: new Link("member"),
     member2: new Link("member"),
@@ -53,7 +53,7 @@ Deno.test("messages are forwarded from and to leaf nodes, but not between server
     edge1: new Link("leaf", "edge"),
     edge2: new Link("leaf", "edge"),
   };
-  for (const link of Object.values(links)) account.addRemote(wish(link));
+  for (const link of Object.values(links)) account.addRemote(options(link));
   const reached = (link?: Link) => {
     from(link);
     return Object.entries(links).filter(([, each]) => each.take().length > 0).map(([name]) => name).join(" ");
@@ -66,11 +66,11 @@ Deno.test("messages are forwarded from and to leaf nodes, but not between server
 });
 
 Deno.test("a queue group beyond a leaf connection gets a message only when no nearer member can take it", () => {
-  const { account, from } = world();
+  const { account, from } = fixture();
   const [member, leaf, hub] = [new Link("member"), new Link("leaf"), new Link("hub")];
-  const near = wish(member, "q");
+  const near = options(member, "q");
   account.addRemote(near);
-  account.addRemote(wish(leaf, "q", 1_000));
+  account.addRemote(options(leaf, "q", 1_000));
   for (let i = 0; i < 20; i++) assert.equal(from(undefined), true);
   assert.deepEqual([member.take().length, leaf.take()], [20, []]);
   from(leaf, ["q"]);
@@ -85,23 +85,23 @@ Deno.test("a queue group beyond a leaf connection gets a message only when no ne
 });
 
 Deno.test("routes announce the interest of leaf nodes once, and not that of the hub or the cluster", () => {
-  const { account, told } = world();
+  const { account, told } = fixture();
   const leaves = [new Link("leaf"), new Link("leaf")];
-  const [first, second] = leaves.map((leaf) => wish(leaf));
-  account.addRemote(wish(new Link("member")));
-  account.addRemote(wish(new Link("hub")));
+  const [first, second] = leaves.map((leaf) => options(leaf));
+  account.addRemote(options(new Link("member")));
+  account.addRemote(options(new Link("hub")));
   account.addRemote(first!);
   account.addRemote(second!);
   assert.deepEqual(told.splice(0), ["- 1"]);
   account.removeRemote(first!);
   account.removeRemote(second!);
   assert.deepEqual(told.splice(0), ["- 0"]);
-  const group = wish(leaves[0]!, "q", 2);
+  const group = options(leaves[0]!, "q", 2);
   account.addRemote(group);
   account.setWeight(group, 5);
   assert.deepEqual(told.splice(0), ["q 2", "q 5"]);
   for (const link of [new Link("leaf", "edge"), new Link("leaf", "edge"), new Link("leaf")]) {
-    account.addRemote(wish(link));
+    account.addRemote(options(link));
   }
   assert.deepEqual(told, ["edge- 1", "- 1"]);
 });

@@ -49,7 +49,7 @@ export async function listenForLeaves({ host, port, tls }: LeafPortOptions, { ne
 export class LeafPort implements LeafAcceptor {
   readonly #host: LeafHost;
   readonly #board: LeafRegistry;
-  readonly #parts: LeafPortDependencies;
+  readonly #deps: LeafPortDependencies;
   readonly #refusals: LimitedLog;
   /** The connections that are not authenticated yet. */
   readonly #unauthenticated = new Set<Connection>();
@@ -58,25 +58,25 @@ export class LeafPort implements LeafAcceptor {
   #webSocketAuthorization: Authenticator;
   #isClosed = false;
 
-  constructor(options: LeafPortOptions, host: LeafHost, board: LeafRegistry, parts: LeafPortDependencies) {
+  constructor(options: LeafPortOptions, host: LeafHost, board: LeafRegistry, deps: LeafPortDependencies) {
     this.#options = options;
     this.#host = host;
     this.#board = board;
-    this.#parts = parts;
-    this.#authorization = parts.authorizationOf(options, "LEAFNODE");
-    this.#webSocketAuthorization = parts.authorizationOf(options, "LEAFNODE_WS");
+    this.#deps = deps;
+    this.#authorization = deps.authorizationOf(options, "LEAFNODE");
+    this.#webSocketAuthorization = deps.authorizationOf(options, "LEAFNODE_WS");
     this.#refusals = new LimitedLog(host.log, host.clock, "refused connections");
     void this.#accept();
   }
 
   get address(): Address {
-    return this.#parts.listener.address;
+    return this.#deps.listener.address;
   }
 
   /** The `host:port` addresses at which leaf nodes reach the port. */
   get urls(): readonly string[] {
     const { host, advertise = "" } = this.#options;
-    const { localAddresses } = this.#parts;
+    const { localAddresses } = this.#deps;
     return ownUrls({ host, clientAdvertise: advertise, localAddresses }, this.address.port);
   }
 
@@ -90,8 +90,8 @@ export class LeafPort implements LeafAcceptor {
 
   reload(options: LeafPortOptions): void {
     this.#options = options;
-    this.#authorization = this.#parts.authorizationOf(options, "LEAFNODE");
-    this.#webSocketAuthorization = this.#parts.authorizationOf(options, "LEAFNODE_WS");
+    this.#authorization = this.#deps.authorizationOf(options, "LEAFNODE");
+    this.#webSocketAuthorization = this.#deps.authorizationOf(options, "LEAFNODE_WS");
   }
 
   get compression(): LeafCompression {
@@ -104,7 +104,7 @@ export class LeafPort implements LeafAcceptor {
 
   /** Stops accepting. */
   stop(): void {
-    this.#parts.listener.close();
+    this.#deps.listener.close();
   }
 
   close(): void {
@@ -148,7 +148,7 @@ export class LeafPort implements LeafAcceptor {
     const tls = isWebSocket === true ? undefined : this.#options.tls;
     const compression = isWebSocket === true ? undefined : this.compression.mode;
     return hubInfoLine(
-      this.#parts.own(),
+      this.#deps.own(),
       {
         host,
         port: this.address.port,
@@ -167,7 +167,7 @@ export class LeafPort implements LeafAcceptor {
     const { clock, log } = this.#host;
     for (;;) {
       try {
-        const connection = await this.#parts.listener.accept();
+        const connection = await this.#deps.listener.accept();
         if (connection === undefined) return;
         if (this.#isClosed) connection.close();
         else void this.#welcome(connection);

@@ -36,9 +36,9 @@ Deno.test("a leaf node is told plain interest once and queue groups with their w
     const one = await client(server);
     await one.ask("SUB foo 1\r\nSUB foo 2\r\nSUB bar q 3\r\n");
     const { leaf, told } = await joined(server);
-    const [welcome, ...wishes] = told;
+    const [welcome, ...options] = told;
     assert.match(welcome!, /^INFO \{.*"connect_info":true,"remote_account":"\$G"\}$/);
-    assert.deepEqual(wishes.sort(), ["LS+ bar q 1", "LS+ foo"]);
+    assert.deepEqual(options.sort(), ["LS+ bar q 1", "LS+ foo"]);
     await leaf.ask("LS+ foo\r\nLS+ own\r\nLS+ bar q 5\r\n");
     await one.ask("UNSUB 1\r\nSUB bar q 4\r\n");
     assert.deepEqual(linesOf(await leaf.ask("")), ["LS+ bar q 2"]);

@@ -33,7 +33,7 @@ export class Leaves implements LeafTable, LeafRegistry {
   readonly past = { inMessages: 0, outMessages: 0, inBytes: 0, outBytes: 0 };
   #options: LeafNodeOptions;
   readonly #host: LeafHost;
-  readonly #parts: LeavesDependencies;
+  readonly #deps: LeavesDependencies;
   readonly #port: LeafPort | undefined;
   /** The connections that have joined an account. */
   readonly #leaves = new Set<Leaf>();
@@ -44,14 +44,14 @@ export class Leaves implements LeafTable, LeafRegistry {
   #isClosed = false;
 
   /** `listener` is required if the options have a port. */
-  constructor(options: LeafNodeOptions, host: LeafHost, parts: LeavesDependencies, listener: Listener | undefined) {
+  constructor(options: LeafNodeOptions, host: LeafHost, deps: LeavesDependencies, listener: Listener | undefined) {
     this.#options = options;
     this.#host = host;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#clusterName = host.cluster.name;
     const own = () => this.#own();
     if (options.port !== undefined && listener !== undefined) {
-      this.#port = new LeafPort(options.port, host, this, { ...parts, listener, own });
+      this.#port = new LeafPort(options.port, host, this, { ...deps, listener, own });
     }
     this.#endWatch = watchWrites(host, () => this.#leaves);
   }
@@ -96,8 +96,8 @@ export class Leaves implements LeafTable, LeafRegistry {
 
   #dial(options: LeafRemoteOptions): void {
     const { reconnectDelay, reportFailures = REPORTS } = this.#options;
-    const parts = { reconnectDelay, reportFailures, own: () => this.#own() };
-    const hub = new RemoteHub(options, this.#host, this, parts);
+    const deps = { reconnectDelay, reportFailures, own: () => this.#own() };
+    const hub = new RemoteHub(options, this.#host, this, deps);
     this.#hubs.push(hub);
     hub.start();
   }
@@ -183,7 +183,7 @@ export class Leaves implements LeafTable, LeafRegistry {
 
   #own(): OwnLeafInfo {
     const { serverId, serverName, version, headers, cluster } = this.#host;
-    const { jetstream, domain } = this.#parts;
+    const { jetstream, domain } = this.#deps;
     return { serverId, serverName, version, headers, jetstream, domain, cluster: cluster.name };
   }
 }

@@ -97,9 +97,9 @@ Deno.test("members of a cluster without a configured name get each message once,
     const shop3 = await start("shop3", [routePort(shop1), routePort(shop2)]);
     try {
       await meshed(shop1, shop2, shop3);
-      const isAgreed = () =>
+      const isCommitted = () =>
         new Set(office.leaves.list().map((leaf) => (leaf as { leafCluster?: string }).leafCluster));
-      await eventually(() => office.leaves.list().length === 3 && isAgreed().size === 1 || undefined, "one name");
+      await eventually(() => office.leaves.list().length === 3 && isCommitted().size === 1 || undefined, "one name");
       await everybodyHearsEverybody(office, shop1, shop2, shop3);
     } finally {
       await shop3.close();

@@ -30,7 +30,7 @@ export class RemoteHub {
   readonly options: LeafRemoteOptions;
   readonly #host: LeafHost;
   readonly #board: LeafRegistry;
-  readonly #parts: DialingDependencies;
+  readonly #deps: DialingDependencies;
   readonly #urls: readonly LeafUrl[];
   /** The addresses that the hub advertises for its cluster. */
   #heardOf: readonly LeafUrl[] = [];
@@ -46,11 +46,11 @@ export class RemoteHub {
   #isStopped = false;
 
   /** Throws RangeError for an invalid URL. */
-  constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafRegistry, parts: DialingDependencies) {
+  constructor(options: LeafRemoteOptions, host: LeafHost, board: LeafRegistry, deps: DialingDependencies) {
     this.options = options;
     this.#host = host;
     this.#board = board;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#urls = options.urls.map(parseLeafUrl);
     if (options.inOrder !== true) this.#next = host.random.below(Math.max(this.#urls.length, 1));
   }
@@ -103,13 +103,13 @@ export class RemoteHub {
 
   /** Whether the current attempt is left out of the log, which would otherwise get thousands of lines. */
   get #isQuiet(): boolean {
-    const { first, again } = this.#parts.reportFailures;
+    const { first, again } = this.#deps.reportFailures;
     return this.#attempts > 1 && this.#attempts % (this.#wasReached ? again : first) !== 0;
   }
 
   #wait(): Promise<void> {
     const { clock, random } = this.#host;
-    const delay = this.#parts.reconnectDelay ?? RECONNECT_DELAY;
+    const delay = this.#deps.reconnectDelay ?? RECONNECT_DELAY;
     const growth = Math.min(2 ** Math.max(this.#attempts - 1, 0), MAX_GROWTH);
     // Jitter keeps the leaf nodes of a lost hub from reconnecting together.
     const wait = this.#mustHurry
@@ -125,7 +125,7 @@ export class RemoteHub {
   async #connect(url: LeafUrl): Promise<void> {
     // A discovered IP address is verified against the name of a configured URL.
     const { host: serverName } = [url, ...this.#urls].find(({ host }) => !/^[\d.]+$|:/.test(host)) ?? url;
-    this.#handshake = new HubHandshake(this.#host, { url, serverName, options: this.options, own: this.#parts.own() });
+    this.#handshake = new HubHandshake(this.#host, { url, serverName, options: this.options, own: this.#deps.own() });
     await this.#serve(await this.#handshake.run().finally(() => this.#handshake = undefined), url);
   }
 
@@ -151,7 +151,7 @@ export class RemoteHub {
     const secret = user?.password === undefined ? { auth_token: user?.user } : { pass: user.password };
     const password = user === undefined ? {} : { user: user.user, ...secret };
     const credentials = { ...password, ...login?.answer(info.nonce) };
-    await session.run(leafConnectLine(this.#parts.own(), { isHub, denied: denyImports, credentials }));
+    await session.run(leafConnectLine(this.#deps.own(), { isHub, denied: denyImports, credentials }));
     await session.ended;
     this.#session = undefined;
   }

@@ -10,7 +10,7 @@ import { type EmbeddedNatsOptions, type NatsServer, startNatsServer } from "../m
 const DAY = 86_400_000;
 const PORT = 7_422;
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly network = new MemoryNetwork();
   readonly log = new RecordingLog();
@@ -52,71 +52,71 @@ class World {
 }
 
 Deno.test("during a day without the hub, a leaf node logs little, keeps no state and serves clients; then it reconnects", async () => {
-  const world = new World();
-  const leaf = await world.startLeaf();
+  const fixture = new Fixture();
+  const leaf = await fixture.startLeaf();
   const [one, other] = [leaf.openBus("one"), leaf.openBus("other")];
   const heard = gather(other, "local");
   for (let shift = 1; shift <= 3; shift++) {
-    await world.clock.advance(DAY / 3);
+    await fixture.clock.advance(DAY / 3);
     one.publish(bytes("local"), bytes(`shift ${shift}`));
-    await world.clock.advance(1);
+    await fixture.clock.advance(1);
     assert.equal(heard.length, shift);
   }
-  const complaints = world.lines.filter((line) => line.includes("leafnode"));
+  const complaints = fixture.lines.filter((line) => line.includes("leafnode"));
   // The first attempt, then one of 3,600.
   assert.ok(complaints.length > 1 && complaints.length < 12, complaints.join("\n"));
   assert.match(complaints[0]!, /remote server "10\.0\.0\.1:7422" \(attempt 1\): nobody listens/);
   assert.deepEqual([leaf.leaves.list().length, leaf.globalAccount.tree.remoteCount], [0, 0]);
-  const hub = await world.startHub();
-  await world.clock.until(() => hub.leaves.list().length === 1, 9_000, "the leaf");
-  await world.clock.until(() => leaf.leaves.list().length === 1, 1_000, "the hub's welcome");
+  const hub = await fixture.startHub();
+  await fixture.clock.until(() => hub.leaves.list().length === 1, 9_000, "the leaf");
+  await fixture.clock.until(() => leaf.leaves.list().length === 1, 1_000, "the hub's welcome");
   assert.equal(
-    world.log.count(/INF .*Leafnode connection created for account: \$G/),
+    fixture.log.count(/INF .*Leafnode connection created for account: \$G/),
     1,
     "the log tells of the end of it",
   );
-  await world.stop(hub);
-  await world.clock.until(() => leaf.leaves.list().length === 0, 1_000, "the loss");
-  const again = await world.startHub();
-  await world.clock.until(() => leaf.leaves.list().length === 1, 4_000, "the hub, which was away for a moment");
-  await world.stop(again, leaf);
+  await fixture.stop(hub);
+  await fixture.clock.until(() => leaf.leaves.list().length === 0, 1_000, "the loss");
+  const again = await fixture.startHub();
+  await fixture.clock.until(() => leaf.leaves.list().length === 1, 4_000, "the hub, which was away for a moment");
+  await fixture.stop(again, leaf);
 });
 
 Deno.test("a hub that refuses the login is dialed with backoff, and the refusal is logged once", async () => {
-  const world = new World();
-  const hub = await world.start("10.0.0.1", {
+  const fixture = new Fixture();
+  const hub = await fixture.start("10.0.0.1", {
     leafNodes: { port: { host: "10.0.0.1", port: PORT, authorization: { user: "u", password: "p" } } },
   });
-  const log = world.lines.length;
-  const leaf = await world.startLeaf({ urls: [`nats-leaf://u:wrong@10.0.0.1:${PORT}`] });
-  await world.clock.advance(DAY / 24);
-  const own = world.lines.slice(log).filter((line) => line.includes("10.0.0.1:7422 - lid"));
+  const log = fixture.lines.length;
+  const leaf = await fixture.startLeaf({ urls: [`nats-leaf://u:wrong@10.0.0.1:${PORT}`] });
+  await fixture.clock.advance(DAY / 24);
+  const own = fixture.lines.slice(log).filter((line) => line.includes("10.0.0.1:7422 - lid"));
   assert.deepEqual(own.map((line) => line.replace(/.*lid:\d+ - /, "").replace(/: .*/, "")), [
     "Leafnode connection created for account",
     "Leafnode Error 'Authorization Violation'",
     "Leafnode connection closed",
   ]);
   assert.equal(hub.leaves.list().length, 0);
-  await world.stop(leaf, hub);
+  await fixture.stop(leaf, hub);
 });
 
 Deno.test("after a loop is detected, the hub is not dialed for 30 seconds", async () => {
-  const world = new World();
-  const hub = await world.startHub();
-  const leaf = await world.startLeaf();
-  await world.clock.until(() => hub.leaves.list().length === 1, 1_000, "the leaf");
+  const fixture = new Fixture();
+  const hub = await fixture.startHub();
+  const leaf = await fixture.startLeaf();
+  await fixture.clock.until(() => hub.leaves.list().length === 1, 1_000, "the leaf");
   // The leaf node has a second connection to the hub, which forms the loop.
   const port = { host: "10.0.0.2", port: PORT, authorization: {} };
-  await world.stop(leaf);
-  const bridge = await world.start("10.0.0.2", {
+  await fixture.stop(leaf);
+  const bridge = await fixture.start("10.0.0.2", {
     leafNodes: { port, remotes: [{ urls: [`nats-leaf://10.0.0.1:${PORT}`] }] },
   });
-  await world.clock.until(() => hub.leaves.list().length === 1, 1_000, "the bridge");
+  await fixture.clock.until(() => hub.leaves.list().length === 1, 1_000, "the bridge");
   const remotes = [{ urls: [`nats-leaf://10.0.0.2:${PORT}`] }];
   hub.reload({ ...hub.options, leafNodes: { ...hub.options.leafNodes, remotes } });
-  await world.clock.until(() => world.log.count(/Loop detected/) > 0, 10_000, "the loop");
-  const found = world.log.count(/ERR .*Loop detected/);
-  await world.clock.advance(25_000);
-  assert.equal(world.log.count(/ERR .*Loop detected/), found);
-  await world.stop(bridge, hub);
+  await fixture.clock.until(() => fixture.log.count(/Loop detected/) > 0, 10_000, "the loop");
+  const found = fixture.log.count(/ERR .*Loop detected/);
+  await fixture.clock.advance(25_000);
+  assert.equal(fixture.log.count(/ERR .*Loop detected/), found);
+  await fixture.stop(bridge, hub);
 });

@@ -46,7 +46,7 @@ export class SubjectFilter {
   readonly #answers = new Map<string, boolean>();
   readonly #last = new Uint8Array(256);
   #lastLength = -1;
-  #lastAnswer = false;
+  #lastReply = false;
 
   /**
    * Queue groups cannot be enforced between servers, so `subject queue` allows nothing and denies the whole subject.
@@ -66,12 +66,12 @@ export class SubjectFilter {
     if (this.#isOpen && first !== DOLLAR && (first !== UNDERSCORE || buffer[subjectStart + 1] !== LETTER_S)) {
       return true;
     }
-    if (sameBytes(this.#last, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) return this.#lastAnswer;
+    if (sameBytes(this.#last, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) return this.#lastReply;
     const answer = this.#admitsSubject(message.subjectText);
     if (subjectEnd - subjectStart <= this.#last.length) {
       this.#last.set(buffer.subarray(subjectStart, subjectEnd));
       this.#lastLength = subjectEnd - subjectStart;
-      this.#lastAnswer = answer;
+      this.#lastReply = answer;
     }
     return answer;
   }

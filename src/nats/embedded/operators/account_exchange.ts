@@ -33,15 +33,15 @@ export interface ExchangeDependencies {
 
 /** Accepts account updates from any user of the system account. */
 export class AccountExchange {
-  readonly #parts: ExchangeDependencies;
+  readonly #deps: ExchangeDependencies;
   readonly #store: AccountStore | undefined;
   #next: Cancel | undefined;
 
   /** Without a `store`, an update applies only to accounts that are loaded. */
-  constructor(parts: ExchangeDependencies, store: AccountStore | undefined) {
-    this.#parts = parts;
+  constructor(deps: ExchangeDependencies, store: AccountStore | undefined) {
+    this.#deps = deps;
     this.#store = store;
-    const { board } = parts;
+    const { board } = deps;
     for (
       const subject of ["$SYS.REQ.CLAIMS.UPDATE", "$SYS.REQ.ACCOUNT.*.CLAIMS.UPDATE", "$SYS.ACCOUNT.*.CLAIMS.UPDATE"]
     ) {
@@ -60,7 +60,7 @@ export class AccountExchange {
   /** Looks an account up on the other servers. */
   async fetch(account: string): Promise<string | undefined> {
     let found: string | undefined;
-    await this.#parts.board.askAll(
+    await this.#deps.board.askAll(
       `$SYS.REQ.ACCOUNT.${account}.CLAIMS.LOOKUP`,
       "",
       this.#store?.timeout ?? FETCH_TIMEOUT,
@@ -78,9 +78,9 @@ export class AccountExchange {
   }
 
   async #update(text: string): Promise<string> {
-    const account = await this.#parts.accounts.read(text);
+    const account = await this.#deps.accounts.read(text);
     if (typeof account === "string") return this.#said("n/a", 500, `jwt update resulted in error - ${account}`);
-    const isNews = this.#store?.isCache !== true || this.#parts.accounts.get(account.key) !== undefined;
+    const isNews = this.#store?.isCache !== true || this.#deps.accounts.get(account.key) !== undefined;
     const fault = isNews ? await this.#keep(text) : undefined;
     if (fault !== undefined) return this.#said(account.key, 500, `jwt update resulted in error - ${fault}`);
     return this.#said(account.key, 200, "jwt updated");
@@ -88,7 +88,7 @@ export class AccountExchange {
 
   /** Stores a JWT unless the stored one is newer. Returns an error text, if any. */
   async #keep(text: string): Promise<string | undefined> {
-    const { accounts } = this.#parts;
+    const { accounts } = this.#deps;
     const account = await accounts.read(text);
     if (typeof account === "string") return account;
     const before = this.#store?.get(account.key);
@@ -103,7 +103,7 @@ export class AccountExchange {
 
   /** Deletes the accounts that a JWT signed by an operator lists. */
   async #delete(text: string): Promise<string> {
-    const { accounts, operators, systemAccount } = this.#parts;
+    const { accounts, operators, systemAccount } = this.#deps;
     const failed = (why: string) => this.#said(undefined, 500, `delete accounts request failed - ${why}`);
     if (this.#store?.allowsDelete !== true) return failed("delete must be enabled in server config");
     let jwt: Jwt;
@@ -128,13 +128,13 @@ export class AccountExchange {
 
   #said(account: string | undefined, code: number, text: string): string {
     const about = account === undefined ? {} : { account };
-    if (code === 200) return this.#parts.board.enveloped(JSON.stringify({ ...about, code, message: text }), "data");
-    return this.#parts.board.enveloped(JSON.stringify({ ...about, code, description: text }), "error");
+    if (code === 200) return this.#deps.board.enveloped(JSON.stringify({ ...about, code, message: text }), "data");
+    return this.#deps.board.enveloped(JSON.stringify({ ...about, code, description: text }), "error");
   }
 
   /** Periodically fetches the JWTs that other servers have. */
   #exchangeLater(): void {
-    const { clock, board } = this.#parts;
+    const { clock, board } = this.#deps;
     const wait = this.#store?.interval ?? SYNC_INTERVAL;
     this.#next = clock.wakeAt(clock.now() + wait, () => {
       void board.askAll("$SYS.REQ.CLAIMS.PACK", "", FETCH_TIMEOUT, (pack) => {

@@ -30,10 +30,10 @@ export class JwtAuthorization implements Authenticator {
   readonly required = true;
   readonly challenges = true;
   readonly accountsWithUsers = [];
-  readonly #dependencies: JwtAuthorizationDependencies;
+  readonly #deps: JwtAuthorizationDependencies;
 
-  constructor(dependencies: JwtAuthorizationDependencies) {
-    this.#dependencies = dependencies;
+  constructor(deps: JwtAuthorizationDependencies) {
+    this.#deps = deps;
   }
 
   /** The server has no list of users, so any name may exist. */
@@ -71,7 +71,7 @@ export class JwtAuthorization implements Authenticator {
 
   /** Returns the trusted account that has signed the user's JWT, if there is one. */
   async #issuingAccount({ claims, signed, signature }: Jwt): Promise<AccountClaims | undefined> {
-    const { accounts } = this.#dependencies;
+    const { accounts } = this.#deps;
     const key = new Fields(claims.nats).text("issuer_account") || claims.issuer;
     if (claims.kind !== "user" || !claims.subject.startsWith("U") || !isCurrent(claims, accounts.now)) return undefined;
     if (!accounts.admits(key)) return undefined;
@@ -83,7 +83,7 @@ export class JwtAuthorization implements Authenticator {
 
   /** Applies the claims of an authentic JWT. Returns the reason for a refusal as a string. */
   async #admit({ claims }: Jwt, account: AccountClaims, attempt: LoginAttempt): Promise<Admission | string> {
-    const { accounts, clock } = this.#dependencies;
+    const { accounts, clock } = this.#deps;
     const invalid = USER_CLAIMS(claims.nats, "nats");
     if (invalid !== undefined) return `the user's JWT is invalid: ${invalid}`;
     const own = new Fields(claims.nats);
@@ -111,7 +111,7 @@ export class JwtAuthorization implements Authenticator {
     const limit = (name: string) =>
       !rights.has(name) && (scope !== undefined || claims.version === 1) ? Infinity : limitOf(rights, name);
     return {
-      account: this.#dependencies.account(account.key),
+      account: this.#deps.account(account.key),
       permissions: this.#permissions(rules, account),
       user: claims.subject,
       limits: {
@@ -123,7 +123,7 @@ export class JwtAuthorization implements Authenticator {
   }
 
   #connectionFault(rights: Fields, { address = "" }: LoginAttempt): string | undefined {
-    const { connectionType } = this.#dependencies;
+    const { connectionType } = this.#deps;
     if (rights.isSet("proxy_required")) {
       return 'the user has "proxy_required", and this server does not support trusted proxies';
     }
@@ -136,7 +136,7 @@ export class JwtAuthorization implements Authenticator {
   }
 
   #permissions(rules: PermissionRules | undefined, { calloutUsers }: AccountClaims): Permissions | undefined {
-    const { reserved, clock } = this.#dependencies;
+    const { reserved, clock } = this.#deps;
     const kept = rules === undefined || reserved === undefined ? rules : withoutReserved(rules, reserved);
     if (calloutUsers.length === 0) return kept && new Permissions(kept, clock);
     const publish = { ...kept?.publish, deny: [...kept?.publish?.deny ?? [], CALLOUT_SUBJECT] };

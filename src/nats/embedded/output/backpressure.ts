@@ -40,12 +40,12 @@ export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: num
   if (consumer.closed || isStuck(consumer)) return;
   const before = consumer.outbox.writingSince;
   await new Promise<void>((resolve) => {
-    const judge = () => {
+    const check = () => {
       if (consumer.outbox.writingSince === before) consumer.stuckWrite = before;
       resolve();
     };
     // If this process was paused, the writes that completed meanwhile must be seen first.
-    const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, () => clock.soon(judge));
+    const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, () => clock.soon(check));
     void consumer.outbox.drained(backpressureThreshold(maxPending)).then(() => {
       cancel();
       resolve();

@@ -26,9 +26,11 @@ export function interestLine(
   const { subject, queue, leafCluster, total } = interest;
   const count = namesLeafClusters ? interest.count : total;
   if (isFirst ? count === 0 : queue === undefined && !namesLeafClusters && total !== interest.count) return "";
-  const isApart = namesLeafClusters && leafCluster !== "";
-  const what = `${isApart ? `${leafCluster} ` : ""}${account.name} ${subject}${queue === undefined ? "" : ` ${queue}`}`;
-  const verb = isApart ? "LS" : "RS";
+  const isSeparate = namesLeafClusters && leafCluster !== "";
+  const what = `${isSeparate ? `${leafCluster} ` : ""}${account.name} ${subject}${
+    queue === undefined ? "" : ` ${queue}`
+  }`;
+  const verb = isSeparate ? "LS" : "RS";
   if (count === 0) return `${verb}- ${what}\r\n`;
   return queue === undefined ? `${verb}+ ${what}\r\n` : `${verb}+ ${what} ${count}\r\n`;
 }

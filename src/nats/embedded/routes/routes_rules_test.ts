@@ -5,7 +5,7 @@ import { withEmbedded } from "../../../../tests/support/embedded_nats.ts";
 import { joinMesh, peerConnect, peerInfo } from "../../../../tests/support/raw_route_peer.ts";
 import { probeRoute, quietClient, withCluster } from "../../../../tests/support/route_port.ts";
 import { RawNatsClient } from "../../../../tests/support/raw_nats_client.ts";
-import { eventually, PATIENCE } from "../../../../tests/support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import { ownMemory } from "../../../../tests/support/own_memory.ts";
 
 Deno.test("an existing route gets gossip about a new peer, but not the reverse", async () => {
@@ -122,7 +122,7 @@ Deno.test("cluster authorization: plain and hashed passwords, wrong and missing"
   const hash = hashSync("rp", 4);
   const violation = "-ERR 'Authorization Violation'\r\n";
   for (const password of ["rp", hash]) {
-    await withCluster({ authorization: { user: "ru", password, timeout: PATIENCE } }, async (server, port) => {
+    await withCluster({ authorization: { user: "ru", password, timeout: TEST_TIMEOUT } }, async (server, port) => {
       await t.step(password === hash ? "hashed" : "plain", async () => {
         const right = peerConnect({ user: "ru", pass: "rp" });
         const peer = await RawNatsClient.connect(port);

@@ -26,17 +26,17 @@ export interface AuthorizationDependencies {
 
 export class Authorization implements Authenticator {
   readonly #options: AuthorizationOptions;
-  readonly #parts: AuthorizationDependencies;
+  readonly #deps: AuthorizationDependencies;
   readonly #users = new Map<string, UserOptions>();
   readonly #nkeys = new Map<string, NkeyUserOptions>();
 
-  constructor(options: AuthorizationOptions, parts: AuthorizationDependencies) {
+  constructor(options: AuthorizationOptions, deps: AuthorizationDependencies) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     for (const user of options.users ?? []) this.#users.set(user.user, user);
     for (const user of options.nkeys ?? []) this.#nkeys.set(user.nkey, user);
     const secrets = [options.password, options.token, ...(options.users ?? []).map((user) => user.password)];
-    if (parts.passwords === undefined && secrets.some(isHash)) throw new TypeError("bcrypt needs a password hasher");
+    if (deps.passwords === undefined && secrets.some(isHash)) throw new TypeError("bcrypt needs a password hasher");
   }
 
   get configured(): boolean {
@@ -63,7 +63,7 @@ export class Authorization implements Authenticator {
   }
 
   anonymous(): Admission | undefined {
-    if (!this.configured) return { account: this.#parts.account(undefined), permissions: undefined, user: "" };
+    if (!this.configured) return { account: this.#deps.account(undefined), permissions: undefined, user: "" };
     return this.#guest === undefined ? undefined : this.#admit(this.#guest, this.#guest.user);
   }
 
@@ -71,7 +71,7 @@ export class Authorization implements Authenticator {
   check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     if (!this.configured) return this.anonymous();
     const { request } = attempt;
-    if (this.#guest !== undefined && !this.#parts.mapCertificates && hasNoCredentials(request)) return this.anonymous();
+    if (this.#guest !== undefined && !this.#deps.mapCertificates && hasNoCredentials(request)) return this.anonymous();
     if (request.nkey !== "" && this.#nkeys.size > 0) return this.#checkNkey(attempt);
     if (this.#users.size > 0) return this.#checkUser(attempt);
     const { token, user, password } = this.#options;
@@ -83,15 +83,15 @@ export class Authorization implements Authenticator {
   get accountsWithUsers(): readonly Account[] {
     const { users = [], nkeys = [] } = this.#options;
     const names = [...users, ...nkeys].filter(({ barred }) => barred !== true).map(({ account }) => account);
-    return [...new Set((names.length === 0 ? [undefined] : names).map((name) => this.#parts.account(name)))];
+    return [...new Set((names.length === 0 ? [undefined] : names).map((name) => this.#deps.account(name)))];
   }
 
   someoneMayPublish(subject: string, account: Account): boolean {
     const { users = [], nkeys = [] } = this.#options;
     const everybody = [...users, ...nkeys];
-    if (everybody.length === 0) return account === this.#parts.account(undefined);
+    if (everybody.length === 0) return account === this.#deps.account(undefined);
     return everybody.some((user) => {
-      if (user.barred === true || this.#parts.account(user.account) !== account) return false;
+      if (user.barred === true || this.#deps.account(user.account) !== account) return false;
       return this.#admit(user, "").permissions?.mayPublishTo(subject) ?? true;
     });
   }
@@ -110,7 +110,7 @@ export class Authorization implements Authenticator {
 
   #checkUser(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     const { request, certificate } = attempt;
-    const user = this.#parts.mapCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
+    const user = this.#deps.mapCertificates ? this.#userOf(certificate) : this.#users.get(request.user);
     if (user === undefined || user.barred === true) return undefined;
     return this.#checkPassword(user.password ?? "", request.password, user);
   }
@@ -127,7 +127,7 @@ export class Authorization implements Authenticator {
   }
 
   #checkPassword(configured: string, given: string, user: UserOptions): Awaitable<Admission | undefined> {
-    const same = samePassword(configured, given, this.#parts.passwords!);
+    const same = samePassword(configured, given, this.#deps.passwords!);
     const admission = (right: boolean) => right ? this.#admit(user, user.user) : undefined;
     return isLater(same) ? same.then(admission) : admission(same);
   }
@@ -135,10 +135,10 @@ export class Authorization implements Authenticator {
   #admit(user: { permissions?: PermissionRules; account?: string }, name: string): Admission {
     const { defaultPermissions, reserved } = this.#options;
     const rules = user.permissions ?? defaultPermissions;
-    const kept = reserved === undefined || this.#parts.isOwn(name) ? rules : rules && withoutReserved(rules, reserved);
+    const kept = reserved === undefined || this.#deps.isOwn(name) ? rules : rules && withoutReserved(rules, reserved);
     return {
-      account: this.#parts.account(user.account),
-      permissions: kept === undefined ? undefined : new Permissions(kept, this.#parts.clock),
+      account: this.#deps.account(user.account),
+      permissions: kept === undefined ? undefined : new Permissions(kept, this.#deps.clock),
       user: name,
     };
   }

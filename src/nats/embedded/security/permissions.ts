@@ -39,7 +39,7 @@ export class Permissions {
   readonly #published = new Map<string, boolean>();
   readonly #lastSubject = new Uint8Array(256);
   #lastLength = -1;
-  #lastAnswer = false;
+  #lastReply = false;
 
   constructor(rules: PermissionRules, clock: Clock) {
     this.rules = rules;
@@ -60,7 +60,7 @@ export class Permissions {
   mayPublish(message: Message, domainPrefix = ""): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
-      return this.#lastAnswer;
+      return this.#lastReply;
     }
     const subject = message.subjectText;
     if (this.mayPublishTo(subject, domainPrefix)) {
@@ -110,7 +110,7 @@ export class Permissions {
     if (length > this.#lastSubject.length) return;
     this.#lastSubject.set(message.buffer.subarray(message.subjectStart, message.subjectEnd));
     this.#lastLength = length;
-    this.#lastAnswer = answer;
+    this.#lastReply = answer;
   }
 
   #mayReply(subject: string): boolean {

@@ -79,7 +79,7 @@ export class SubjectCache<Local extends Interest, Route> {
     if (entry !== undefined && (result.anyLastToken || entry.key.length === end - start)) {
       entry.result = result;
       entry.version = this.#tree.version(entry.slot);
-    } else this.#noteMiss(result, buffer, start, result.anyLastToken && lastToken > start ? lastToken : end);
+    } else this.#recordMiss(result, buffer, start, result.anyLastToken && lastToken > start ? lastToken : end);
     return result;
   }
 
@@ -99,11 +99,11 @@ export class SubjectCache<Local extends Interest, Route> {
   }
 
   /** Caches a result under the key `buffer[start, end)` if that key has missed before. */
-  #noteMiss(result: Match<Local, RemoteInterest<Route>>, buffer: Uint8Array, start: number, end: number): void {
+  #recordMiss(result: Match<Local, RemoteInterest<Route>>, buffer: Uint8Array, start: number, end: number): void {
     const hash = hashOf(buffer, start, end);
-    const door = hash & (DOORKEEPER_SIZE - 1);
-    if (this.#seen[door] !== (hash | 0)) {
-      this.#seen[door] = hash | 0;
+    const bucket = hash & (DOORKEEPER_SIZE - 1);
+    if (this.#seen[bucket] !== (hash | 0)) {
+      this.#seen[bucket] = hash | 0;
       return;
     }
     const slot = this.#tree.slotAt(buffer, start, end);

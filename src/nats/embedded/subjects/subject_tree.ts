@@ -317,22 +317,22 @@ function prune(from: Node): void {
 type Found<Local, Route> = MatchInProgress<Local, RemoteInterest<Route>>;
 
 function walk<Local, Route>(node: Node, subject: string, at: number, found: Found<Local, Route>): void {
-  if (node.rest !== undefined) gather(node.rest, found);
+  if (node.rest !== undefined) collectMatches(node.rest, found);
   const dot = subject.indexOf(".", at);
   const last = dot < 0;
   if (node.star !== undefined) {
-    if (last) gather(node.star, found);
+    if (last) collectMatches(node.star, found);
     else walk(node.star, subject, dot + 1, found);
   }
   if (node.children === undefined && node.only === undefined) return;
   if (last) found.anyLastToken = false;
   const child = childOf(node, last ? subject.slice(at) : subject.slice(at, dot));
   if (child === undefined) return;
-  if (last) gather(child, found);
+  if (last) collectMatches(child, found);
   else walk(child, subject, dot + 1, found);
 }
 
-function gather<Local, Route>(node: Node, found: Found<Local, Route>): void {
+function collectMatches<Local, Route>(node: Node, found: Found<Local, Route>): void {
   if (node.plain !== undefined) {
     append(found.locals, node.plain.locals as unknown as Local[]);
     append(found.remotes, node.plain.remotes as RemoteInterest<Route>[]);

@@ -6,7 +6,7 @@ import { SubjectTree, validSubject } from "./subject_tree.ts";
 import { Interest, RemoteInterest } from "./interest.ts";
 import { SubjectCache } from "./subject_cache.ts";
 
-class Wish extends Interest {
+class Options extends Interest {
   constructor(subject: string, queue?: string) {
     super(subject, queue, false);
   }
@@ -17,7 +17,7 @@ function bytes(text: string): Uint8Array {
 }
 
 /** Returns a match in a form that can be compared. */
-function summary(match: ReturnType<SubjectTree<Wish, string>["match"]>) {
+function summary(match: ReturnType<SubjectTree<Options, string>["match"]>) {
   const names = (interests: readonly Interest[]) => interests.map(({ subject }) => subject).sort();
   return {
     locals: names(match.locals),
@@ -32,9 +32,9 @@ function summary(match: ReturnType<SubjectTree<Wish, string>["match"]>) {
 }
 
 Deno.test("SubjectTree matches literals, `*` for one token and `>` for the rest", () => {
-  const tree = new SubjectTree<Wish, string>();
+  const tree = new SubjectTree<Options, string>();
   for (const subject of ["a", "a.b", "a.*", "a.>", "*", ">", "*.b", "a.b.c", "a.*.c", "a.b*", "**"]) {
-    tree.insert(new Wish(subject));
+    tree.insert(new Options(subject));
   }
   const found = (subject: string) => summary(tree.match(subject)).locals;
   assert.deepEqual(found("a"), ["*", ">", "a"]);
@@ -46,10 +46,10 @@ Deno.test("SubjectTree matches literals, `*` for one token and `>` for the rest"
 });
 
 Deno.test("SubjectTree merges queue groups of one name across patterns, and weights other servers", () => {
-  const tree = new SubjectTree<Wish, string>();
-  tree.insert(new Wish("work", "q"));
-  tree.insert(new Wish("*", "q"));
-  tree.insert(new Wish(">", "other"));
+  const tree = new SubjectTree<Options, string>();
+  tree.insert(new Options("work", "q"));
+  tree.insert(new Options("*", "q"));
+  tree.insert(new Options(">", "other"));
   const remote = new RemoteInterest("route", "work", "q", 3);
   const gone = new RemoteInterest("route", "*", "q", 0);
   tree.insertRemote(remote);
@@ -94,27 +94,29 @@ Deno.test("SubjectTree and its cache find what a plain list finds, while interes
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const tree = new SubjectTree<Wish, string>();
+      const tree = new SubjectTree<Options, string>();
       const cache = new SubjectCache(tree);
-      const model: Wish[] = [];
+      const model: Options[] = [];
       for (const one of steps) {
         if (one.kind === "add") {
-          const wish = new Wish(one.subject, one.queue);
-          model.push(wish);
-          tree.insert(wish);
+          const options = new Options(one.subject, one.queue);
+          model.push(options);
+          tree.insert(options);
         } else if (one.kind === "remove" && model.length > 0) {
           tree.remove(model.splice(one.index % model.length, 1)[0]!);
         } else if (one.kind === "publish") {
           const found = cache.find(bytes(one.subject), 0, one.subject.length);
-          const expected = model.filter((wish) => validSubject(one.subject) && matches(wish.subject, one.subject));
+          const expected = model.filter((options) =>
+            validSubject(one.subject) && matches(options.subject, one.subject)
+          );
           const all = [...found.locals, ...found.groups.flatMap(({ locals }) => locals)];
           assert.deepEqual(new Set(all), new Set(expected), one.subject);
           assert.equal(all.length, expected.length);
-          assert.ok(found.locals.every((wish) => wish.queue === undefined));
-          assert.ok(found.groups.every((group) => group.locals.every((wish) => wish.queue === group.name)));
+          assert.ok(found.locals.every((options) => options.queue === undefined));
+          assert.ok(found.groups.every((group) => group.locals.every((options) => options.queue === group.name)));
         }
       }
-      for (const wish of model) tree.remove(wish);
+      for (const options of model) tree.remove(options);
       assert.deepEqual([tree.localCount, summary(tree.match("a.b")).locals], [0, []]);
       let left = 0;
       tree.forEach(() => left++);
@@ -125,9 +127,9 @@ Deno.test("SubjectTree and its cache find what a plain list finds, while interes
 });
 
 Deno.test("SubjectCache stays bounded over twenty thousand subjects used twice, and keeps the hot one", () => {
-  const tree = new SubjectTree<Wish, string>();
-  tree.insert(new Wish("many.>"));
-  tree.insert(new Wish("many.named"));
+  const tree = new SubjectTree<Options, string>();
+  tree.insert(new Options("many.>"));
+  tree.insert(new Options("many.named"));
   const cache = new SubjectCache(tree);
   const hot = bytes("many.hot");
   for (let i = 0; i < 40_000; i++) {
@@ -142,27 +144,27 @@ Deno.test("SubjectCache stays bounded over twenty thousand subjects used twice, 
 });
 
 Deno.test("SubjectCache releases removed subscriptions even if their subjects are never looked up again", () => {
-  const tree = new SubjectTree<Wish, string>();
+  const tree = new SubjectTree<Options, string>();
   const cache = new SubjectCache(tree);
   for (let i = 0; i < 2_000; i++) {
     const subject = `inbox.${i}.answers`;
-    const wish = new Wish(subject);
-    tree.insert(wish);
+    const options = new Options(subject);
+    tree.insert(options);
     for (let twice = 0; twice < 2; twice++) cache.find(bytes(subject), 0, subject.length);
-    tree.remove(wish);
+    tree.remove(options);
   }
   assert.ok(cache.size <= 256, `${cache.size} entries`);
 });
 
 Deno.test("SubjectCache matches numbered inboxes without walking the tree", () => {
-  const tree = new SubjectTree<Wish, string>();
-  tree.insert(new Wish("_INBOX.one.*"));
+  const tree = new SubjectTree<Options, string>();
+  tree.insert(new Options("_INBOX.one.*"));
   const cache = new SubjectCache(tree);
   const ask = (subject: string) => summary(cache.find(bytes(subject), 0, subject.length)).locals;
   for (let i = 0; i < 100; i++) assert.deepEqual(ask(`_INBOX.one.${i}`), ["_INBOX.one.*"]);
   assert.deepEqual([tree.matchCount, cache.size], [2, 1]);
   // From now on the last token matters.
-  tree.insert(new Wish("_INBOX.one.7"));
+  tree.insert(new Options("_INBOX.one.7"));
   assert.deepEqual(ask("_INBOX.one.7"), ["_INBOX.one.*", "_INBOX.one.7"]);
   assert.deepEqual(ask("_INBOX.one.8"), ["_INBOX.one.*"]);
 });
@@ -174,11 +176,11 @@ function threadTime(): number {
 }
 
 Deno.test("SubjectTree removes 400,000 interests on one subject without quadratic work", () => {
-  const tree = new SubjectTree<Wish, string>();
-  const wishes = Array.from({ length: 400_000 }, () => new Wish("same"));
-  for (const wish of wishes) tree.insert(wish);
+  const tree = new SubjectTree<Options, string>();
+  const setups = Array.from({ length: 400_000 }, () => new Options("same"));
+  for (const options of setups) tree.insert(options);
   const begun = threadTime();
-  for (const wish of wishes) tree.remove(wish);
+  for (const options of setups) tree.remove(options);
   // This takes tenths of a second, and would take most of a minute with quadratic work.
   assert.ok(threadTime() - begun < 5_000);
   assert.equal(tree.localCount, 0);
@@ -187,9 +189,9 @@ Deno.test("SubjectTree removes 400,000 interests on one subject without quadrati
 Deno.test("SubjectTree: the cost of a publish does not grow with unrelated subscriptions", () => {
   const costs: number[] = [];
   for (const unrelated of [10, 100_000]) {
-    const tree = new SubjectTree<Wish, string>();
-    tree.insert(new Wish("_STAN.pub.cluster.>"));
-    for (let i = 0; i < unrelated; i++) tree.insert(new Wish(`_INBOX.${i}.${i % 7}`));
+    const tree = new SubjectTree<Options, string>();
+    tree.insert(new Options("_STAN.pub.cluster.>"));
+    for (let i = 0; i < unrelated; i++) tree.insert(new Options(`_INBOX.${i}.${i % 7}`));
     const begun = threadTime();
     for (let i = 0; i < 100_000; i++) assert.ok(tree.match(`_STAN.pub.cluster.foo${i % 100}`).locals.length === 1);
     costs.push(threadTime() - begun);

@@ -4,7 +4,7 @@ import { type CompactionRequest, StoreFailed } from "../../../ports/store.ts";
 import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import { Compaction, install } from "./compaction.ts";
-import type { FirstNote } from "./first_note.ts";
+import type { FirstMarker } from "./first_marker.ts";
 import type { HeldMessages } from "./held_messages.ts";
 import type { ReadCache } from "./read_cache.ts";
 import type { Slice } from "./slice.ts";
@@ -17,7 +17,7 @@ export interface CompactorDependencies {
   readonly held: HeldMessages;
   readonly tail: Tail;
   readonly cache: ReadCache;
-  readonly firstNote: FirstNote;
+  readonly firstMarker: FirstMarker;
   readonly sparseMark: SparseMark;
   flush(): Awaitable<void>;
   /** Overwrites a message's content in its slice. */
@@ -33,8 +33,8 @@ export class LogCompactor {
   /** Messages erased during the compaction, which may have copied them before. */
   #erased: Sequence[] = [];
 
-  constructor(dependencies: CompactorDependencies) {
-    this.#log = dependencies;
+  constructor(deps: CompactorDependencies) {
+    this.#log = deps;
   }
 
   get isRunning(): boolean {
@@ -75,10 +75,10 @@ export class LogCompactor {
   }
 
   #replace(old: readonly Slice[], merged: Slice): void {
-    const { held, tail, cache, firstNote, sparseMark, context } = this.#log;
+    const { held, tail, cache, firstMarker, sparseMark, context } = this.#log;
     const { files } = context.ports;
     sparseMark.set();
-    if (old[0] === held.slices[0]) firstNote.settle(merged.first);
+    if (old[0] === held.slices[0]) firstMarker.settle(merged.first);
     try {
       install(merged, old.at(-1)!, context);
     } catch (error) {

@@ -19,11 +19,11 @@ import { limitsReached } from "../../retention.ts";
 import type { FileContext } from "../context.ts";
 import { truncateSlices } from "./truncation.ts";
 import { EntryFinder } from "./entry_finder.ts";
-import { FirstNote } from "./first_note.ts";
+import { FirstMarker } from "./first_marker.ts";
 import { DelayedFlush, diskFailure, type Flushable, FlushQueue, type WriteSteps } from "../disk/mod.ts";
 import type { KnownSlice } from "../inventory.ts";
 import { gapFiller } from "./gap_filler.ts";
-import { GapNote } from "./gap_note.ts";
+import { GapMarker } from "./gap_marker.ts";
 import { HeldMessages } from "./held_messages.ts";
 import { readMessages } from "./message_reader.ts";
 import { eraseMessage, rewriteMessage } from "./message_repair.ts";
@@ -67,8 +67,8 @@ export class FileMessageLog implements MessageLog, Flushable {
   #rolledBack: readonly Slice[] = [];
 
   readonly #entries: EntryFinder;
-  readonly firstNote: FirstNote;
-  readonly gapNote: GapNote;
+  readonly firstMarker: FirstMarker;
+  readonly gapMarker: GapMarker;
   readonly summary: SummaryFile;
   readonly sparseMark: SparseMark;
   /** What {@link first} was when the present flush began. */
@@ -91,13 +91,13 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#limits = limits;
     this.#sliceLimits = sliceLimits(context.options, limits);
     this.#filler = gapFiller(channel);
-    this.firstNote = new FirstNote(directory, context);
-    this.gapNote = new GapNote(directory, context);
+    this.firstMarker = new FirstMarker(directory, context);
+    this.gapMarker = new GapMarker(directory, context);
     this.summary = new SummaryFile(directory, context);
     this.sparseMark = new SparseMark(directory, context);
     this.#compactor = new LogCompactor({
       ...{ channel, context, held: this.#held, tail: this.#tail, cache: this.#cache },
-      ...{ firstNote: this.firstNote, sparseMark: this.sparseMark },
+      ...{ firstMarker: this.firstMarker, sparseMark: this.sparseMark },
       flush: () => this.flushNow(),
       erase: (sequence) => this.#eraseStored(sequence),
     });
@@ -132,16 +132,16 @@ export class FileMessageLog implements MessageLog, Flushable {
    * as of `now`.
    */
   adopt(slices: readonly Slice[], now: Nanos, missing: readonly KnownSlice[] = []): void {
-    this.#held.adopt(slices, missing, this.gapNote.endAfter(slices.at(-1)?.last ?? 0));
+    this.#held.adopt(slices, missing, this.gapMarker.endAfter(slices.at(-1)?.last ?? 0));
     this.#recount(0);
     this.#held.enforce(this.#limits);
     const { maxAge } = this.#limits;
     if (maxAge > 0n) this.evictBefore(this.#entries.firstAfter(slices, this.first, now - maxAge) ?? this.last + 1);
-    const noted = this.firstNote.read() ?? 0;
+    const noted = this.firstMarker.read() ?? 0;
     this.evictBefore(noted);
     // A power loss dropped the last messages, so their sequences are reused. The new messages must not count as
     // evicted.
-    if (noted > this.first) this.firstNote.ordered(this.first);
+    if (noted > this.first) this.firstMarker.ordered(this.first);
     this.#held.floor = this.first;
     this.#removeEvicted();
     this.#cache.clear();
@@ -221,9 +221,9 @@ export class FileMessageLog implements MessageLog, Flushable {
   evictBefore(sequence: Sequence, ordered = false): void {
     const before = this.first;
     this.#held.evictBefore(sequence);
-    if (ordered && this.first !== before) this.firstNote.ordered(this.first);
+    if (ordered && this.first !== before) this.firstMarker.ordered(this.first);
     if (this.#dirty || this.#flushes.running) return;
-    if (this.first !== before) this.firstNote.moved(this.first);
+    if (this.first !== before) this.firstMarker.moved(this.first);
     this.#removeEvicted();
   }
 
@@ -266,7 +266,7 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   flushed(): void {
     // A store that is only read must not write `.first`.
-    if (this.#dirty) this.firstNote.moved(this.#flushedFirst);
+    if (this.#dirty) this.firstMarker.moved(this.#flushedFirst);
     this.#setDirty();
     if (!this.#dirty) {
       this.#held.floor = this.first;
@@ -284,8 +284,8 @@ export class FileMessageLog implements MessageLog, Flushable {
   /** Removes the files of slices that are evicted. */
   #removeEvicted(atOnce = REMOVED_AT_ONCE): void {
     if (this.#held.evicted.length === 0) return;
-    const noteFirst = () => this.firstNote.settle(this.#held.slices[0]?.first ?? this.first);
-    const removed = this.#cleanup.remove(this.#held.evicted.slice(0, atOnce), noteFirst);
+    const recordFirst = () => this.firstMarker.settle(this.#held.slices[0]?.first ?? this.first);
+    const removed = this.#cleanup.remove(this.#held.evicted.slice(0, atOnce), recordFirst);
     for (const slice of removed) this.#cache.clear(slice);
     this.#tail.dropSlices(removed);
     this.#held.evicted = this.#held.evicted.filter((slice) => !removed.includes(slice));
@@ -397,7 +397,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#compactor.abort();
     this.#resumesAt = 0;
     this.summary.remove();
-    this.gapNote.cut(sequence);
+    this.gapMarker.cut(sequence);
     this.#held.numbered = Math.min(this.#held.numbered, sequence);
     this.#held.slices = truncateSlices(this.#held.slices, sequence, this.#entries, this.context);
     this.#tail.clear();
@@ -407,8 +407,8 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   skipTo(sequence: Sequence): void {
     this.#resumesAt = 0;
-    this.evictBefore((this.gapNote.gap?.to ?? -1) + 1);
-    if (this.count > 0) this.gapNote.write({ from: this.last + 1, to: sequence - 1 });
+    this.evictBefore((this.gapMarker.gap?.to ?? -1) + 1);
+    if (this.count > 0) this.gapMarker.write({ from: this.last + 1, to: sequence - 1 });
     this.#held.numbered = sequence - 1;
     this.#recount(this.first);
   }
@@ -419,8 +419,8 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.context.writer.check();
     this.release();
     removeSliceFiles(this.directory, this.context);
-    this.firstNote.forget();
-    this.gapNote.cut(0);
+    this.firstMarker.forget();
+    this.gapMarker.cut(0);
     this.#held.numbered = restartAt > 0 ? restartAt - 1 : 0;
     this.#held.floor = 0;
     this.#recount(0);
@@ -443,7 +443,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#resumesAt = 0;
     for (const slice of [...this.#held.slices, ...this.#held.evicted]) slice.close();
     this.#held.slices = [];
-    this.firstNote.close();
+    this.firstMarker.close();
     this.#held.evicted = [];
     this.#full.length = 0;
     this.#tail.clear();

@@ -82,7 +82,7 @@ export class ReadCache {
     this.#budget.bytes += block.data.length;
     this.#budget.all.add(this);
     if (this.#blocks.length > MAX_BLOCKS) this.#budget.bytes -= this.#blocks.pop()!.data.length;
-    this.#budget.squeeze(this);
+    this.#budget.evictOthers(this);
   }
 
   /**

@@ -26,7 +26,7 @@ export function channelDamage(
 ): Damage | undefined {
   const worst = bad.toSorted((a, b) => a.number - b.number)[0];
   const readable = found.filter(({ number }) => worst === undefined || number < worst.number);
-  const lost = lostBeginning(readable, messages.firstNote.read());
+  const lost = lostBeginning(readable, messages.firstMarker.read());
   const sound = lost === undefined ? readable.slice(0, soundCount(readable, messages)) : [];
   messages.adopt(worst === undefined ? found : readable, context.ports.clock.wall());
   if (worst === undefined && sound.length === found.length) return undefined;
@@ -54,8 +54,8 @@ export function channelDamage(
  * Returns the number of slices before the first unexpected gap. A replicated log only has the gap recorded in `.gap`,
  * and gaps that compaction left inside a slice.
  */
-function soundCount(slices: readonly Slice[], { gapNote, sparseMark }: FileMessageLog): number {
-  const known = gapNote.read();
+function soundCount(slices: readonly Slice[], { gapMarker, sparseMark }: FileMessageLog): number {
+  const known = gapMarker.read();
   const hasLoss = (slice: Slice) => sparseMark.isSet ? slice.hasUnknownLoss : !slice.contiguous;
   const isGap = (from: Sequence, to: Sequence) =>
     from <= to && (known === undefined || from < known.from || to > known.to);

@@ -22,7 +22,7 @@ export interface MissingPart extends KnownSlice {
  * accepts data loss, so none is reported. Throws FileFailed.
  */
 export function findMissing(
-  { channel, directory, firstNote }: Pick<FileMessageLog, "channel" | "directory" | "firstNote">,
+  { channel, directory, firstMarker }: Pick<FileMessageLog, "channel" | "directory" | "firstMarker">,
   found: readonly Slice[],
   names: ReadonlySet<string>,
   limits: ChannelLimits,
@@ -47,7 +47,7 @@ export function findMissing(
   }
   if (missing.length === 0) return missing;
   missing.sort((a, b) => a.number - b.number);
-  return withoutEvicted(missing, found, limits, firstNote.read() ?? 0, clock.wall());
+  return withoutEvicted(missing, found, limits, firstMarker.read() ?? 0, clock.wall());
 }
 
 /** Returns the gaps in slice numbers that are also gaps in sequences. Only externally removed files leave those. */

@@ -202,7 +202,7 @@ function recoverMessages(
   let current = "";
   try {
     for (const { name, isFile } of files.list(messages.directory)) if (isFile) names.add(name);
-    messages.firstNote.found(names);
+    messages.firstMarker.found(names);
     messages.sparseMark.found(names);
     const data = [...names].filter((name) => name.startsWith("msgs.") && name.endsWith(".dat"));
     const newest = Math.max(...data.map((name) => parseInt(name.slice("msgs.".length))));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MUTANTS, mutate } from "./raft_mutants.ts";
 import { raftInvariants } from "./raft_invariants.ts";
-import { raftSimulation, RaftWorld } from "./raft_world.ts";
+import { RaftSimulation, raftSimulation } from "./raft_simulation.ts";
 import { mutateServers } from "./servers/server_mutants.ts";
 import { assertSound, failureText, type InvariantName, Violation } from "./simulation.ts";
 import { crc32c } from "../../src/raft/wire/mod.ts";
@@ -12,7 +12,7 @@ const SEEDS = 100;
 /** A planted bug must be caught within this many seeds. */
 const MUTANT_SEEDS = 150;
 
-Deno.test(`${SEEDS} worlds of Raft nodes keep every invariant under faults, and recover`, async () => {
+Deno.test(`${SEEDS} runs of Raft nodes keep every invariant under faults, and recover`, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const result = await raftSimulation.run(seed, { trace: false });
     assertSound(raftSimulation, result);
@@ -32,12 +32,12 @@ Deno.test("a seed of the Raft simulation repeats its events", async () => {
 });
 
 /** Returns the first failure, starting at seed `from`. */
-function firstFailure(makeWorld: (seed: number) => RaftWorld, from = 1): Error {
+function firstFailure(makeFixture: (seed: number) => RaftSimulation, from = 1): Error {
   for (let seed = from; seed < from + MUTANT_SEEDS; seed++) {
-    const { failure } = makeWorld(seed).run();
+    const { failure } = makeFixture(seed).run();
     if (failure !== undefined) return failure;
   }
-  throw new Error(`nothing was found in ${MUTANT_SEEDS} worlds`);
+  throw new Error(`nothing was found in ${MUTANT_SEEDS} runs`);
 }
 
 function isFoundBy(invariant: InvariantName, failure: Error): void {
@@ -49,7 +49,7 @@ for (const mutant of MUTANTS) {
     const { makeCore, remove } = await mutate(mutant);
     try {
       const { seed: first, favourites = [] } = mutant;
-      firstFailure((seed) => new RaftWorld({ seed, makeCore, favourites }), first);
+      firstFailure((seed) => new RaftSimulation({ seed, makeCore, favourites }), first);
     } finally {
       await remove();
     }
@@ -59,16 +59,16 @@ for (const mutant of MUTANTS) {
 Deno.test("a driver that sends before it has stored is caught", () => {
   isFoundBy(
     "acknowledged is durable",
-    firstFailure((seed) => new RaftWorld({ seed, bugs: { sendsBeforeStored: true } })),
+    firstFailure((seed) => new RaftSimulation({ seed, bugs: { sendsBeforeStored: true } })),
   );
 });
 
 Deno.test("a driver that forgets votes is caught, also by the consequences", () => {
   const bugs = { forgetsVotes: true };
-  isFoundBy("acknowledged is durable", firstFailure((seed) => new RaftWorld({ seed, bugs })));
+  isFoundBy("acknowledged is durable", firstFailure((seed) => new RaftSimulation({ seed, bugs })));
   firstFailure((seed) => {
     const invariants = raftInvariants().filter(({ name }) => name !== "acknowledged is durable");
-    return new RaftWorld({ seed, bugs, invariants });
+    return new RaftSimulation({ seed, bugs, invariants });
   });
 });
 
@@ -83,9 +83,9 @@ function withValidChecksum(bytes: Uint8Array): Uint8Array {
 
 Deno.test("a driver that accepts corrupt messages is caught", () => {
   firstFailure((seed) => {
-    const world = new RaftWorld({ seed, favourites: ["badNetwork"] });
-    world.network.decode = (bytes, clusterId) => decodeMessage(withValidChecksum(bytes), clusterId);
-    return world;
+    const sim = new RaftSimulation({ seed, favourites: ["badNetwork"] });
+    sim.network.decode = (bytes, clusterId) => decodeMessage(withValidChecksum(bytes), clusterId);
+    return sim;
   });
 });
 
@@ -104,7 +104,10 @@ for (const { file, ...change } of DISK_BUGS) {
     const { openNodeFiles, remove } = await mutateServers({ changes: [{ file: `raft/log/${file}`, ...change }] });
     try {
       const openFiles = openNodeFiles;
-      isFoundBy("damage is noticed", firstFailure((seed) => new RaftWorld({ seed, openFiles, favourites: ["rot"] })));
+      isFoundBy(
+        "damage is noticed",
+        firstFailure((seed) => new RaftSimulation({ seed, openFiles, favourites: ["rot"] })),
+      );
     } finally {
       await remove();
     }

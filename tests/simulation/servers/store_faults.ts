@@ -7,46 +7,46 @@ import { StoreFailed } from "../../../src/ports/store.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import type { Host } from "./host.ts";
 import { CHANNELS } from "./population.ts";
-import type { ServerWorld } from "./server_world.ts";
+import type { ServerSimulation } from "./server_simulation.ts";
 
 const DOWN = [1, 50, 400] as const;
 const PAUSE: Millis = 30;
 
-export class StoreTrouble {
+export class StoreFaults {
   /** The only host whose store is incomplete. */
   victim: Host | undefined;
   /** Until this time only subscribers may run into the corruption. */
   #lookAt: Millis = 0;
-  readonly #world: ServerWorld;
+  readonly #sim: ServerSimulation;
   readonly #random: SeededRandom;
 
-  constructor(world: ServerWorld, seed: number) {
-    this.#world = world;
+  constructor(sim: ServerSimulation, seed: number) {
+    this.#sim = sim;
     this.#random = new SeededRandom(seed);
   }
 
   /** Repeatedly injects corruption during the fault phase, and checks whether it has been repaired. */
   plan(): void {
-    const world = this.#world;
+    const sim = this.#sim;
     const next = () => {
       if (this.victim !== undefined) {
-        if (world.clock.now() >= this.#lookAt) this.#look(this.victim);
+        if (sim.clock.now() >= this.#lookAt) this.#look(this.victim);
       } else if (this.#random.chance(0.2)) this.#strike();
-      world.later(PAUSE, next);
+      sim.later(PAUSE, next);
     };
-    world.later(200, next);
+    sim.later(200, next);
   }
 
   #strike(): void {
     const random = this.#random;
-    const host = random.pick([...this.#world.hosts.values()]);
-    if (!host.running || !this.#world.operator.mayLose(host)) return;
+    const host = random.pick([...this.#sim.hosts.values()]);
+    if (!host.running || !this.#sim.operator.mayLose(host)) return;
     const folder = `/store/${random.pick(CHANNELS)}`;
     const files = host.files.tree(folder).filter(({ size }) => size > 0);
     if (files.length === 0) return;
     host.kill();
     this.victim = host;
-    this.#lookAt = this.#world.clock.now() + random.pick([0, 600, 1500]);
+    this.#lookAt = this.#sim.clock.now() + random.pick([0, 600, 1500]);
     host.isSpoiled = true;
     const data = files.filter(({ path }) => path.endsWith(".dat") && path.includes("/msgs."));
     const { path, size } = random.pick(data.length > 0 && random.chance(0.6) ? data : files);
@@ -54,8 +54,8 @@ export class StoreTrouble {
     if (kind === "rot") host.files.rot(path, random.below(Math.ceil(size * 0.6)));
     else if (kind === "remove") host.files.remove(path);
     else host.files.removeTree(folder);
-    this.#world.note(`FAULT ${kind} ${path} of ${host.name}`);
-    this.#world.operator.startLater(host, random.pick(DOWN));
+    this.#sim.note(`FAULT ${kind} ${path} of ${host.name}`);
+    this.#sim.operator.startLater(host, random.pick(DOWN));
   }
 
   #look(host: Host): void {
@@ -67,12 +67,12 @@ export class StoreTrouble {
     this.victim = undefined;
     host.isSpoiled = false;
     host.compared.clear();
-    this.#world.note(`${host.name} has all messages again`);
+    this.#sim.note(`${host.name} has all messages again`);
   }
 
   /** Reads every message as a peer would, which detects any corruption. */
   #isWhole(host: Host, channel: string): boolean {
-    const { history } = this.#world;
+    const { history } = this.#sim;
     const server = host.node!.server!;
     const last = history.last(channel);
     if (last === 0) return true;

@@ -22,7 +22,7 @@ const LATEST: Millis = 2_500;
 /** How many messages are retained to be replayed much later. */
 const KEPT = 60;
 
-export class NetworkTrouble {
+export class LossyNetwork {
   readonly odds: Odds = { ...NO_ODDS };
   /** Links that are cut, as `from>to`. */
   readonly cut = new Set<string>();

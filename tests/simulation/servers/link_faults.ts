@@ -12,7 +12,7 @@ import type { VirtualClock } from "../../support/virtual_clock.ts";
 /** The number of writes before a dialler's first frame: its handshake and its second proof. */
 const HANDSHAKE_WRITES = 2;
 
-export class LinkTrouble {
+export class LinkFaults {
   readonly sockets: SocketNet;
   readonly #clock: VirtualClock;
   readonly #random: SeededRandom;
@@ -47,7 +47,7 @@ export class LinkTrouble {
     const pause = this.#random.pick([40, 150, 600]);
     const next = () => {
       if (!goesOn()) return;
-      note(`FAULT ${this.#trouble(this.#random.pick(names))}`);
+      note(`FAULT ${this.#problem(this.#random.pick(names))}`);
       this.#clock.wakeAt(this.#clock.now() + this.#random.between(1, 2 * pause), next);
     };
     this.#clock.wakeAt(this.#clock.now() + pause, next);
@@ -58,7 +58,7 @@ export class LinkTrouble {
     this.#slowness = 1;
   }
 
-  #trouble(name: string): string {
+  #problem(name: string): string {
     const random = this.#random;
     const kind = random.pick(["break", "hold", "slow"]);
     if (kind === "break") this.sockets.break((from, to) => from === name || to === name);

@@ -23,11 +23,11 @@ import { type DriverBugs, RaftNode, TICK_MS, TIMEOUTS } from "./raft_node.ts";
 import { SeededRandom } from "../support/seeded_random.ts";
 import { type Simulation, type SimulationResult, Violation } from "./simulation.ts";
 
-export interface RaftWorldOptions {
+export interface RaftSimulationOptions {
   readonly seed: number;
   readonly trace?: boolean;
   /** The duration of the fault phase, in ms. */
-  readonly troubleMs?: number;
+  readonly faultMs?: number;
   readonly bugs?: DriverBugs;
   /** Makes cores; a test of the simulator plants bugs here. */
   readonly makeCore?: (options: CoreOptions) => Raft;
@@ -48,7 +48,7 @@ export interface Joining {
   readonly incarnation: string;
 }
 
-export class RaftWorld {
+export class RaftSimulation {
   readonly queue = new EventQueue();
   readonly random: SeededRandom;
   readonly network: RaftNetwork;
@@ -79,13 +79,13 @@ export class RaftWorld {
   /** The highest index that was acknowledged to a client. */
   #acknowledged = 0;
   #proposals = 0;
-  readonly #options: RaftWorldOptions;
+  readonly #options: RaftSimulationOptions;
   readonly #invariants: readonly Invariant[];
   readonly #votes = new Map<string, string>();
   readonly #lostDisks = new Set<string>();
   readonly #reads = new Map<string, number>();
 
-  constructor(options: RaftWorldOptions) {
+  constructor(options: RaftSimulationOptions) {
     this.#options = options;
     this.bugs = options.bugs ?? {};
     this.favourites = options.favourites ?? [];
@@ -117,12 +117,12 @@ export class RaftWorld {
 
   /** Runs the simulation and returns its result. */
   run(): SimulationResult {
-    const { seed, troubleMs = 2_500 } = this.#options;
+    const { seed, faultMs = 2_500 } = this.#options;
     try {
       this.#propose();
       this.#askForMembers();
       planFaults(this);
-      this.#runUntil(() => this.queue.now >= troubleMs);
+      this.#runUntil(() => this.queue.now >= faultMs);
       this.#heal();
       const start = this.queue.now;
       // Ten of the longest election timeouts.
@@ -174,7 +174,7 @@ export class RaftWorld {
   }
 
   /** Records the vote of `node` in `term`, and returns its first vote in that term. */
-  noteVote(node: RaftNode, term: number, candidate: string): string {
+  recordVote(node: RaftNode, term: number, candidate: string): string {
     const key = `${term}/${node.id}/${node.disk.incarnation}/${node.disk.epoch}`;
     const earlier = this.#votes.get(key) ?? candidate;
     this.#votes.set(key, earlier);
@@ -406,5 +406,5 @@ function describe(message: Message): string {
 /** The Raft simulation, as the runner sees it. */
 export const raftSimulation: Simulation = {
   name: "raft",
-  run: (seed, { trace }) => new RaftWorld({ seed, trace }).run(),
+  run: (seed, { trace }) => new RaftSimulation({ seed, trace }).run(),
 };

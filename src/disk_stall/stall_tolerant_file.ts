@@ -4,7 +4,7 @@ import type { Millis, Offset } from "../protocol/units.ts";
 import type { StallTolerantFiles } from "./stall_tolerant_files.ts";
 
 /** A disk call may block the whole process for this long. */
-export const PATIENCE: Millis = 100;
+export const STALL_THRESHOLD: Millis = 100;
 
 const NOTHING = new Uint8Array(0);
 
@@ -61,7 +61,7 @@ export class StallTolerantFile implements OpenFile {
     this.#files.written.add(inner);
     const unanswered = inner.writeWithin === undefined
       ? void inner.writeAt(bytes, at, durably)
-      : inner.writeWithin(PATIENCE, bytes, at, durably);
+      : inner.writeWithin(STALL_THRESHOLD, bytes, at, durably);
     if (unanswered === undefined) {
       if (pending !== undefined) this.#pending.delete(pending);
       return undefined;

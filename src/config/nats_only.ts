@@ -7,7 +7,7 @@ import { same } from "./same.ts";
  * Whether the server is in operator mode with no streaming or JetStream settings. Streaming then has neither a user nor
  * an account that clients could share.
  */
-export function isNatsAlone({ streaming, nats }: Options): boolean {
+export function isNatsOnly({ streaming, nats }: Options): boolean {
   if (nats.operators.keys.length === 0 || nats.jetstream) return false;
   // The store is filled in at the start.
   const isFilledIn = streaming.store === "" || streaming.store === "MEMORY";

@@ -15,7 +15,7 @@ import { VERSION_SIZE } from "../format/mod.ts";
 const NAME = ".first";
 const SIZE = 12;
 
-export class FirstNote {
+export class FirstMarker {
   readonly #handle: FileHandle;
   readonly #directory: string;
   readonly #context: FileContext;

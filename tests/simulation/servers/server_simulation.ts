@@ -25,10 +25,10 @@ import { clusterInvariants } from "./cluster_invariants.ts";
 import { DeadLetterWatch } from "./dead_letters.ts";
 import { Host } from "./host.ts";
 import { IDLE, IdleChannel } from "./idle_channel.ts";
-import { LinkTrouble } from "./link_trouble.ts";
+import { LinkFaults } from "./link_faults.ts";
 import type { WatchedEntry } from "./log_watch.ts";
 import { MessageHistory } from "./message_history.ts";
-import { NetworkTrouble } from "./network_trouble.ts";
+import { LossyNetwork } from "./lossy_network.ts";
 import { Operator } from "./operator.ts";
 import { CHANNELS, Population } from "./population.ts";
 import { firstLost, forgetMessages, longestLog } from "./power_loss.ts";
@@ -37,7 +37,7 @@ import { type FaultName, ServerFaults } from "./server_faults.ts";
 import { ServiceInvariants } from "./service_invariants.ts";
 import type { HeldSubscription } from "./simulated_client.ts";
 import { CLUSTER, type ServerCode } from "./simulated_node.ts";
-import { StoreTrouble } from "./store_trouble.ts";
+import { StoreFaults } from "./store_faults.ts";
 import { Steward } from "./steward.ts";
 
 /** Small, so that the limits are reached. */
@@ -46,7 +46,7 @@ const SMALL_LIMITS = {
   ...{ uncommittedBytes: 2_000, applyBytes: 3_000, cacheBytes: 3_000 },
 };
 /** Some fault phases are longer than the ack wait. */
-const TROUBLE_MS = [500, 1_000, 1_800, 2_800] as const;
+const FAULT_MS = [500, 1_000, 1_800, 2_800] as const;
 /** The deadline for recovery after the last fault: a hundred election timeouts, to cover the longest wait. */
 const HEALING_MS = 25_000;
 /** The interval between recovery checks. */
@@ -62,10 +62,10 @@ const PRESENCE = 4;
 const CLIENTS = "_INBOX.c.";
 const CONNECTS = `_STAN.discover.${CLUSTER}`;
 
-export interface ServerWorldOptions {
+export interface ServerSimulationOptions {
   readonly seed: number;
   readonly trace?: boolean;
-  readonly troubleMs?: number;
+  readonly faultMs?: number;
   /** What the nodes run; a test of the simulator plants bugs here. */
   readonly code?: ServerCode;
   /** Faults that happen more often than others; derived from the seed by default. */
@@ -86,7 +86,7 @@ export interface ServerWorldOptions {
   readonly spoiled?: boolean;
 }
 
-export class ServerWorld implements Cluster {
+export class ServerSimulation implements Cluster {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly random: SeededRandom;
@@ -94,9 +94,9 @@ export class ServerWorld implements Cluster {
   readonly book = new ClusterBook();
   readonly history = new MessageHistory();
   readonly idle = new IdleChannel(this.clock, this.history.attempted);
-  readonly trouble: NetworkTrouble;
+  readonly problem: LossyNetwork;
   /** Undefined if there are no direct links. */
-  readonly links: LinkTrouble | undefined;
+  readonly links: LinkFaults | undefined;
   readonly operator: Operator;
   readonly service: ServiceInvariants;
   readonly trace: string[] = [];
@@ -116,13 +116,13 @@ export class ServerWorld implements Cluster {
   /** Undefined if every message is acknowledged. */
   readonly letters: DeadLetterWatch | undefined;
   /** Undefined if no message files are corrupted or lost. */
-  storeTrouble: StoreTrouble | undefined;
+  storeFaults: StoreFaults | undefined;
   /** The number of power losses on all hosts. */
   losses = 0;
   events = 0;
   #digest = 0;
   #failure: unknown;
-  readonly #options: ServerWorldOptions;
+  readonly #options: ServerSimulationOptions;
   readonly #faults: ServerFaults;
   readonly #payloads = new Map<string, string>();
   readonly #invariants: readonly ClusterInvariant[] = clusterInvariants();
@@ -131,14 +131,14 @@ export class ServerWorld implements Cluster {
   readonly limits: RaftLimits;
   readonly settings: Partial<ServerSettings>;
 
-  constructor(options: ServerWorldOptions) {
+  constructor(options: ServerSimulationOptions) {
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     const { random } = this;
-    this.trouble = new NetworkTrouble(this.clock, this.net, random.fork());
+    this.problem = new LossyNetwork(this.clock, this.net, random.fork());
     if (options.linked ?? options.seed % 3 > 0) {
       const sent = (from: string, message: Message) => this.#guarded(() => this.#spoke(this.hosts.get(from)!, message));
-      this.links = new LinkTrouble(this.clock, options.seed, sent);
+      this.links = new LinkFaults(this.clock, options.seed, sent);
     }
     this.net.onSend = (from, subject, payload) => this.#guarded(() => this.#sent(from, subject, payload));
     this.net.onArrival = (to, subject, payload) => this.#guarded(() => this.#arrived(to, subject, payload));
@@ -193,12 +193,12 @@ export class ServerWorld implements Cluster {
     this.population = new Population(this);
     const { seed, ordered = seed % 4 === 0, spoiled = seed % 5 === 2 && this.synced } = this.#options;
     if (ordered) this.steward = new Steward(this, seed);
-    if (spoiled) this.storeTrouble = new StoreTrouble(this, seed);
-    this.storeTrouble?.plan();
+    if (spoiled) this.storeFaults = new StoreFaults(this, seed);
+    this.storeFaults?.plan();
     this.#faults.plan();
     this.links?.plan([...this.hosts.keys()], () => this.troubled, (text) => this.note(text));
     this.operator.watch();
-    const end = this.#options.troubleMs ?? this.random.pick(TROUBLE_MS);
+    const end = this.#options.faultMs ?? this.random.pick(FAULT_MS);
     while (this.clock.now() < end) this.#step(end);
     this.#heal();
     this.#settleDown();
@@ -421,7 +421,7 @@ export class ServerWorld implements Cluster {
     this.troubled = false;
     this.healedAt = this.clock.now();
     for (const client of this.population.clients) client.deaf = false;
-    this.trouble.heal();
+    this.problem.heal();
     this.links?.heal();
     this.operator.heal();
   }
@@ -447,7 +447,7 @@ export class ServerWorld implements Cluster {
 }
 
 /** Gives one founder a different peer list than the others. */
-function mistakePeers({ hosts, book, random }: ServerWorld): void {
+function mistakePeers({ hosts, book, random }: ServerSimulation): void {
   const host = random.pick([...hosts.values()]);
   const { founders } = book;
   host.peers = random.chance(0.5) ? [...founders, "stranger"] : founders.filter((name) => name !== host.name).slice(1);
@@ -459,23 +459,23 @@ function isFromKilledProcess(error: unknown): boolean {
 }
 
 /** Runs one simulation. */
-export async function liveServerWorld(options: ServerWorldOptions): Promise<SimulationResult> {
-  const world = new ServerWorld(options);
+export async function runServerSimulation(options: ServerSimulationOptions): Promise<SimulationResult> {
+  const sim = new ServerSimulation(options);
   let failure: Error | undefined;
   try {
-    await inMacrotask(() => world.run(), (error) => !isFromKilledProcess(error));
+    await inMacrotask(() => sim.run(), (error) => !isFromKilledProcess(error));
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   }
-  world.end();
-  for (const host of options.trace ? world.hosts.values() : []) {
-    world.trace.push(...(host.node?.log.lines ?? []).map((line) => `${host.name}: ${line}`));
+  sim.end();
+  for (const host of options.trace ? sim.hosts.values() : []) {
+    sim.trace.push(...(host.node?.log.lines ?? []).map((line) => `${host.name}: ${line}`));
   }
-  const { events, digest, trace } = world;
+  const { events, digest, trace } = sim;
   return { seed: options.seed, events, digest, failure, trace };
 }
 
 export const serverSimulation: Simulation = {
   name: "servers",
-  run: (seed, { trace }) => liveServerWorld({ seed, trace }),
+  run: (seed, { trace }) => runServerSimulation({ seed, trace }),
 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { assertSound } from "../simulation.ts";
-import { jetStreamSimulation } from "./jetstream_world.ts";
+import { jetStreamSimulation } from "./jetstream_simulation.ts";
 
 /** `deno task sim` runs thousands. */
 const SEEDS = 2;

@@ -16,7 +16,7 @@ import { VirtualClock } from "../../support/virtual_clock.ts";
 import { SimulatedNode } from "./simulated_node.ts";
 
 /** A cluster of the fixture's nodes, each with its own disk. */
-export class InheritingWorld {
+export class TakeoverSimulation {
   readonly clock = new VirtualClock();
   readonly net = new MemoryNet(this.clock);
   readonly random: SeededRandom;

@@ -8,7 +8,7 @@ import type { Files, OpenFile } from "../ports/files.ts";
 import { StallTolerantFiles } from "./stall_tolerant_files.ts";
 import { DiskStall } from "./disk_stall.ts";
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryFiles();
   readonly stall = new DiskStall(this.clock);
@@ -25,14 +25,14 @@ class World {
 }
 
 filesConformance("StallTolerantFiles in memory", () => {
-  const { files } = new World();
+  const { files } = new Fixture();
   files.makeDirectory("/folder");
   return { files, folder: "/folder" };
 });
 
 filesConformance("StallTolerantFiles on the machine's", () => {
   const folder = Deno.makeTempDirSync();
-  const { files } = new World(systemFiles());
+  const { files } = new Fixture(systemFiles());
   return { files, folder, done: () => Deno.removeSync(folder, { recursive: true }) };
 });
 
@@ -44,7 +44,7 @@ function contents(file: OpenFile): string {
 }
 
 Deno.test("changes during a disk stall are visible at once and performed afterwards", async () => {
-  const { files, disk, stall, clock, told } = new World();
+  const { files, disk, stall, clock, told } = new Fixture();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("before"), 0);
   disk.hangs = true;
@@ -64,7 +64,7 @@ Deno.test("changes during a disk stall are visible at once and performed afterwa
 });
 
 Deno.test("a slow background fsync pauses the part", async () => {
-  const { files, disk, stall, clock, told } = new World();
+  const { files, disk, stall, clock, told } = new Fixture();
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("x"), 0);
   disk.hangs = true;
@@ -85,7 +85,7 @@ Deno.test("a slow background fsync pauses the part", async () => {
 
 Deno.test("a slow fsync that fails is reported, and a closed file is not synced", async () => {
   for (const isClosed of [false, true]) {
-    const { files, disk, stall, clock, told } = new World();
+    const { files, disk, stall, clock, told } = new Fixture();
     const file = files.open("a", { mode: "create" });
     file.writeAt(bytes("x"), 0);
     disk.onSync = () => {};
@@ -98,7 +98,7 @@ Deno.test("a slow fsync that fails is reported, and a closed file is not synced"
 });
 
 Deno.test("a queued change that fails is reported", async () => {
-  const { files, disk, clock, told, stall } = new World();
+  const { files, disk, clock, told, stall } = new Fixture();
   const file = files.open("a", { mode: "create" });
   disk.hangs = true;
   file.writeAt(bytes("x"), 0);
@@ -113,7 +113,7 @@ Deno.test("a queued change that fails is reported", async () => {
 Deno.test("users of the files see no difference, whenever the disk stalls", async () => {
   for (let seed = 0; seed < 200; seed++) {
     const random = new SeededRandom(seed);
-    const { files, disk, clock } = new World();
+    const { files, disk, clock } = new Fixture();
     const model = new MemoryFiles();
     const twins = new Map<string, OpenFile[]>();
     const close = (path: string) => {

@@ -34,7 +34,7 @@ export class PausablePart {
   readonly #stall: DiskStall;
   readonly #failed: (reason: string) => void;
   /** Called repeatedly during a stall, with its start time. Messages that it sends are not queued. */
-  onStandstill: ((since: Millis) => void) | undefined;
+  onStall: ((since: Millis) => void) | undefined;
   #isLogged = false;
 
   /** `failed` is called if a queued change fails, after which the part cannot continue. */
@@ -70,7 +70,7 @@ export class PausablePart {
         }: this node waits for it, and others serve its clients`,
       );
     }
-    this.#stall.despite(() => this.onStandstill?.(since));
+    this.#stall.despite(() => this.onStall?.(since));
   }
 
   #answers(since: Millis): void {

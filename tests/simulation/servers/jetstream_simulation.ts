@@ -28,7 +28,7 @@ const POLL_INTERVAL: Millis = 10;
 /** A delivery that was sent before its ack was confirmed may arrive this much later. */
 const LATENCY_MAX: Millis = 3;
 
-class JetStreamWorld {
+class JetStreamSimulation {
   readonly trace: string[] = [];
   events = 0;
   digest = 0;
@@ -316,12 +316,12 @@ function isFromKilledProcess(error: unknown): boolean {
 
 async function live(seed: number, trace: boolean): Promise<SimulationResult> {
   const harness = await Harness.start({}, seed, { jetstream: true });
-  const world = new JetStreamWorld(harness, seed);
+  const sim = new JetStreamSimulation(harness, seed);
   let failure: Error | undefined;
   try {
     await inMacrotask(() => {
       let isOver = false;
-      const life = world.run().finally(() => isOver = true);
+      const life = sim.run().finally(() => isOver = true);
       harness.clock.settleNow();
       while (!isOver) harness.clock.step(Infinity);
       return life;
@@ -330,8 +330,8 @@ async function live(seed: number, trace: boolean): Promise<SimulationResult> {
     failure = error instanceof Error ? error : new Error(String(error));
   }
   harness.stop();
-  const { events, digest } = world;
-  return { seed, events, digest, failure, trace: trace ? world.trace : [] };
+  const { events, digest } = sim;
+  return { seed, events, digest, failure, trace: trace ? sim.trace : [] };
 }
 
 export const jetStreamSimulation: Simulation = { name: "jetstream", run: (seed, { trace }) => live(seed, trace) };

@@ -17,7 +17,7 @@ import { NatsUser } from "./nats_user.ts";
 import { Publisher } from "./publisher.ts";
 import { SimulatedHost } from "./simulated_host.ts";
 import { Subscriber } from "./subscriber.ts";
-import { type TroubleName, Troubles } from "./troubles.ts";
+import { type FaultName, Faults } from "./host_faults.ts";
 
 /** The deadline for the cluster to form. */
 const START_MS = 30_000;
@@ -26,14 +26,14 @@ const HEALING_MS = 60_000;
 const TROUBLED_MS = [15_000, 30_000, 45_000] as const;
 const MAX_AGE: Millis = 240_000;
 
-export interface HostWorldOptions {
+export interface HostSimulationOptions {
   readonly seed: number;
   readonly trace?: boolean;
   /** The faults to inject; derived from the seed by default. */
-  readonly troubles?: readonly TroubleName[];
+  readonly troubles?: readonly FaultName[];
 }
 
-export class HostWorld {
+export class HostSimulation {
   readonly clock = new VirtualClock();
   readonly sockets = new SocketNet(this.clock);
   /** Unused, because the hosts embed their NATS servers. */
@@ -52,9 +52,9 @@ export class HostWorld {
   #served = "";
   #digest = 0;
   #failure: unknown;
-  readonly #options: HostWorldOptions;
+  readonly #options: HostSimulationOptions;
 
-  constructor(options: HostWorldOptions) {
+  constructor(options: HostSimulationOptions) {
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     this.sockets.delay = () => 0.1 + this.random.below(4) / 10;
@@ -75,7 +75,7 @@ export class HostWorld {
     this.subscribers.push(new Subscriber(this, random.pick(hosts), "foo"));
     this.#until(() => this.subscribers.every(({ isSubscribed }) => isSubscribed), START_MS, "the subscribers");
     for (const host of hosts) new NatsUser(this, host);
-    const troubles = new Troubles(this, this.#options.troubles);
+    const troubles = new Faults(this, this.#options.troubles);
     troubles.plan();
     const end = this.clock.now() + random.pick(TROUBLED_MS);
     while (this.clock.now() < end) this.#step(end);
@@ -158,24 +158,24 @@ export class HostWorld {
 }
 
 /** Runs one simulation. */
-export async function liveHostWorld(options: HostWorldOptions): Promise<SimulationResult> {
-  const world = new HostWorld(options);
+export async function runHostSimulation(options: HostSimulationOptions): Promise<SimulationResult> {
+  const sim = new HostSimulation(options);
   let failure: Error | undefined;
   try {
-    await inMacrotask(() => world.run());
+    await inMacrotask(() => sim.run());
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   }
-  world.end();
-  for (const { name, node } of options.trace ? world.hosts : []) {
-    for (const line of world.logs.get(name)?.lines ?? []) world.trace.push(`${name} nats: ${line}`);
-    for (const line of node?.log.lines ?? []) world.trace.push(`${name}: ${line}`);
+  sim.end();
+  for (const { name, node } of options.trace ? sim.hosts : []) {
+    for (const line of sim.logs.get(name)?.lines ?? []) sim.trace.push(`${name} nats: ${line}`);
+    for (const line of node?.log.lines ?? []) sim.trace.push(`${name}: ${line}`);
   }
-  const { events, digest, trace } = world;
+  const { events, digest, trace } = sim;
   return { seed: options.seed, events, digest, failure, trace };
 }
 
 export const hostSimulation: Simulation = {
   name: "hosts",
-  run: (seed, { trace }) => liveHostWorld({ seed, trace }),
+  run: (seed, { trace }) => runHostSimulation({ seed, trace }),
 };

@@ -19,7 +19,7 @@ export interface Gap {
   readonly to: Sequence;
 }
 
-export class GapNote {
+export class GapMarker {
   readonly #path: string;
   readonly #directory: string;
   readonly #context: FileContext;

@@ -21,37 +21,37 @@ function documentedRights(): string[] {
 }
 
 for (const [name, path] of Object.entries(jetStreamServers)) {
-  const begin = async (world: Scenario, { args = [], more = "", user = "" }: {
+  const begin = async (fixture: Scenario, { args = [], more = "", user = "" }: {
     readonly args?: readonly string[];
     readonly more?: string;
     readonly user?: string;
   } = {}) => {
-    const { url } = await world.server(args);
-    const target = await JetStreamServer.start(world, path, more);
+    const { url } = await fixture.server(args);
+    const target = await JetStreamServer.start(fixture, path, more);
     const places = ["-nats_server", url, "--to", target.url.replace("//", `//${user}`)];
     const run = (...words: string[]) => order(["jetstream", ...words, ...places]);
-    return { url, target, places, run, client: await world.client(url, "publisher") };
+    return { url, target, places, run, client: await fixture.client(url, "publisher") };
   };
 
   /** A durable of `worker` that has not acknowledged message 1. */
-  const leaveDurable = async (world: Scenario, url: string, count: number, wish: object = {}) => {
-    const worker = await world.client(url, "worker");
+  const leaveDurable = async (fixture: Scenario, url: string, count: number, options: object = {}) => {
+    const worker = await fixture.client(url, "worker");
     const subscription = await worker.subscribe("orders", {
       ...{ durable: "bills", start: "first", manualAcks: true, ackWaitMillis: 600_000 },
-      ...wish,
+      ...options,
     });
     for (const message of await subscription.take(count)) if (message.sequence !== 1) message.ack();
     await worker.close();
   };
 
-  scenario(`${name}: a bridge outlives restarts of the servers with JetStream`, async (world) => {
-    const { target, places, client } = await begin(world);
+  scenario(`${name}: a bridge outlives restarts of the servers with JetStream`, async (fixture) => {
+    const { target, places, client } = await begin(fixture);
     await publish(client, "orders", 1, 1);
-    const bridging = world.launch(["jetstream", "bridge", "orders", ...places]);
+    const bridging = fixture.launch(["jetstream", "bridge", "orders", ...places]);
     const [text] = await bridging.line(/goes to the channel, until|have no bridge/);
     if (text === "have no bridge") return assert.equal(await bridging.exit(), 1);
     const publisher = await connect({ servers: target.url, maxReconnectAttempts: -1, reconnectTimeWait: 50 });
-    world.finally(() => publisher.close());
+    fixture.finally(() => publisher.close());
     const subscription = await client.subscribe("orders", { start: "first" });
     let next = 2;
     for (let round = 0; round < 3; round++) {
@@ -69,13 +69,13 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.ok(bridging.running);
   });
 
-  scenario(`${name}: a copy resumes when the stream's only server is back`, async (world) => {
-    const { url } = await world.server();
-    const servers = await JetStreamServer.startThree(world, path);
+  scenario(`${name}: a copy resumes when the stream's only server is back`, async (fixture) => {
+    const { url } = await fixture.server();
+    const servers = await JetStreamServer.startThree(fixture, path);
     const urls = [...servers.values()].map((server) => server.url).join(",");
-    const client = await world.client(url, "publisher");
+    const client = await fixture.client(url, "publisher");
     await publish(client, "orders", 1, 10);
-    const copying = world.launch(["jetstream", "copy", "-nats_server", url, "--to", urls]);
+    const copying = fixture.launch(["jetstream", "copy", "-nats_server", url, "--to", urls]);
     await copying.line(/follows, until this command is ended/);
     const [asked] = servers.values();
     const only = servers.get(await eventually(() => asked!.leaderOf("orders"), "the stream's server"))!;
@@ -93,7 +93,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.ok(copying.running);
   });
 
-  scenario(`${name}: the documented rights are enough for every command`, async (world) => {
+  scenario(`${name}: the documented rights are enough for every command`, async (fixture) => {
     const rights = [...documentedRights(), "orders"];
     assert.equal(rights.length, 6);
     const permissions = `{ publish: [${rights.map((right) => `"${right}"`).join(", ")}], subscribe: "_INBOX.>" }`;
@@ -101,9 +101,9 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       { user: mover, password: p, permissions: ${permissions} }
       { user: all, password: p }
     ] }`;
-    const { url, target, places, run, client } = await begin(world, { more, user: "mover:p@" });
+    const { url, target, places, run, client } = await begin(fixture, { more, user: "mover:p@" });
     await publish(client, "orders", 1, 10);
-    await leaveDurable(world, url, 10);
+    await leaveDurable(fixture, url, 10);
     for (
       const words of [
         ["copy", "--once"],
@@ -115,11 +115,11 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       const { code, errors } = await run(...words);
       assert.deepEqual([code, errors], [0, ""], words.join(" "));
     }
-    const bridging = world.launch(["jetstream", "bridge", "orders", ...places]);
+    const bridging = fixture.launch(["jetstream", "bridge", "orders", ...places]);
     const [text] = await bridging.line(/goes to the channel, until|have no bridge/);
     if (text === "have no bridge") return;
     const publisher = await connect({ servers: target.url, user: "all", pass: "p" });
-    world.finally(() => publisher.close());
+    fixture.finally(() => publisher.close());
     await publisher.request("orders", "message 11");
     assert.equal((await (await client.subscribe("orders", { start: "first" })).take(11))[10]!.text, "message 11");
     await bridging.kill();
@@ -130,7 +130,7 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
 
   scenario(
     `${name}: users of the streaming servers need the documented rights, and hear which one they lack`,
-    async (world) => {
+    async (fixture) => {
       const looks = ["_STAN.admin.*.*.ls", "_STAN.admin.*.*.info", "_STAN.admin.test-cluster.backup.read"];
       const moves = ["_STAN.admin.test-cluster.sub.move", "_STAN.admin.test-cluster.sub.return"];
       const publishes = [
@@ -141,14 +141,14 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
         `{ user: ${user}, password: p, permissions: { publish: ${JSON.stringify(rights)}, subscribe: "_INBOX.>" } }`;
       const users = [userWith("copier", [...looks, ...moves]), userWith("mover", [...looks, ...moves, ...publishes])];
       Deno.writeTextFileSync(
-        `${world.folder}/users.conf`,
+        `${fixture.folder}/users.conf`,
         `authorization { users: [ ${users.join(", ")}, { user: all, password: p } ] }`,
       );
-      const { url } = await world.server(["-c", "users.conf"]);
-      const target = await JetStreamServer.start(world, path);
-      const client = await world.client(url.replace("//", "//all:p@"), "publisher");
+      const { url } = await fixture.server(["-c", "users.conf"]);
+      const target = await JetStreamServer.start(fixture, path);
+      const client = await fixture.client(url.replace("//", "//all:p@"), "publisher");
       await publish(client, "orders", 1, 10);
-      await leaveDurable(world, url.replace("//", "//all:p@"), 10);
+      await leaveDurable(fixture, url.replace("//", "//all:p@"), 10);
       const placesOf = (user: string) => ["-nats_server", url.replace("//", `//${user}:p@`), "--to", target.url];
       const run = async (user: string, ...words: string[]) => {
         const { code, errors } = await order(["jetstream", ...words, ...placesOf(user)]);
@@ -157,11 +157,11 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
       for (const words of [["copy", "--once"], ["move", "orders", "bills"], ["move", "orders", "bills", "--back"]]) {
         assert.deepEqual(await run("copier", ...words), [0, ""], words.join(" "));
       }
-      const bridging = world.launch(["jetstream", "bridge", "orders", ...placesOf("copier")]);
+      const bridging = fixture.launch(["jetstream", "bridge", "orders", ...placesOf("copier")]);
       const [text] = await bridging.line(/goes to the channel, until|have no bridge/);
       if (text === "have no bridge") return;
       const publisher = await connect({ servers: target.url });
-      world.finally(() => publisher.close());
+      fixture.finally(() => publisher.close());
       await publisher.request("orders", "message 11");
       assert.equal(await bridging.exit(), 1);
       const open = ["open", "orders", "--yes", "--force"];
@@ -175,15 +175,15 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     },
   );
 
-  scenario(`${name}: a comparison finds what the stream has lost, and what was not copied`, async (world) => {
-    const { target, run, client } = await begin(world);
+  scenario(`${name}: a comparison finds what the stream has lost, and what was not copied`, async (fixture) => {
+    const { target, run, client } = await begin(fixture);
     await publish(client, "orders", 1, 10);
     await publish(client, "$JS.own", 1, 1);
     const copied = await run("copy", "--once");
     assert.match(copied.errors, /channel \$JS\.own is not copied: it cannot be a stream/);
     assert.deepEqual([(await run("verify", "orders")).code, (await run("verify")).code], [0, 1]);
     const manager = await connect({ servers: target.url });
-    world.finally(() => manager.close());
+    fixture.finally(() => manager.close());
     const differenceAfter = async (purge: object) => {
       await manager.request("$JS.API.STREAM.PURGE.orders", JSON.stringify(purge));
       const { code, json } = await run("verify", "--json", "orders");
@@ -197,13 +197,13 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     assert.match((await run("verify", "others")).output, /messages 11 to 12 are not copied yet/);
   });
 
-  scenario(`${name}: a channel at its subscription limit is still moved`, async (world) => {
-    const { url, run, client } = await begin(world, { args: ["-max_subs", "1"] });
+  scenario(`${name}: a channel at its subscription limit is still moved`, async (fixture) => {
+    const { url, run, client } = await begin(fixture, { args: ["-max_subs", "1"] });
     await publish(client, "orders", 1, 10);
     await order(["channel", "purge", "orders", "--up-to", "0", "--yes", "-nats_server", url]);
-    await leaveDurable(world, url, 10);
+    await leaveDurable(fixture, url, 10);
     const plan = (await order(["jetstream", "plan", "-nats_server", url])).output;
-    const file = `${world.folder}/plan.conf`;
+    const file = `${fixture.folder}/plan.conf`;
     // Older releases created streams this way.
     Deno.writeTextFileSync(file, plan.replace(/max_consumers: \d+/, "max_consumers: 1"));
     for (const words of [["copy", "--once"], ["move", "orders", "bills"], ["verify"]]) {
@@ -212,21 +212,21 @@ for (const [name, path] of Object.entries(jetStreamServers)) {
     }
   });
 
-  scenario(`${name}: a consumer that JetStream would refuse leaves the durable where it is`, async (world) => {
-    const limited = `jetstream { store_dir: "${world.folder}/limited", limits { max_ack_pending: 100 } }`;
-    const { url, target, run, client } = await begin(world, { more: limited });
+  scenario(`${name}: a consumer that JetStream would refuse leaves the durable where it is`, async (fixture) => {
+    const limited = `jetstream { store_dir: "${fixture.folder}/limited", limits { max_ack_pending: 100 } }`;
+    const { url, target, run, client } = await begin(fixture, { more: limited });
     await publish(client, "orders", 1, 150);
-    await leaveDurable(world, url, 150, { maxInFlight: 1_000 });
+    await leaveDurable(fixture, url, 150, { maxInFlight: 1_000 });
     const refused = await run("move", "orders", "bills");
     assert.equal(refused.code, 1);
     assert.match(refused.errors, /do not let a consumer have 1000 messages that are not acknowledged.*max_ack_pending/);
-    const worker = await world.client(url, "worker");
+    const worker = await fixture.client(url, "worker");
     const resumed = await worker.subscribe("orders", { durable: "bills", manualAcks: true });
     assert.deepEqual((await resumed.take(1)).map(({ sequence }) => sequence), [1]);
     await worker.close();
 
     const plan = (await order(["jetstream", "plan", "-nats_server", url])).output;
-    const file = `${world.folder}/plan.conf`;
+    const file = `${fixture.folder}/plan.conf`;
     Deno.writeTextFileSync(file, plan.replace(/max_ack_pending: \d+/, "max_ack_pending: 100"));
     const moved = await run("move", "orders", "bills", "--plan", file);
     assert.deepEqual([moved.code, moved.errors], [0, ""]);

@@ -17,7 +17,7 @@ export const STORES: readonly (PartRow<"store"> & StoreType)[] = [
   { name: "SQL", load: async () => (await import("./plugins/sql_store.ts")).sqlStore },
 ];
 
-const PARTS: { readonly [K in keyof Kinds]: readonly PartRow<K>[] } = {
+const PLUGINS: { readonly [K in keyof Kinds]: readonly PartRow<K>[] } = {
   store: STORES,
   encryption: [{ name: "at rest", load: async () => (await import("./plugins/encryption.ts")).encryption }],
   bus: [
@@ -51,10 +51,10 @@ export function choiceOf({ streaming }: Options): Choice {
 }
 
 /** Loads the chosen built-in plugins, or all of them. {@link Registry.get} reports unknown names. */
-export async function loadParts(choice?: Choice): Promise<Registry> {
+export async function loadPlugins(choice?: Choice): Promise<Registry> {
   const registry = new Registry();
   const load = async <K extends keyof Kinds>(kind: K) => {
-    const rows = PARTS[kind].filter(({ name }) => choice === undefined || choice[kind] === name);
+    const rows = PLUGINS[kind].filter(({ name }) => choice === undefined || choice[kind] === name);
     const loaded = await Promise.all(rows.map((row) => row.load()));
     rows.forEach(({ name }, i) => registry.add(kind, name, loaded[i]!));
   };

@@ -11,8 +11,8 @@ import type { StanClient } from "../support/stan_client.ts";
 const kinds: readonly DatabaseKind[] = ["postgres", "mysql"];
 
 /** Returns the last log line of a server that fails to start. */
-async function refusal(world: Scenario, args: readonly string[]): Promise<string> {
-  const server = world.launch(["-a", "127.0.0.1", "-p", "-1", ...args]);
+async function refusal(fixture: Scenario, args: readonly string[]): Promise<string> {
+  const server = fixture.launch(["-a", "127.0.0.1", "-p", "-1", ...args]);
   assert.equal(await server.exit(), 1);
   return server.lines.at(-1)!.replace(/^.*\[FTL\] STREAM: Failed to start: /, "");
 }
@@ -106,37 +106,40 @@ function withSource(args: readonly string[], change: (source: string) => string)
 for (const kind of kinds) {
   const sql = sqlScenarios(kind);
 
-  sql("a start that was broken off between the tables can be repeated", async (world, args, at) => {
-    const { server } = await world.server(args);
+  sql("a start that was broken off between the tables can be repeated", async (fixture, args, at) => {
+    const { server } = await fixture.server(args);
     await server.terminate();
     const [, database] = /(store\d+)/.exec(args.at(-1)!)!;
     for (const table of ["ServerInfo", "StoreLock", "SubsPending"]) await at.run(database!, `drop table ${table}`);
-    const { url } = await world.server(args);
-    await (await world.client(url, "me")).publish("foo", "x");
+    const { url } = await fixture.server(args);
+    await (await fixture.client(url, "me")).publish("foo", "x");
   });
   const way = ways[kind];
 
   sql("a source that leads nowhere is told with the place, and one that is refused in the database's words", async (
-    world,
+    fixture,
     args,
     at,
   ) => {
     const port = freePort();
     const elsewhere = withSource(args, (source) => source.replace(String(at.port), String(port)));
-    assert.equal(await refusal(world, elsewhere), `cannot reach the database at 127.0.0.1:${port}: connection refused`);
+    assert.equal(
+      await refusal(fixture, elsewhere),
+      `cannot reach the database at 127.0.0.1:${port}: connection refused`,
+    );
     const stranger = withSource(args, (source) => source.replace("p@ss:w/rd", "another-secret"));
-    const denied = await refusal(world, stranger);
+    const denied = await refusal(fixture, stranger);
     assert.match(denied, /password authentication failed for user "nss"|Access denied for user 'nss'/);
     assert.ok(!denied.includes("another-secret"));
-    const missing = await refusal(world, withSource(args, (source) => source.replace(/store\d+/, "nowhere")));
+    const missing = await refusal(fixture, withSource(args, (source) => source.replace(/store\d+/, "nowhere")));
     assert.match(missing, /database "nowhere" does not exist|Unknown database 'nowhere'/);
     const tls = (source: string) => kind === "postgres" ? source.replace("sslmode=disable", "") : `${source}?tls=true`;
-    assert.match(await refusal(world, withSource(args, tls)), /: it has no TLS; /);
+    assert.match(await refusal(fixture, withSource(args, tls)), /: it has no TLS; /);
   });
 
-  sql("no page and no line of a debugging log tells the password", async (world, args) => {
-    const { server, url } = await world.server([...args, "-m", "-1", "-SDV", "-DV"]);
-    const client = await world.client(url, "me");
+  sql("no page and no line of a debugging log tells the password", async (fixture, args) => {
+    const { server, url } = await fixture.server([...args, "-m", "-1", "-SDV", "-DV"]);
+    const client = await fixture.client(url, "me");
     await client.subscribe("foo");
     await client.publish("foo", "hello");
     const [, port] = await server.line(/Starting http monitor on [^ ]*:(\d+)/);
@@ -151,24 +154,24 @@ for (const kind of kinds) {
     }
   });
 
-  sql("who may not make tables gets the statements", async (world, args, at) => {
+  sql("who may not make tables gets the statements", async (fixture, args, at) => {
     const source = args.at(-1)!;
     await at.run(databaseOf(source), `${way.guest(databaseOf(source))};`);
-    const denied = await refusal(world, withSource(args, asGuest));
+    const denied = await refusal(fixture, withSource(args, asGuest));
     assert.match(denied, way.deniedGuest);
-    const statements = world.servers[0]!.lines.flatMap((line) => /STREAM: (CREATE .*;)$/.exec(line)?.[1] ?? []);
+    const statements = fixture.servers[0]!.lines.flatMap((line) => /STREAM: (CREATE .*;)$/.exec(line)?.[1] ?? []);
     await at.run(databaseOf(source), statements.join("\n"));
     if (kind === "postgres") {
       await at.run(databaseOf(source), "grant select, insert, update, delete on all tables in schema public to guest;");
     }
-    const { url } = await world.server(withSource(args, asGuest));
-    await (await world.client(url, "me")).publish("foo", "hello");
+    const { url } = await fixture.server(withSource(args, asGuest));
+    await (await fixture.client(url, "me")).publish("foo", "hello");
   });
 
-  sql("one connection is enough", async (world, args) => {
+  sql("one connection is enough", async (fixture, args) => {
     for (const round of [1, 2]) {
-      const { server, url } = await world.server([...args, "-sql_max_open_conns", "1"]);
-      const client = await world.client(url, "me");
+      const { server, url } = await fixture.server([...args, "-sql_max_open_conns", "1"]);
+      const client = await fixture.client(url, "me");
       const subscription = await client.subscribe("foo", { durable: "dur", start: "first" });
       await client.publishMany("foo", 20, 20 * round - 19);
       for (let i = 0; i < 20; i++) assert.equal((await subscription.next()).sequence, 20 * round - 19 + i);
@@ -177,9 +180,9 @@ for (const kind of kinds) {
     }
   });
 
-  sql("without room publishers are refused, until there is some", async (world, args, at) => {
-    const { server, url } = await world.server(args);
-    const publishing = new Publishing(await world.client(url, "me"));
+  sql("without room publishers are refused, until there is some", async (fixture, args, at) => {
+    const { server, url } = await fixture.server(args);
+    const publishing = new Publishing(await fixture.client(url, "me"));
     await publishing.once();
     await at.run(databaseOf(args.at(-1)!), `${way.fill};`);
     assert.match(await publishing.untilRefused(), way.full);
@@ -191,11 +194,11 @@ for (const kind of kinds) {
     assert.equal(server.lines.filter((line) => line.includes("The database did not store messages: ")).length, 1);
   });
 
-  sql("what the tables have no room for is refused, and keeps out nothing else", async (world, args, at) => {
-    const { url } = await world.server(args);
-    const long = await world.client(url, "c".repeat(1025));
+  sql("what the tables have no room for is refused, and keeps out nothing else", async (fixture, args, at) => {
+    const { url } = await fixture.server(args);
+    const long = await fixture.client(url, "c".repeat(1025));
     await assert.rejects(long.publish("x".repeat(1025), ""), /has 1025 characters, and the database holds 1024$/);
-    const client = await world.client(url, "me");
+    const client = await fixture.client(url, "me");
     const wide = client.subscribe("foo", { durable: "d".repeat(70_000) });
     await assert.rejects(
       wide,
@@ -209,19 +212,19 @@ for (const kind of kinds) {
     assert.deepEqual(stored.trim().split("\n"), ["me", "1"]);
   });
 
-  sql("a name that is too long does not stop a cluster", async (world, args) => {
+  sql("a name that is too long does not stop a cluster", async (fixture, args) => {
     const own = ["-clustered", "-cluster_node_id", "a", "-cluster_bootstrap", "-cluster_log_path", "log"];
-    const { url } = await world.server([...args, ...own]);
-    const client = await world.client(url, "me");
+    const { url } = await fixture.server([...args, ...own]);
+    const client = await fixture.client(url, "me");
     for (const request of [client.publish("x".repeat(1025), ""), client.subscribe("x".repeat(1025))]) {
       await assert.rejects(request, /has 1025 characters, and the database holds 1024$/);
     }
     await client.publish("x".repeat(1024), "hello");
   });
 
-  sql("a database that takes too long is not waited for", async (world, args, at) => {
-    const { url } = await world.server(args);
-    const publishing = new Publishing(await world.client(url, "me"));
+  sql("a database that takes too long is not waited for", async (fixture, args, at) => {
+    const { url } = await fixture.server(args);
+    const publishing = new Publishing(await fixture.client(url, "me"));
     await publishing.once();
     const occupied = at.run(databaseOf(args.at(-1)!), `${way.occupy};`);
     assert.match(await publishing.untilRefused(), /^sql: cannot reach the database at .*: no answer in time$/);
@@ -238,8 +241,8 @@ const encrypted = { postgres: sqlScenarios("postgres"), mysql: sqlScenarios("mys
 for (const kind of kinds) {
   encrypted[kind](
     "a database that is away is told by the pages, though no client publishes",
-    async (world, args, at) => {
-      const { server } = await world.server([...args, "-m", "-1"]);
+    async (fixture, args, at) => {
+      const { server } = await fixture.server([...args, "-m", "-1"]);
       const [, port] = await server.line(/Starting http monitor on [^ ]*:(\d+)/);
       const health = (status: number) =>
         eventually(async () => {
@@ -256,19 +259,19 @@ for (const kind of kinds) {
   );
 }
 
-encrypted.postgres("what the source leaves out comes from the environment", async (world, args) => {
+encrypted.postgres("what the source leaves out comes from the environment", async (fixture, args) => {
   const short = withSource(args, (source) => source.replace(/ (user|password|sslmode)=\S+/g, ""));
   const env = { PGUSER: "nss", PGPASSWORD: "p@ss:w/rd", PGSSLMODE: "disable" };
-  const { url } = await world.server(short, { env });
-  await (await world.client(url, "me")).publish("foo", "hello");
+  const { url } = await fixture.server(short, { env });
+  await (await fixture.client(url, "me")).publish("foo", "hello");
 });
 
-encrypted.postgres("TLS is checked as the source says", async (world, args, at) => {
+encrypted.postgres("TLS is checked as the source says", async (fixture, args, at) => {
   await at.encrypt(serverIdentity);
   const secured = (more: string) => withSource(args, (source) => source.replace("sslmode=disable", more));
   for (const more of ["", `sslmode=verify-full sslrootcert=${certificatePath("authority.pem")}`]) {
-    const { url } = await world.server(secured(more));
-    await (await world.client(url, "me")).publish("foo", "hello");
+    const { url } = await fixture.server(secured(more));
+    await (await fixture.client(url, "me")).publish("foo", "hello");
     const found = await at.run(
       "postgres",
       "select count(*) from pg_stat_ssl join pg_stat_activity using (pid) where ssl and usename = 'nss';",
@@ -276,73 +279,76 @@ encrypted.postgres("TLS is checked as the source says", async (world, args, at) 
     assert.ok(Number(found) > 0);
   }
   const stranger = secured(`sslmode=verify-ca sslrootcert=${certificatePath("odd_authority.pem")}`);
-  assert.match(await refusal(world, stranger), /certificate/i);
+  assert.match(await refusal(fixture, stranger), /certificate/i);
 });
 
-encrypted.mysql("TLS is checked as the source says", async (world, args, at) => {
+encrypted.mysql("TLS is checked as the source says", async (fixture, args, at) => {
   const preferred = withSource(args, (source) => `${source}?tls=preferred`);
-  const plain = await world.server(preferred);
+  const plain = await fixture.server(preferred);
   await plain.server.terminate("SIGINT");
   await at.encrypt(serverIdentity);
   await at.run("mysql", "alter user nss@'%' require ssl;");
   for (const source of [preferred, withSource(args, (source) => `${source}?tls=skip-verify`)]) {
-    const { url } = await world.server(source);
-    await (await world.client(url, "me")).publish("foo", "hello");
+    const { url } = await fixture.server(source);
+    await (await fixture.client(url, "me")).publish("foo", "hello");
   }
-  assert.match(await refusal(world, withSource(args, (source) => `${source}?tls=true`)), /certificate/i);
-  assert.match(await refusal(world, args), /Access denied/);
+  assert.match(await refusal(fixture, withSource(args, (source) => `${source}?tls=true`)), /certificate/i);
+  assert.match(await refusal(fixture, args), /Access denied/);
 });
 
-sqlScenarios("postgres")("a missing password is asked for", async (world, args) => {
+sqlScenarios("postgres")("a missing password is asked for", async (fixture, args) => {
   const source = args.at(-1)!.replace(/password='[^']*'/, "");
-  assert.match(await refusal(world, [...args.slice(0, -1), source]), /^the database wants a password: add password=…/);
+  assert.match(
+    await refusal(fixture, [...args.slice(0, -1), source]),
+    /^the database wants a password: add password=…/,
+  );
 });
 
 const mysql = sqlScenarios("mysql");
 
-mysql("a database that wants a primary key in each table gets them", async (world, args, at) => {
+mysql("a database that wants a primary key in each table gets them", async (fixture, args, at) => {
   await at.run("mysql", "set global innodb_force_primary_key = 1");
   try {
-    await world.server(args);
+    await fixture.server(args);
   } finally {
     await at.run("mysql", "set global innodb_force_primary_key = 0");
   }
 });
 
-mysql("a parameter that the database does not know is refused", async (world, args) => {
+mysql("a parameter that the database does not know is refused", async (fixture, args) => {
   const misspelt = withSource(args, (source) => `${source}?ssl=true`);
   assert.match(
-    await refusal(world, misspelt),
+    await refusal(fixture, misspelt),
     /^sql_source: the database rejects the parameter ssl=true: Error /,
   );
-  await world.server(withSource(args, (source) => `${source}?lock_wait_timeout=5`));
+  await fixture.server(withSource(args, (source) => `${source}?lock_wait_timeout=5`));
 });
 
 /** As the Go server's scripts make it. */
-async function narrow(world: Scenario, args: readonly string[], at: DatabaseServer): Promise<void> {
-  const { server } = await world.server(args);
+async function narrow(fixture: Scenario, args: readonly string[], at: DatabaseServer): Promise<void> {
+  const { server } = await fixture.server(args);
   await server.terminate("SIGINT");
   await at.run(databaseOf(args.at(-1)!), "alter table Messages modify data blob;");
 }
 
-mysql("a column that is too narrow for a message is widened", async (world, args, at) => {
-  await narrow(world, args, at);
-  const { url } = await world.server(args);
-  const client = await world.client(url, "me");
+mysql("a column that is too narrow for a message is widened", async (fixture, args, at) => {
+  await narrow(fixture, args, at);
+  const { url } = await fixture.server(args);
+  const client = await fixture.client(url, "me");
   await client.publish("foo", "x".repeat(300_000));
   const subscription = await client.subscribe("foo", { start: "first" });
   assert.equal((await subscription.next()).text.length, 300_000);
 });
 
-mysql("who may not widen it refuses the message with the remedy, and no others", async (world, args, at) => {
-  await narrow(world, args, at);
+mysql("who may not widen it refuses the message with the remedy, and no others", async (fixture, args, at) => {
+  await narrow(fixture, args, at);
   const database = databaseOf(args.at(-1)!);
   await at.run(
     database,
     `create user guest2@'%' identified by 'guest-secret'; grant select, insert, update, delete on ${database}.* to guest2@'%';`,
   );
-  const { url } = await world.server(withSource(args, (source) => asGuest(source).replace("guest", "guest2")));
-  const client = await world.client(url, "me");
+  const { url } = await fixture.server(withSource(args, (source) => asGuest(source).replace("guest", "guest2")));
+  const client = await fixture.client(url, "me");
   const large = client.publish("foo", "x".repeat(300_000));
   await assert.rejects(large, /Data too long for column 'data'.*; run "ALTER TABLE Messages MODIFY data LONGBLOB"/);
   await client.publish("foo", "small");

@@ -5,7 +5,7 @@ import { SocketNet } from "../../tests/support/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../tests/support/virtual_clock.ts";
 import { PausablePart } from "./pausable_part.ts";
 
-class World {
+class Fixture {
   readonly clock = new VirtualClock();
   readonly files = new MemoryFiles();
   readonly log = new RecordingLog();
@@ -32,35 +32,35 @@ class World {
 }
 
 Deno.test("during a disk stall the part's timers wait, and it is told repeatedly when the stall began", async () => {
-  const world = new World();
-  const { clock, part } = world;
+  const fixture = new Fixture();
+  const { clock, part } = fixture;
   const woken: number[] = [];
   const told: number[] = [];
-  part.onStandstill = (since) => told.push(clock.now() - since);
+  part.onStall = (since) => told.push(clock.now() - since);
   for (const at of [50, 100]) part.clock.wakeAt(at, () => woken.push(at));
   const cancel = part.clock.wakeAt(70, () => woken.push(70));
   await clock.advance(60);
-  world.hang();
+  fixture.hang();
   await clock.advance(800);
   cancel();
   assert.deepEqual(woken, [50]);
   assert.ok(told.length > 50 && told.at(-1)! >= 800, `${told}`);
-  assert.deepEqual(world.log.lines, [], "nobody has to look at a disk that is busy for a moment");
+  assert.deepEqual(fixture.log.lines, [], "nobody has to look at a disk that is busy for a moment");
   await clock.advance(1_000);
-  world.files.hangs = false;
+  fixture.files.hangs = false;
   await clock.advance(10);
   assert.deepEqual(woken, [50, 100]);
   assert.match(
-    world.log.lines.join("\n"),
+    fixture.log.lines.join("\n"),
     /^ERR the disk does not answer, asked for "a": .*\nINF the disk answers again, after \d\.\d s$/,
   );
 });
 
 Deno.test("connections wait for the paused part, and new ones are refused", async () => {
-  const world = new World();
-  const { clock, part } = world;
-  const caller = world.sockets.process("b", new ProcessClock(clock));
-  const listener = await part.network.listen({ host: world.network.host, port: 0 });
+  const fixture = new Fixture();
+  const { clock, part } = fixture;
+  const caller = fixture.sockets.process("b", new ProcessClock(clock));
+  const listener = await part.network.listen({ host: fixture.network.host, port: 0 });
   const heard: number[] = [];
   void (async () => {
     for (let each = await listener.accept(); each !== undefined; each = await listener.accept()) {
@@ -73,22 +73,22 @@ Deno.test("connections wait for the paused part, and new ones are refused", asyn
     return await dialled;
   };
   const early = await dial();
-  world.hang();
+  fixture.hang();
   void early.write(new Uint8Array(3));
   const late = await dial();
   void late.read(new Uint8Array(10)).then((count) => heard.push(count));
   await clock.advance(10);
   assert.deepEqual(heard, [0], "the end of the late one");
-  world.files.hangs = false;
+  fixture.files.hangs = false;
   await clock.advance(10);
   assert.deepEqual(heard, [0, 3]);
 });
 
 Deno.test("a part stops if a queued change fails", async () => {
-  const world = new World();
-  world.hang();
-  world.files.onCall = () => ({ code: "other" });
-  world.files.hangs = false;
-  await world.clock.advance(10);
-  assert.match(world.failures.join(), /^the disk answers again, and has failed: /);
+  const fixture = new Fixture();
+  fixture.hang();
+  fixture.files.onCall = () => ({ code: "other" });
+  fixture.files.hangs = false;
+  await fixture.clock.advance(10);
+  assert.match(fixture.failures.join(), /^the disk answers again, and has failed: /);
 });

@@ -3,13 +3,13 @@
  * dropped, as NATS does for a slow consumer. Outgoing messages are sent after the stall.
  */
 import type {
-  Answer,
+  BusReply,
   BusSubscription,
   Handler,
   Inbound,
   MessageBus,
+  NatsEndpoint,
   SubjectBytes,
-  WayToNats,
 } from "../ports/message_bus.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { DiskStall } from "./disk_stall.ts";
@@ -64,7 +64,7 @@ export class PausableBus implements MessageBus {
     return this.#inner.url;
   }
 
-  get way(): WayToNats | undefined {
+  get way(): NatsEndpoint | undefined {
     return this.#inner.way;
   }
 
@@ -114,21 +114,21 @@ export class PausableBus implements MessageBus {
 
   publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
     if (!this.#stall.isOn) return this.#inner.publishRequest(subject, reply, payload);
-    const [to, answerTo, bytes] = [subject.slice(), reply.slice(), payload.slice()];
-    this.#stall.enter(() => void this.#inner.publishRequest(to, answerTo, bytes));
+    const [to, replyFor, bytes] = [subject.slice(), reply.slice(), payload.slice()];
+    this.#stall.enter(() => void this.#inner.publishRequest(to, replyFor, bytes));
     return true;
   }
 
   readonly #publishAs: NonNullable<MessageBus["publishAs"]> = (to, subject, reply, payload, start, data, end) => {
     if (!this.#stall.isOn) return this.#inner.publishAs!(to, subject, reply, payload, start, data, end);
-    const [listener, shown, answerTo, bytes] = [to.slice(), subject.slice(), reply.slice(), payload.slice(start, end)];
+    const [listener, shown, replyFor, bytes] = [to.slice(), subject.slice(), reply.slice(), payload.slice(start, end)];
     this.#stall.enter(() =>
-      void this.#inner.publishAs!(listener, shown, answerTo, bytes, 0, data - start, end - start)
+      void this.#inner.publishAs!(listener, shown, replyFor, bytes, 0, data - start, end - start)
     );
     return true;
   };
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<Answer> {
+  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return this.#stall.after(this.#inner.request(subject, payload, timeout));
   }
 

@@ -8,7 +8,7 @@ const NAME = ".ft_owner";
 const MAX_SIZE = 4096;
 
 /** Returns the text, or "" if the file is missing. Throws FileFailed. */
-export function readOwnerNote(files: Files, directory: string): string {
+export function readOwnerFile(files: Files, directory: string): string {
   const path = join(directory, NAME);
   if (!files.exists(path)) return "";
   const file = files.open(path, { mode: "read" });
@@ -21,7 +21,7 @@ export function readOwnerNote(files: Files, directory: string): string {
 }
 
 /** Replaces the text. Durable on return. Throws FileFailed. */
-export function writeOwnerNote(files: Files, directory: string, text: string): void {
+export function writeOwnerFile(files: Files, directory: string, text: string): void {
   files.makeDirectory(directory);
   replaceFile(files, join(directory, NAME), (file) => file.writeAt(new TextEncoder().encode(text), 0));
 }

@@ -15,7 +15,7 @@ import {
 } from "../ports/files.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
-import { PATIENCE, type Pending, StallTolerantFile } from "./stall_tolerant_file.ts";
+import { type Pending, STALL_THRESHOLD, StallTolerantFile } from "./stall_tolerant_file.ts";
 import type { DiskStall } from "./disk_stall.ts";
 
 /** The polling interval during a stall. */
@@ -156,7 +156,7 @@ export class StallTolerantFiles implements Files {
   tryDisk(path: string): void {
     const [file] = this.written;
     if (file?.writeWithin !== undefined && !this.isBehind) {
-      this.change(path, () => file.writeWithin!(PATIENCE, NOTHING, 0));
+      this.change(path, () => file.writeWithin!(STALL_THRESHOLD, NOTHING, 0));
     }
   }
 
@@ -194,7 +194,7 @@ export class StallTolerantFiles implements Files {
     if (!unanswered) return;
     this.#unanswered = unanswered;
     this.#changes.push(change);
-    this.#since = this.#clock.now() - PATIENCE;
+    this.#since = this.#clock.now() - STALL_THRESHOLD;
     this.stall.begin();
     this.#poll(path);
   }

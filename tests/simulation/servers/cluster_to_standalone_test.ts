@@ -37,19 +37,19 @@ async function alone(files: MemoryFiles) {
 
 /** Returns the disk of a leader that was killed right after its last acknowledgement. */
 async function killedLeader(): Promise<MemoryFiles> {
-  const world = await Harness.start();
+  const sim = await Harness.start();
   try {
-    await world.connect("me");
-    for (let i = 0; i < 70; i++) assert.equal(await world.publish("me", "foo", `message ${i}`), "");
-    const subscription = await world.subscribe("me", "foo", { durableName: "d", startPosition: 4, maxInFlight: 5 });
-    await world.received(subscription, 5);
-    await world.pass(2_000);
-    const leader = await world.leader();
-    for (let i = 0; i < 30; i++) assert.equal(await world.publish("me", "foo", `last ${i}`), "");
-    assert.equal(await world.publish("me", "bar", "the first and only one"), "");
+    await sim.connect("me");
+    for (let i = 0; i < 70; i++) assert.equal(await sim.publish("me", "foo", `message ${i}`), "");
+    const subscription = await sim.subscribe("me", "foo", { durableName: "d", startPosition: 4, maxInFlight: 5 });
+    await sim.received(subscription, 5);
+    await sim.pass(2_000);
+    const leader = await sim.leader();
+    for (let i = 0; i < 30; i++) assert.equal(await sim.publish("me", "foo", `last ${i}`), "");
+    assert.equal(await sim.publish("me", "bar", "the first and only one"), "");
     return leader.files.afterKill();
   } finally {
-    world.stop();
+    sim.stop();
   }
 }
 
