@@ -5,11 +5,10 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
 import { isCounted } from "./delivery_limits.ts";
 import type { Channel, Client, Consumer, QueueGroup, Subscription } from "./state.ts";
+import { initialLeaderState } from "./subscription_state.ts";
 
 /** Beyond this disorder the deadlines of a subscription are sorted again. Milliseconds. */
 const DISORDER_MAX = 100;
-/** The first backoff for messages that could not be sent. It doubles, at most up to the ack wait. Milliseconds. */
-export const FIRST_RETRY = 250;
 
 const encoder = new TextEncoder();
 
@@ -42,20 +41,10 @@ export function subscriptionOf(
     pending: new Map(),
     offline: record.isClosed || (group !== undefined && record.clientId === ""),
     resumed: false,
-    initialised: false,
-    onHold: false,
-    suspect: false,
     redeliveries: new Map(),
     redelivered: 0,
     missed: 0,
-    freshAcks: 0,
-    unsent: new Set(),
-    uncertainUpTo: 0,
-    wakeAt: Infinity,
-    latestDeadline: 0,
-    disorder: 0,
-    retryAt: 0,
-    retryAfter: FIRST_RETRY,
+    ...initialLeaderState(),
   };
 }
 
@@ -216,20 +205,12 @@ function wakeKey(subscription: Subscription): string {
   return `ack/${subscription.channel.name}/${subscription.id}`;
 }
 
-/** Resets the leader-only fields. */
+/** Discards everything that is valid only under one leader. Called at every gain and loss of leadership. */
 export function forgetLeadership(subscription: Subscription): void {
+  Object.assign(subscription, initialLeaderState());
   // Every replica keeps the ack deadlines of a consumer.
   for (const [sequence, deadline] of subscription.consumer === undefined ? subscription.pending : []) {
     if (deadline > 0) subscription.pending.set(sequence, 0);
   }
-  subscription.latestDeadline = 0;
-  subscription.disorder = 0;
   if (!isCounted(subscription)) subscription.redeliveries.clear();
-  subscription.unsent.clear();
-  subscription.uncertainUpTo = 0;
-  subscription.initialised = false;
-  subscription.onHold = false;
-  subscription.suspect = false;
-  subscription.wakeAt = Infinity;
-  subscription.retryAfter = FIRST_RETRY;
 }
