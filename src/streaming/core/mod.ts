@@ -73,7 +73,6 @@ export {
   armAtMost,
   bringOnline,
   durableKey,
-  FIRST_RETRY,
   forgetLeadership,
   isFull,
   isShared,
@@ -90,3 +89,4 @@ export {
   takeOver,
 } from "./subscription.ts";
 export { beginning, subscriptionLine } from "./subscription_line.ts";
+export { FIRST_RETRY } from "./subscription_state.ts";

@@ -14,6 +14,9 @@ import type { DeletedSequences, MessageIds, StreamContents, SubjectIndex } from 
 import type { Selection } from "./selection.ts";
 import type { RecordedRemovals } from "./legacy_removals.ts";
 import type { StorageBytes } from "./stream_usage.ts";
+import type { Subscription } from "./subscription_state.ts";
+
+export type { Subscription };
 
 export interface Client {
   readonly id: string;
@@ -29,68 +32,6 @@ export interface Client {
   awaitingHeartbeat: boolean;
   /** Leader only: the client pinged during that request, so a missed heartbeat is retried immediately. */
   pinged: boolean;
-}
-
-/**
- * A subscription of any kind. A durable that is offline and the placeholder of an empty durable group are subscriptions
- * too.
- */
-export interface Subscription {
-  /** Unique within the channel's life, from 1. */
-  readonly id: number;
-  readonly channel: Channel;
-  /** Empty for the placeholder of an empty durable group. */
-  clientId: string;
-  /** In a placeholder: the client that left last, for the monitoring pages. Empty after a restart. */
-  formerClientId: string;
-  /** Empty for a member of a group. */
-  durableName: string;
-  /** Whether the subscription outlives its client. In a group, each member has its own value. */
-  isDurable: boolean;
-  inbox: string;
-  /** `inbox` in bytes, ready to publish to. */
-  inboxBytes: Uint8Array;
-  ackInbox: string;
-  maxInFlight: number;
-  ackWaitInSecs: number;
-  /** If set, the group's `lastSent` is the delivery position. */
-  group: QueueGroup | undefined;
-  /** Set on the one member that represents all JetStream clients of a consumer. That member has no STAN client. */
-  consumer: Consumer | undefined;
-  /** The highest sequence sent to this subscription itself; initially its start sequence minus one. */
-  lastSent: Sequence;
-  /** Delivered and not acked. Value: leader only, when it is due for redelivery (monotonic); 0 when unknown. */
-  readonly pending: Map<Sequence, Millis>;
-  /** Leader only: a group member's acks since the last {@link Machine.ageAcks}. */
-  freshAcks: number;
-  /** A durable without a client at the moment. */
-  offline: boolean;
-  /** Leader only: the subscription existed before its current client attached. */
-  resumed: boolean;
-  /** Leader only: the client has its subscribe reply. Nothing may be sent before that. */
-  initialised: boolean;
-  /** Leader only: new messages are held until the pending ones have been redelivered. */
-  onHold: boolean;
-  /** Leader only: its client misses heartbeats. */
-  suspect: boolean;
-  /** Leader only: times each pending message was redelivered (groups: see the group). */
-  readonly redeliveries: Map<Sequence, number>;
-  /** The total number of redeliveries by this server since it started. */
-  redelivered: number;
-  /** Leader only: messages that were removed before delivery, counted when the position passes them. */
-  missed: number;
-  /** Leader only: pending messages that could not be sent. Their next delivery counts as the first. */
-  readonly unsent: Set<Sequence>;
-  /** Leader only: a previous leader may have delivered messages up to this one, so they are flagged as redelivered. */
-  uncertainUpTo: Sequence;
-  /** Leader only: when its redelivery timer fires (monotonic); `Infinity` if it is not set. */
-  wakeAt: Millis;
-  /** Leader only: the latest deadline in `pending`, and how much earlier the deadlines of later entries may be. */
-  latestDeadline: Millis;
-  disorder: Millis;
-  /** Leader only: when unsent messages may be tried again (monotonic), and the wait after the next failure. */
-  retryAt: Millis;
-  retryAfter: Millis;
 }
 
 export interface QueueGroup {
