@@ -6,14 +6,20 @@ export class HttpProxy implements AsyncDisposable {
   readonly targets: string[] = [];
   /** The bytes that have passed through all tunnels, in both directions. */
   bytes = 0;
-  readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  /** While true, requests get status 502. */
+  refuses = false;
+  readonly #listener: Deno.TcpListener;
   readonly #sockets = new Set<Deno.Conn>();
+  readonly #clients = new WeakSet<Deno.Conn>();
+  /** Sockets that get neither data nor the close of their peer. */
+  readonly #silenced = new WeakSet<Deno.Conn>();
   readonly #tunnels: Promise<void>[] = [];
   readonly #login: string | undefined;
   readonly #accepting: Promise<void>;
 
   /** With `login`, given as `user:password`, requests without it get status 407. */
-  constructor(login?: string) {
+  constructor(login?: string, port = 0) {
+    this.#listener = Deno.listen({ hostname: "127.0.0.1", port });
     this.#login = login;
     this.#accepting = this.#accept();
   }
@@ -31,6 +37,13 @@ export class HttpProxy implements AsyncDisposable {
     for (const socket of this.#sockets) this.#close(socket);
   }
 
+  /** Drops everything that the open tunnels would send to one side. That side sees no error, as on a dead line. */
+  silence(side: "clients" | "servers"): void {
+    for (const socket of this.#sockets) {
+      if (this.#clients.has(socket) === (side === "clients")) this.#silenced.add(socket);
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listener.close();
     await this.#accepting;
@@ -41,6 +54,7 @@ export class HttpProxy implements AsyncDisposable {
   async #accept(): Promise<void> {
     for await (const client of this.#listener) {
       this.#sockets.add(client);
+      this.#clients.add(client);
       this.#tunnels.push(this.#tunnel(client).catch(() => {}).finally(() => this.#close(client)));
     }
   }
@@ -52,6 +66,7 @@ export class HttpProxy implements AsyncDisposable {
     if (this.#login !== undefined && !request.includes(`Proxy-Authorization: Basic ${btoa(this.#login)}\r\n`)) {
       return void await reply("407 Proxy Authentication Required");
     }
+    if (this.refuses) return void await reply("502 Bad Gateway");
     const [, target, port] = /^CONNECT (\S+:(\d+)) HTTP\/1\.1\r\n/.exec(request)!;
     const server = await Deno.connect({ hostname: "127.0.0.1", port: Number(port) });
     this.#sockets.add(server);
@@ -64,12 +79,13 @@ export class HttpProxy implements AsyncDisposable {
     const buffer = new Uint8Array(65_536);
     try {
       for (let count = await from.read(buffer); count !== null; count = await from.read(buffer)) {
+        if (this.#silenced.has(to)) continue;
         this.bytes += count;
         for (let at = 0; at < count;) at += await to.write(buffer.subarray(at, count));
       }
     } finally {
       this.#close(from);
-      this.#close(to);
+      if (!this.#silenced.has(to)) this.#close(to);
     }
   }
 
