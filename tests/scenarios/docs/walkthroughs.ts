@@ -4,8 +4,8 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { eventually } from "../../support/deadline.ts";
 import { copyGoClusterTo } from "../../support/go_cluster_fixtures.ts";
-import { blocksOf } from "./page.ts";
-import { assertCannotManage, assertDenied } from "./permissions.ts";
+import { edgeHostWalkthrough } from "./edge_host.ts";
+import { assertCannotManage } from "./permissions.ts";
 import { type Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
 
 /** Sections that run in page order, in one directory and with the servers that earlier sections started. */
@@ -68,30 +68,6 @@ async function assertOneCluster(reader: Reader): Promise<void> {
   assert.equal((await (await new Kvm(third).open("config")).get("key"))?.string(), "value");
 }
 
-/** The hub collects a message, the edge host deletes it, and the same holds for one published during an outage. */
-async function assertEdgeHost(reader: Reader): Promise<void> {
-  const tls = { caFile: `${reader.fixture.folder}/ca.pem` };
-  await using edge = await reader.connect({ host: "host2", user: "admin", pass: "the edge admin's secret" });
-  await using till = await reader.connect({ host: "host2", user: "till", pass: "the till's secret" });
-  const forwarded = async (count: number) => {
-    await using hub = await reader.connect({ host: "host1", tls, user: "admin", pass: "the hub admin's secret" });
-    for (const [connection, stream, wanted] of [[hub, "ORDERS", count], [edge, "OUTBOX", 0]] as const) {
-      const { streams } = await jetstreamManager(connection);
-      const holds = async () => (await streams.info(stream)).state.messages === wanted || undefined;
-      await eventually(holds, `${wanted} messages in ${stream}`);
-    }
-  };
-  await forwarded(1);
-  await assertCannotManage(till);
-  await assertDenied(till, "$JS.shop.API.STREAM.DELETE.OUTBOX");
-  await assert.rejects(edge.request("$JS.hub.API.INFO", "", { timeout: 1_000 }), "the edge host manages the hub");
-
-  await reader.stop(({ store }) => store.startsWith("host1/"));
-  await jetstream(till).publish("orders.new", "offline");
-  await reader.type("nats-streaming-server -t -c hub.conf", "host1");
-  await forwarded(2);
-}
-
 export const walkthroughs: readonly Walkthrough[] = [
   { page: "README.md", sections: ["Install, run, test", "Use JetStream and key-value buckets"] },
   {
@@ -106,16 +82,7 @@ export const walkthroughs: readonly Walkthrough[] = [
   { page: "docs/library.md", sections: ["In a test", "A custom store"], setUp: linkRepository },
   { page: "docs/jetstream.md", sections: ["Enabling JetStream", "Sharing data with STAN clients"] },
   { page: "docs/jetstream.md", sections: ["Clustering"], hosts: THREE_HOSTS, end: assertOneCluster },
-  {
-    page: "docs/edge-host.md",
-    sections: ["The hub", "The edge host", "The application"],
-    hosts: ["host1", "host2"],
-    setUp: async (reader) => {
-      await reader.type(blocksOf("docs/production.md").find(({ section }) => section === "Certificates")!.text);
-      reader.copyToHosts("ca.pem", "cert.pem", "key.pem");
-    },
-    end: assertEdgeHost,
-  },
+  edgeHostWalkthrough(),
   {
     page: "docs/upgrading.md",
     sections: ["Check every mirror and source"],
