@@ -88,9 +88,9 @@ async function lettersOf(
 }
 
 function returning(channel: string, sequence: Sequence, stored: Uint8Array): Returning | undefined {
-  const deps = new MessageParts();
-  deps.find(stored, 0, stored.length);
-  const headers = stored.subarray(deps.headersStart, deps.headersEnd);
+  const parts = new MessageParts();
+  parts.find(stored, 0, stored.length);
+  const headers = stored.subarray(parts.headersStart, parts.headersEnd);
   const letter = readLetter(headers);
   if (letter === undefined) return undefined;
   const { fieldsStart, fieldsEnd } = splitStored(stored, 0, stored.length);

@@ -34,7 +34,7 @@ export class OutgoingMessage {
   /** When the message was stored. */
   timestamp: Nanos = 0n;
   readonly #bus: MessageBus;
-  readonly #deps = new MessageParts();
+  readonly #parts = new MessageParts();
   readonly #varint = new VarintReader();
   readonly #reply = new AckSubjectWriter();
   #subject = NONE;
@@ -61,13 +61,13 @@ export class OutgoingMessage {
     log: MessageLog,
   ): void {
     const { consumer } = envelope;
-    const deps = this.#deps;
-    deps.find(stored, start, end);
+    const parts = this.#parts;
+    parts.find(stored, start, end);
     this.sequence = sequence;
-    this.#varint.reset(stored, deps.timeStart, end);
-    const timestamp = this.timestamp = deps.timeStart === 0 ? 0n : this.#varint.readInt64();
+    this.#varint.reset(stored, parts.timeStart, end);
+    const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
     const isIndexed = consumer.sub.channel.stream?.index !== undefined;
-    this.#subject = isIndexed ? stored.subarray(deps.subjectStart, deps.subjectEnd) : envelope.subject;
+    this.#subject = isIndexed ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
     const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent));
     const numbers = { deliveries: prior + 1, sequence, number: consumer.delivered + 1, timestamp, pending };
     this.#ackSubject = this.#reply.write(envelope.ackPrefix, numbers);
@@ -109,7 +109,7 @@ export class OutgoingMessage {
 
   /** The stored form does not keep headers and data adjacent. */
   #take(stored: Uint8Array): void {
-    const { headersStart, headersEnd, dataStart, dataEnd } = this.#deps;
+    const { headersStart, headersEnd, dataStart, dataEnd } = this.#parts;
     if (headersEnd === headersStart) {
       this.#payload = stored;
       this.#start = this.#data = dataStart;
@@ -126,7 +126,7 @@ export class OutgoingMessage {
 
   /** For `headers_only`: a header with the size replaces the data. */
   #takeHeaders(stored: Uint8Array): void {
-    const { headersStart, headersEnd, dataStart, dataEnd } = this.#deps;
+    const { headersStart, headersEnd, dataStart, dataEnd } = this.#parts;
     const headers = headersEnd > headersStart ? stored.subarray(headersStart, headersEnd - LINE_END) : NO_HEADERS;
     const size = new TextEncoder().encode(`Nats-Msg-Size: ${dataEnd - dataStart}\r\n\r\n`);
     this.#payload = new Uint8Array(headers.length + size.length);

@@ -110,10 +110,10 @@ export class DeadLetters {
     await reader.read(channel, sequence, sequence, 1, (_sequence, buffer, start, end) => {
       const { fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
       const fields = fieldsUnder(new TextEncoder().encode(deadLetter), buffer.slice(fieldsStart, fieldsEnd));
-      const deps = new MessageParts();
-      deps.find(fields, 0, fields.length);
+      const parts = new MessageParts();
+      parts.find(fields, 0, fields.length);
       const letter = { channel, sequence, deliveries, ...namesOf(subscription) };
-      copy = withHeaders(fields, letterHeaders(letter, fields.subarray(deps.headersStart, deps.headersEnd)));
+      copy = withHeaders(fields, letterHeaders(letter, fields.subarray(parts.headersStart, parts.headersEnd)));
       return false;
     });
     if (copy === undefined) {

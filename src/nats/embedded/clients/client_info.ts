@@ -27,31 +27,31 @@ export interface InfoClient {
 const MAX_URL_BYTES = 2_800;
 
 /** The JSON of INFO for one client. */
-export function clientInfo(deps: InfoSource, client: InfoClient): object {
-  const { options } = deps;
-  const advertised = advertisedAddress(options, deps.port);
+export function clientInfo(source: InfoSource, client: InfoClient): object {
+  const { options } = source;
+  const advertised = advertisedAddress(options, source.port);
   const tls = options.tls;
-  const urls = connectUrls(deps);
+  const urls = connectUrls(source);
   return {
-    server_id: deps.serverId,
-    server_name: deps.serverName,
-    version: deps.version,
+    server_id: source.serverId,
+    server_name: source.serverName,
+    version: source.version,
     proto: 1,
     go: "deno",
     host: advertised?.host ?? options.host,
-    port: advertised?.port ?? deps.port,
+    port: advertised?.port ?? source.port,
     headers: options.noHeaderSupport !== true,
-    ...(deps.authRequired ? { auth_required: true } : {}),
+    ...(source.authRequired ? { auth_required: true } : {}),
     ...(tls === undefined ? {} : tls.allowNonTls === true ? { tls_available: true } : { tls_required: true }),
     ...(tls?.verify === true || tls?.verifyAndMap === true ? { tls_verify: true } : {}),
     ...(options.jetstream === true ? { jetstream: true, api_lvl: API_LEVEL } : {}),
-    max_payload: deps.maxPayload,
+    max_payload: source.maxPayload,
     client_id: client.id,
     client_ip: client.address,
     ...(client.nonce === undefined ? {} : { nonce: client.nonce }),
-    ...(deps.cluster.name === undefined ? {} : { cluster: deps.cluster.name }),
+    ...(source.cluster.name === undefined ? {} : { cluster: source.cluster.name }),
     ...(urls.length === 0 ? {} : { connect_urls: urls }),
-    ...(deps.lameDuck ? { ldm: true } : {}),
+    ...(source.lameDuck ? { ldm: true } : {}),
   };
 }
 
@@ -59,12 +59,12 @@ export function clientInfo(deps: InfoSource, client: InfoClient): object {
  * Returns the client URLs of the cluster, this server's first. The list is empty with `no_advertise`, and until there
  * has been another server: behind a container's published port, the server's own address may be unreachable.
  */
-function connectUrls(deps: InfoSource): string[] {
-  if (!deps.cluster.hadPeers || deps.options.cluster?.noAdvertise === true) return [];
-  const own = deps.lameDuck ? [] : ownUrls(deps.options, deps.port);
+function connectUrls(source: InfoSource): string[] {
+  if (!source.cluster.hadPeers || source.options.cluster?.noAdvertise === true) return [];
+  const own = source.lameDuck ? [] : ownUrls(source.options, source.port);
   const urls: string[] = [];
   let bytes = 0;
-  for (const url of new Set([...own, ...deps.cluster.peerUrls])) {
+  for (const url of new Set([...own, ...source.cluster.peerUrls])) {
     bytes += url.length + 3;
     if (bytes > MAX_URL_BYTES) break;
     urls.push(url);

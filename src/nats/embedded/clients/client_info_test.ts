@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { clientInfo, type InfoSource } from "./client_info.ts";
 import { infoFrame } from "../../wire/frames.ts";
 
-const deps: InfoSource = {
+const source: InfoSource = {
   serverId: `N${"A".repeat(55)}`,
   serverName: "s".repeat(200),
   version: "2.9.24",
@@ -18,7 +18,7 @@ const client = { id: 4_000_000_000, address: "fd00:1234:5678:9abc:def0:1234:5678
 Deno.test("INFO stays below the 4096 bytes that old clients read, however many servers there are", () => {
   for (const count of [0, 10, 100, 10_000]) {
     const peerUrls = Array.from({ length: count }, (_, i) => `a-server-with-a-long-name-${i}.example.com:4222`);
-    const info = clientInfo({ ...deps, cluster: { ...deps.cluster, peerUrls } }, client) as {
+    const info = clientInfo({ ...source, cluster: { ...source.cluster, peerUrls } }, client) as {
       connect_urls?: string[];
     };
     const { length } = infoFrame(info);
@@ -30,7 +30,7 @@ Deno.test("INFO stays below the 4096 bytes that old clients read, however many s
 Deno.test("INFO in lame duck mode omits the server's own URLs and has no duplicates", () => {
   const peerUrls = ["10.0.0.2:4222", "10.0.0.1:4222", "10.0.0.2:4222"];
   const urls = (lameDuck: boolean) =>
-    (clientInfo({ ...deps, lameDuck, cluster: { ...deps.cluster, peerUrls } }, client) as {
+    (clientInfo({ ...source, lameDuck, cluster: { ...source.cluster, peerUrls } }, client) as {
       connect_urls: string[];
     })
       .connect_urls;
@@ -40,6 +40,6 @@ Deno.test("INFO in lame duck mode omits the server's own URLs and has no duplica
 
 Deno.test("INFO has the API level if JetStream is on", () => {
   const levelOf = (jetstream: boolean) =>
-    (clientInfo({ ...deps, options: { ...deps.options, jetstream } }, client) as { api_lvl?: number }).api_lvl;
+    (clientInfo({ ...source, options: { ...source.options, jetstream } }, client) as { api_lvl?: number }).api_lvl;
   assert.deepEqual([levelOf(true), levelOf(false)], [1, undefined]);
 });
