@@ -1,7 +1,7 @@
 /** Compares this server with nats-server on seeded random histories. See README.md in this folder. */
 import { parseArgs } from "node:util";
 import { Scenario } from "../support/scenario.ts";
-import { generateHistory } from "./generator.ts";
+import { FEATURES } from "./features.ts";
 import type { History } from "./history.ts";
 import { KNOWN_DIFFERENCES } from "./known_differences.ts";
 import { compare, type Comparison, type Mismatch, type Outcome, signature } from "./lockstep.ts";
@@ -9,8 +9,9 @@ import { findOracle, startOracle, startOurs } from "./servers.ts";
 import { shrink } from "./shrink.ts";
 
 const USAGE = `usage: deno task test:differential [options]
+  --feature F,F the generators: ${[...FEATURES.keys()].join(", ")}; or all (core)
   --from N      the first seed (1)
-  --count N     the number of histories (100)
+  --count N     the number of histories per feature (100)
   --seed N,N    only these seeds
   --steps N     the steps of a history (50)
   --nodes 1|3   run this server standalone or as a cluster (1)
@@ -21,6 +22,7 @@ const USAGE = `usage: deno task test:differential [options]
   --self        compare nats-server with a second nats-server, to test the test`;
 
 interface Options {
+  readonly features: readonly string[];
   readonly seeds: readonly number[];
   readonly steps: number;
   readonly nodes: 1 | 3;
@@ -37,7 +39,7 @@ function parseOptions(args: string[]): Options {
   const flags = { streams: flag, strict: flag, self: flag };
   const { values } = parseArgs({
     args,
-    options: { ...numbers, ...flags, seed: text },
+    options: { ...numbers, ...flags, seed: text, feature: text },
   });
   const number = (name: keyof typeof numbers, fallback: number, minimum = 1): number => {
     const value = Number(values[name] ?? fallback);
@@ -47,7 +49,10 @@ function parseOptions(args: string[]): Options {
   const nodes = number("nodes", 1);
   if (nodes !== 1 && nodes !== 3) throw new Error(`--nodes ${nodes} is neither 1 nor 3`);
   if (!/^\d+(,\d+)*$/.test(values.seed ?? "1")) throw new Error(`--seed ${values.seed} is not a list of integers`);
+  const features = values.feature === "all" ? [...FEATURES.keys()] : (values.feature ?? "core").split(",");
+  if (!features.every((name) => FEATURES.has(name))) throw new Error(`--feature ${values.feature} is unknown`);
   return {
+    features,
     seeds: values.seed?.split(",").map(Number) ??
       Array.from({ length: number("count", 100) }, (_, i) => number("from", 1) + i),
     steps: number("steps", 50),
@@ -70,24 +75,26 @@ async function runSeeds(scenario: Scenario, oracle: string, options: Options): P
   const sightings = new Map(known.map((entry) => [entry, 0]));
   const failures = new Map<string, number[]>();
   let [steps, failed] = [0, 0];
-  for (const seed of options.seeds) {
+  for (const [feature, seed] of options.features.flatMap((name) => options.seeds.map((n) => [name, n] as const))) {
     const comparison = { expectedUrl, actualUrl: urls[seed % urls.length]!, known, graceMs: options.grace };
-    const history = generateHistory(seed, options.steps).filter((step) => !(options.streams && "consumer" in step));
+    const history = FEATURES.get(feature)!(seed, options.steps).filter((step) =>
+      !(options.streams && "consumer" in step)
+    );
     const outcome = await runSeed(seed, history, comparison);
     steps += outcome.steps;
     for (const entry of outcome.known) sightings.set(entry, sightings.get(entry)! + 1);
     if (outcome.mismatch === undefined) continue;
     failed++;
-    const key = signature(outcome.mismatch);
+    const key = `${signature(outcome.mismatch)}: --feature ${feature}`;
     failures.set(key, [...failures.get(key) ?? [], seed]);
     if (failures.get(key)!.length > 1) continue;
     print(
-      `seed ${seed}`,
+      `${feature}, seed ${seed}`,
       failures.size > options.shrink ? outcome.mismatch : await minimize(outcome.mismatch, comparison),
     );
   }
   for (const [{ name }, count] of sightings) console.log(`known, in ${count} histories: ${name}`);
-  for (const [key, seeds] of failures) console.log(`FAILED ${key}: --seed ${seeds.join()}`);
+  for (const [key, seeds] of failures) console.log(`FAILED ${key} --seed ${seeds.join()}`);
   console.log(`${steps} steps agreed`);
   return failed;
 }
@@ -141,7 +148,7 @@ async function main(): Promise<number> {
   } finally {
     await scenario.end(failed === undefined);
   }
-  console.log(`differential: ${options.seeds.length - failed} passed, ${failed} failed`);
+  console.log(`differential: ${options.features.length * options.seeds.length - failed} passed, ${failed} failed`);
   return failed === 0 ? 0 : 1;
 }
 
