@@ -86,6 +86,7 @@ export {
   findRemovable,
   goneAt,
   isLeft,
+  isOfInterest,
   isStrict,
   needsIndex,
   readSummary,

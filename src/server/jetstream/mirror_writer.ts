@@ -181,7 +181,8 @@ export class MirrorWriter implements MessageSink {
         const result = results.next();
         if (!("sequence" in result)) refusal ??= result;
         else if (republishing !== undefined && !result.isDuplicate && !isPlaceholder(operation, i)) {
-          republishing.send(operation.messages, i, result, operation.time + BigInt(i) * timeStep(stream));
+          const channel = this.#deps.machine.state.channels.get(operation.channel);
+          republishing.send(operation.messages, i, result, channel, operation.time + BigInt(i) * timeStep(stream));
         }
       }
     }

@@ -177,7 +177,7 @@ export class StreamPublishes implements PlainReplies {
       const channel = batch.channels[place]!;
       this.reply(channel, replySubjectOf(messages, i), result);
       if (!("sequence" in result) || result.isDuplicate) continue;
-      this.#endpoints.get(channel)?.republish?.send(messages, i, result, channels.get(channel)?.lastTimestamp);
+      this.#endpoints.get(channel)?.republish?.send(messages, i, result, channels.get(channel));
     }
   }
 

@@ -13,6 +13,7 @@ import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter.ts";
 import { BadTransform, type SubjectTransform } from "../../protocol/subject_transform.ts";
 import type { Nanos } from "../../protocol/units.ts";
+import { type Channel, isOfInterest } from "../../streaming/mod.ts";
 import { apiTime } from "./stored_copy.ts";
 
 const encoder = new TextEncoder();
@@ -53,7 +54,7 @@ export class Republishing {
   readonly #stream: string;
   readonly #rewriting: SubjectRewriting;
   readonly #headersOnly: boolean;
-  readonly #deps = new MessageParts();
+  readonly #parts = new MessageParts();
 
   constructor(bus: MessageBus, stream: string, rule: RepublishRule) {
     this.#bus = bus;
@@ -62,20 +63,29 @@ export class Republishing {
     this.#headersOnly = rule.headers_only === true;
   }
 
-  /** Republishes message `i`, which was stored at `time`. */
-  send({ bytes, bounds }: PackedMessages, i: number, { sequence, previous = 0 }: Stored, time?: Nanos): void {
-    const deps = this.#deps;
-    deps.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
-    const subject = bytes.subarray(deps.subjectStart, deps.subjectEnd);
+  /** Republishes message `i`, which was stored at `time`, unless an interest stream dropped it for lack of interest. */
+  send(
+    { bytes, bounds }: PackedMessages,
+    i: number,
+    { sequence, previous = 0 }: Stored,
+    channel: Channel | undefined,
+    time: Nanos | undefined = channel?.lastTimestamp,
+  ): void {
+    const parts = this.#parts;
+    parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+    const isDropped = channel?.stream?.index?.has(sequence) === false &&
+      !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
+    if (isDropped) return;
+    const subject = bytes.subarray(parts.subjectStart, parts.subjectEnd);
     const to = this.#rewriting.apply(subject);
     if (to === undefined) return;
-    const headers = bytes.subarray(deps.headersStart, deps.headersEnd);
+    const headers = bytes.subarray(parts.headersStart, parts.headersEnd);
     if (headers.length > 0 && timesRepublishedBy(this.#stream, decoder.decode(headers)) >= REPUBLISHES_MAX) return;
     const lines = `Nats-Stream: ${this.#stream}\r\nNats-Subject: ${decoder.decode(subject)}\r\n` +
       `Nats-Sequence: ${sequence}\r\n${time === undefined ? "" : `Nats-Time-Stamp: ${apiTime(time)}\r\n`}` +
       `Nats-Last-Sequence: ${previous}\r\n` +
-      (this.#headersOnly ? `Nats-Msg-Size: ${deps.dataEnd - deps.dataStart}\r\n` : "");
-    const data = this.#headersOnly ? NONE : bytes.subarray(deps.dataStart, deps.dataEnd);
+      (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
+    const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
     const payload = withAddedHeaders(headers, lines, data);
     this.#bus.publishAs!(to, to, NONE, payload, 0, payload.length - data.length, payload.length);
   }

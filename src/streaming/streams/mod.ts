@@ -20,7 +20,14 @@ export {
   stopIdling,
 } from "./channel.ts";
 export { IndexWriting, removedRanges } from "./index_snapshot.ts";
-export { findRemovable, removeAcked, removesAcked, restoreExhausted, retainArrival } from "./interest_retention.ts";
+export {
+  findRemovable,
+  isOfInterest,
+  removeAcked,
+  removesAcked,
+  restoreExhausted,
+  retainArrival,
+} from "./interest_retention.ts";
 export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { conditionsOfCopy, stage, unstage } from "./publish_conditions.ts";

@@ -203,3 +203,20 @@ virtualTest("a stream keeps advisories, and the audit omits message reads", stan
   assert.equal(JSON.parse(atob(message.data)).action, "create");
   assert.deepEqual(audit.map(({ text }) => JSON.parse(text).subject), ["$JS.API.STREAM.CREATE.S"]);
 });
+
+virtualTest(
+  "an interest stream republishes only the messages that it stores",
+  standalone,
+  async ({ client, clock }) => {
+    const republish = { src: "I.*", dest: "out.$1" };
+    await client.createStream({ name: "I", subjects: ["I.*"], retention: "interest", republish });
+    await client.api("CONSUMER.CREATE.I.c", {
+      stream_name: "I",
+      config: { durable_name: "c", ack_policy: "explicit", filter_subject: "I.wanted" },
+    });
+    const out = client.collect("out.*");
+    for (const name of ["unwanted", "wanted"]) await client.json(`I.${name}`, name);
+    await clock.advance(100);
+    assert.deepEqual(out.map(({ text }) => text), ["wanted"]);
+  },
+);
