@@ -1,0 +1,76 @@
+/**
+ * The soak test: KV overwrites, a work queue and clients that come and go, on three nodes that the kernel limits to 128 MB
+ * each. It prints every node's memory and disk use once a minute, and fails if a node exits, a reply is wrong, or a curve
+ * is not level. Snapshots and compaction make the curves sawtooths, so the peaks of the last third of the run are
+ * compared with those of the middle third. Needs Linux and root. `STREAMING_SERVER` names another program.
+ *
+ *     deno task soak [minutes] [puts per second]
+ */
+import { canLimitMemory } from "../support/control_group.ts";
+import { Scenario } from "../support/scenario.ts";
+import { Deployment, THIS_SERVER } from "./growth/deployment.ts";
+import { SoakLoad } from "./growth/soak_load.ts";
+import { sleep } from "./growth/usage.ts";
+
+const MEMORY_LIMIT = 128;
+const SAMPLES_PER_MINUTE = 30;
+/** A level curve's peak rises by at most this factor, plus {@link NOISE} MB. */
+const RISE_MAX = 1.1;
+const NOISE = 2;
+
+const [minutes = 30, rate = 1_000] = Deno.args.map(Number);
+if (!Number.isInteger(minutes) || minutes < 1 || !(rate >= 1) || !canLimitMemory) {
+  console.error("usage, as root on Linux: deno task soak [minutes] [puts per second]");
+  Deno.exit(2);
+}
+
+/** Returns the curves by name, in MB. */
+async function record(servers: Deployment, load: SoakLoad): Promise<Map<string, number[]>> {
+  const [memory, disk] = [servers.nodes.map((): number[] => []), servers.nodes.map((): number[] => [])];
+  const peaks = (curves: number[][]) => curves.map((curve) => Math.max(...curve.slice(-SAMPLES_PER_MINUTE)).toFixed(0));
+  for (let minute = 1; minute <= minutes; minute++) {
+    const cpu = servers.cpu;
+    for (let sample = 0; sample < SAMPLES_PER_MINUTE; sample++) {
+      await sleep(60_000 / SAMPLES_PER_MINUTE);
+      for (const [i, node] of servers.nodes.entries()) {
+        if (!node.process.running) throw new Error(`node ${i + 1} exited with ${await node.process.exit()}`);
+        memory[i]!.push(node.memory);
+        disk[i]!.push(node.disk);
+      }
+    }
+    console.log(
+      `minute ${minute}: memory ${peaks(memory).join(" ")} MB, disk ${peaks(disk).join(" ")} MB, ` +
+        `CPU ${
+          ((servers.cpu - cpu) / 600).toFixed(0)
+        } %; ${load.puts} puts, ${load.jobs} jobs, ${load.visitors} clients`,
+    );
+  }
+  load.stop();
+  return new Map(servers.nodes.flatMap((_, i) => [
+    [`memory of node ${i + 1}`, memory[i]!],
+    [`disk of node ${i + 1}`, disk[i]!],
+  ]));
+}
+
+function isLevel(name: string, curve: readonly number[]): boolean {
+  const third = Math.floor(curve.length / 3);
+  const [middle, last] = [Math.max(...curve.slice(third, -third)), Math.max(...curve.slice(-third))];
+  const level = last <= middle * RISE_MAX + NOISE;
+  console.log(`${name}: peaks of ${middle.toFixed(0)} and ${last.toFixed(0)} MB, ${level ? "level" : "RISING"}`);
+  return level;
+}
+
+const world = new Scenario();
+let hasPassed = false;
+try {
+  const servers = await Deployment.start(world, THIS_SERVER, 3, MEMORY_LIMIT);
+  const load = new SoakLoad(servers, await servers.connect());
+  await load.prepare();
+  const [curves] = await Promise.all([record(servers, load), load.run(rate)]);
+  hasPassed = [...curves].map(([name, curve]) => isLevel(name, curve)).every(Boolean);
+} catch (error) {
+  console.error(error);
+} finally {
+  await world.end(!hasPassed);
+}
+Deno.exit(hasPassed ? 0 : 1);
