@@ -29,18 +29,18 @@ let isMissed = false;
 
 /** A run that fails keeps the figures that it has so far. */
 async function measure(workload: Workload, product: Product, size: number): Promise<Figures> {
-  const world = new Scenario();
+  const fixture = new Scenario();
   const figures = new Figures();
   let hasFailed = false;
   try {
-    const servers = await Deployment.start(world, product, workload.nodes ?? 1);
+    const servers = await Deployment.start(fixture, product, workload.nodes ?? 1);
     await workload.run({ servers, client: await servers.connect(), figures, size });
   } catch (error) {
     console.error(`${workload.name} of size ${size} failed on ${product.name}: ${error}`);
     hasFailed = product.isOwn;
     isMissed ||= hasFailed;
   } finally {
-    await world.end(hasFailed);
+    await fixture.end(hasFailed);
   }
   return figures;
 }

@@ -60,10 +60,10 @@ function isLevel(name: string, curve: readonly number[]): boolean {
   return level;
 }
 
-const world = new Scenario();
+const fixture = new Scenario();
 let hasPassed = false;
 try {
-  const servers = await Deployment.start(world, THIS_SERVER, 3, MEMORY_LIMIT);
+  const servers = await Deployment.start(fixture, THIS_SERVER, 3, MEMORY_LIMIT);
   const load = new SoakLoad(servers, await servers.connect());
   await load.prepare();
   const [curves] = await Promise.all([record(servers, load), load.run(rate)]);
@@ -71,6 +71,6 @@ try {
 } catch (error) {
   console.error(error);
 } finally {
-  await world.end(!hasPassed);
+  await fixture.end(!hasPassed);
 }
 Deno.exit(hasPassed ? 0 : 1);

@@ -1,6 +1,6 @@
 /** The JetStream requests of the growth benchmark. They are the same for both servers. */
 import { connect, createInbox, type Msg, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
-import { PATIENCE } from "../../support/deadline.ts";
+import { TEST_TIMEOUT } from "../../support/deadline.ts";
 
 /** A pipelined publisher waits for the ack of every message whose number is a multiple of this. */
 const WINDOW = 1_000;
@@ -28,7 +28,7 @@ export class Client {
   }
 
   /** Throws if the server refuses the request. */
-  async api<T = object>(operation: string, request: object = {}, timeout = PATIENCE): Promise<T> {
+  async api<T = object>(operation: string, request: object = {}, timeout = TEST_TIMEOUT): Promise<T> {
     return checked(await this.connection.request(`$JS.API.${operation}`, JSON.stringify(request), { timeout }));
   }
 
@@ -47,7 +47,7 @@ export class Client {
     return this.api(`CONSUMER.CREATE.${stream}.${name}`, request);
   }
 
-  async state(stream: string, timeout = PATIENCE): Promise<StreamState> {
+  async state(stream: string, timeout = TEST_TIMEOUT): Promise<StreamState> {
     return (await this.api<{ state: StreamState }>(`STREAM.INFO.${stream}`, {}, timeout)).state;
   }
 
@@ -57,7 +57,7 @@ export class Client {
     for (let i = 0; i < count; i++) {
       const more = headers === undefined ? {} : { headers: headers(i) };
       if ((i + 1) % window !== 0 && i + 1 < count) this.connection.publish(subjectOf(i), payload, more);
-      else checked(await this.connection.request(subjectOf(i), payload, { ...more, timeout: PATIENCE }));
+      else checked(await this.connection.request(subjectOf(i), payload, { ...more, timeout: TEST_TIMEOUT }));
     }
   }
 

@@ -21,7 +21,7 @@ export class Node {
   process!: ServerProcess;
 
   constructor(
-    readonly world: Scenario,
+    readonly fixture: Scenario,
     readonly product: Product,
     readonly port: number,
     readonly monitorPort: number,
@@ -35,8 +35,8 @@ export class Node {
     const launch = limit === undefined
       ? { command }
       : { command: limited(command, limit * MB), env: { DENO_USE_CGROUPS: "1" } };
-    const { pid } = this.process = this.world.launch(["-c", `${this.folder}.conf`], launch);
-    if (limit !== undefined) this.world.finally(() => removeGroupOf(pid));
+    const { pid } = this.process = this.fixture.launch(["-c", `${this.folder}.conf`], launch);
+    if (limit !== undefined) this.fixture.finally(() => removeGroupOf(pid));
     await this.process.line(/Listening for client connections/);
   }
 
@@ -65,26 +65,26 @@ export interface Cost {
 export class Deployment {
   readonly nodes: readonly Node[];
 
-  private constructor(readonly world: Scenario, readonly product: Product, count: number) {
+  private constructor(readonly fixture: Scenario, readonly product: Product, count: number) {
     const ports = Array.from({ length: count }, () => {
       const [client, monitor, route] = freePorts(3) as [number, number, number];
       return { client, monitor, route };
     });
     this.nodes = ports.map(({ client, monitor, route }, i) => {
-      const folder = `${world.folder}/${"abc"[i]}`;
+      const folder = `${fixture.folder}/${"abc"[i]}`;
       const routes = ports.map(({ route }) => `"nats://127.0.0.1:${route}"`);
       const standalone =
         `listen: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\njetstream { store_dir: "${folder}" }\n`;
       const clustered = product.isOwn
-        ? `jetstream: enabled\n${configuration(i, ports, world.folder)}`
+        ? `jetstream: enabled\n${configuration(i, ports, fixture.folder)}`
         : `${standalone}server_name: n${i}\ncluster { name: local, listen: "127.0.0.1:${route}", routes: [${routes}] }`;
       Deno.writeTextFileSync(`${folder}.conf`, count === 1 ? standalone : clustered);
-      return new Node(world, product, client, monitor, folder);
+      return new Node(fixture, product, client, monitor, folder);
     });
   }
 
-  static async start(world: Scenario, product: Product, count: number, limit?: number): Promise<Deployment> {
-    const deployment = new Deployment(world, product, count);
+  static async start(fixture: Scenario, product: Product, count: number, limit?: number): Promise<Deployment> {
+    const deployment = new Deployment(fixture, product, count);
     await Promise.all(deployment.nodes.map((node) => node.start(limit)));
     return deployment;
   }
@@ -92,7 +92,7 @@ export class Deployment {
   /** Connects to the first node, and waits until JetStream is available. */
   async connect(): Promise<Client> {
     const client = await Client.connect(this.nodes[0]!.port, this.nodes.length);
-    this.world.finally(() => client.connection.close());
+    this.fixture.finally(() => client.connection.close());
     await eventually(() => client.api("STREAM.NAMES", {}, 1_000).catch(() => undefined), "the start of JetStream");
     return client;
   }
