@@ -1,11 +1,9 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
-import { byteFilter, subjectFilter } from "../../protocol/subject_filter.ts";
-import { SubjectMap } from "../../protocol/subject_map.ts";
-import { hasWildcard } from "../../protocol/subjects.ts";
+import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { isLeft, type Machine } from "../../streaming/mod.ts";
+import { isLeft, type Machine, SubjectPatterns } from "../../streaming/mod.ts";
 import { type ApiRequest, fieldsOf } from "./api.ts";
 import { messagesAfter } from "./contents.ts";
 import { withAddedHeaders } from "./republishing.ts";
@@ -30,8 +28,6 @@ const BATCH_MAX = 100_000;
 const BATCH_BYTES_MAX = 32 * 1024 * 1024;
 /** Other work runs after each slice. A `multi_last` reply fits in one, so it is a consistent snapshot. */
 const SLICE = MULTI_LAST_MAX;
-/** Up to this many wildcard patterns are cheaper to try one by one than to look up in a trie. */
-const FEW_PATTERNS = 8;
 
 const NONE = new Uint8Array(0);
 
@@ -106,12 +102,7 @@ function* lastSequences(
   const { index, config } = stream;
   if (index === undefined) {
     if (patterns.some((pattern) => subjectFilter(pattern)(config.subjects[0]!))) yield Math.min(upTo, last);
-  } else if (patterns.length <= FEW_PATTERNS || !patterns.some(hasWildcard)) {
-    for (const subject of index.subjectsOf(patterns)) yield subject.lastUpTo(upTo);
-  } else {
-    const wanted = SubjectMap.of(patterns, true);
-    for (const subject of index.subjects()) if (wanted.findCovering(subject.name)) yield subject.lastUpTo(upTo);
-  }
+  } else for (const subject of index.subjectsOf(patterns)) yield subject.lastUpTo(upTo);
 }
 
 async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wanted: GetRequest): Promise<Batch> {
@@ -122,13 +113,9 @@ async function nextMessages(deps: StreamDependencies, channel: StreamChannel, wa
   const sequences: Sequence[] = [];
   let more = 0;
   if (stream.index !== undefined) {
-    const matches = byteFilter(nextBySubject || ">");
-    stream.index.visit(from, (sequence, { bytes }) => {
-      if (!matches(bytes)) return true;
-      if (sequences.length < most) sequences.push(sequence);
-      else more++;
-      return true;
-    });
+    const patterns = new SubjectPatterns([nextBySubject || ">"]);
+    stream.index.visitMatching(patterns, from, Infinity, (sequence) => sequences.push(sequence) < most);
+    if (sequences.length === most) more = stream.index.countMatching(patterns, sequences.at(-1)! + 1);
   } else if (subjectFilter(nextBySubject || ">")(stream.config.subjects[0]!)) {
     const messages = messagesOf(deps, channel);
     let next = Math.max(messages.first, from);

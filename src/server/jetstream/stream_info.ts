@@ -1,4 +1,5 @@
 /** Builds the stream info of the JetStream API. */
+import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -25,9 +26,10 @@ export interface InfoDetails {
 const SUBJECTS_MAX = 100_000;
 /** The bytes that a subject's entry takes in addition to its name. */
 const COUNT_SIZE = 15;
+const SUBJECTS_PER_SLICE = 20_000;
 
 export async function streamInfo(
-  stores: MessageStores & { readonly clusterName: string },
+  stores: MessageStores & { readonly clusterName: string; readonly clock: Clock },
   channel: StreamChannel,
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
@@ -36,12 +38,9 @@ export async function streamInfo(
   const { messages } = stores.recorder.channels.get(channel.name)!;
   const { first, count, bytes, gone, subjects } = contentsOf(channel, messages);
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, channel.last);
-  const counted = details.subjects === undefined ? undefined : countsOf(channel, details.subjects);
-  const { offset = 0, room = Infinity } = details;
-  const longest = (counted ?? []).reduce((most, [name]) => Math.max(most, name.length), 1);
-  const limit = Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(room / (longest + COUNT_SIZE))));
+  const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
   return {
-    ...(counted === undefined ? {} : { total: counted.length, offset, limit }),
+    ...list?.paging,
     config: shownStreamConfig(config),
     created: apiTime(created),
     state: {
@@ -53,9 +52,7 @@ export async function streamInfo(
       last_seq: channel.last,
       last_ts: apiTime(lastTime(channel)),
       ...(subjects === 0 ? {} : { num_subjects: subjects }),
-      ...(counted === undefined || counted.length === 0
-        ? {}
-        : { subjects: Object.fromEntries(counted.slice(offset, offset + limit)) }),
+      ...(list === undefined || list.paging.total === 0 ? {} : { subjects: Object.fromEntries(list.entries) }),
       ...(gone === 0 ? {} : { num_deleted: gone }),
       ...(gone > 0 && details.deleted === true ? { deleted: deletedOf(channel, first) } : {}),
       consumer_count: channel.consumers.size + sharedGroups(channel).size,
@@ -64,9 +61,20 @@ export async function streamInfo(
   };
 }
 
-/** Returns the message count of each matching subject. */
-function countsOf({ stream }: StreamChannel, pattern: string): [string, number][] {
-  return Array.from(stream.contents.subjects(pattern), ({ name, count }) => [name, count]);
+/** Returns one page of the matching subjects with their message counts. A long list is read while the stream changes. */
+async function listSubjects(clock: Clock, { stream }: StreamChannel, details: InfoDetails) {
+  const { subjects: pattern, offset = 0, room = Infinity } = details;
+  const pauses = new Pauses(clock);
+  const entries: [string, number][] = [];
+  const limitFor = (length: number) => Math.max(1, Math.min(SUBJECTS_MAX, Math.floor(room / (length + COUNT_SIZE))));
+  let [total, limit] = [0, limitFor(1)];
+  for (const subject of stream.contents.subjects(pattern)) {
+    // Clients expect the same limit on every page, so it depends on all names.
+    limit = Math.min(limit, limitFor(subject.nameLength));
+    if (total >= offset && entries.length < limit) entries.push([subject.name, subject.count]);
+    if (++total % SUBJECTS_PER_SLICE === 0) await pauses.pause();
+  }
+  return { paging: { total, offset, limit }, entries: entries.slice(0, limit) };
 }
 
 /** The maximum number of deleted sequences in one reply. */

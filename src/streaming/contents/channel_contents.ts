@@ -58,6 +58,10 @@ export class ChannelContents implements StreamContents, SubjectMessages {
     return this.lastUpTo(this.#end - 1);
   }
 
+  get nameLength(): number {
+    return this.#nameBytes.end - this.#nameBytes.start;
+  }
+
   get subjectCount(): number {
     return Math.min(this.size, 1);
   }

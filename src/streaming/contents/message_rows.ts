@@ -5,19 +5,21 @@
  */
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import {
+  CELLS,
+  joined,
+  MEASURES,
+  NEXT,
+  NO_PAGE,
+  Page,
+  PAGE_ROWS,
+  type RowFilter,
+  SIZE,
+  SMALLEST_PAGE,
+  SUBJECT,
+} from "./row_page.ts";
 
-const PAGE_ROWS = 4096;
-const SMALLEST_PAGE = 16;
 const OFFSET_MAX = 2 ** 32 - 1;
-
-/**
- * The cells of a row: the subject id (0 in an empty row), the size, and the distance to the subject's next message (0
- * if there is none).
- */
-const SUBJECT = 0;
-const SIZE = 1;
-const NEXT = 2;
-const CELLS = 3;
 /** Marks a distance that does not fit in a cell. */
 const FAR = 2 ** 32 - 1;
 
@@ -112,6 +114,28 @@ export class MessageRows {
         if (subject !== 0 && !visitor(page.sequenceAt(row), subject, cells[row * CELLS + SIZE]!)) return;
       }
     }
+  }
+
+  /** Returns the last of the newest `most` rows whose subject `accepts`, or 0. */
+  findLast(most: number, accepts: (subject: number) => boolean): Sequence {
+    for (let place = this.#pages.length - 1, left = most; place >= 0 && left > 0; place--) {
+      const page = this.#pages[place]!;
+      for (let row = page.used - 1; row >= 0 && left-- > 0; row--) {
+        const subject = page.cells[row * CELLS + SUBJECT]!;
+        if (subject !== 0 && accepts(subject)) return page.sequenceAt(row);
+      }
+    }
+    return 0;
+  }
+
+  /** Counts the messages from `from` on; with a filter, those that it accepts. */
+  count(from: Sequence, filter?: RowFilter): number {
+    const pages = this.#pages;
+    let count = 0;
+    for (let place = Math.max(0, this.#placeOf(from)); place < pages.length; place++) {
+      count += pages[place]!.count(from, filter);
+    }
+    return count;
   }
 
   /** Makes the message the current row, which the accessors below use. Returns `false` if it does not exist. */
@@ -212,172 +236,4 @@ export class MessageRows {
       this.#pages.splice(place - 1, 2, joined([before, page]));
     } else this.#pages[place] = joined([page]);
   }
-}
-
-/** The number of header values per page in {@link MessageRows.pieces}. */
-const MEASURES = 5;
-
-class Page {
-  /** {@link CELLS} numbers per row. */
-  cells: Uint32Array;
-  /** Each row's sequence minus `base`; `undefined` if the sequences are consecutive. */
-  #offsets: Uint32Array | undefined;
-  /** Rows in use, empty ones included. */
-  used = 0;
-  /** The number of live rows, and the index of the first one. */
-  left = 0;
-  #first = 0;
-  /** A view shares `cells`, so only {@link NEXT} may change in the existing rows without a copy. */
-  #isShared = false;
-
-  /** `base`: the sequence of the first row. */
-  constructor(readonly base: Sequence, rows: number) {
-    this.cells = new Uint32Array(rows * CELLS);
-  }
-
-  share(): Page {
-    const shared = new Page(this.base, 0);
-    shared.cells = this.cells;
-    shared.#offsets = this.#offsets;
-    shared.used = this.used;
-    shared.left = this.left;
-    shared.#first = this.#first;
-    this.#isShared = true;
-    return shared;
-  }
-
-  #own(): void {
-    if (this.#isShared) this.cells = this.cells.slice();
-    this.#isShared = false;
-  }
-
-  get measures(): number[] {
-    return [this.base, this.used, this.left, this.#first, this.#offsets === undefined ? 0 : 1];
-  }
-
-  *pieces(): Iterable<Uint8Array> {
-    yield pieceOf(this.cells.subarray(0, this.used * CELLS));
-    if (this.#offsets !== undefined) yield pieceOf(this.#offsets.subarray(0, this.used));
-  }
-
-  static fromPieces(measures: Float64Array, pieces: PieceReader): Page {
-    const [base, used, left, first, hasOffsets] = measures as unknown as [number, number, number, number, number];
-    const page = new Page(base, 0);
-    page.cells = pieces.words();
-    if (hasOffsets > 0) page.#offsets = pieces.words();
-    page.used = used;
-    page.left = left;
-    page.#first = first;
-    return page;
-  }
-
-  push(sequence: Sequence, subject: number, size: number, next: number): void {
-    const row = this.used;
-    if (row * CELLS === this.cells.length) this.#grow(row < PAGE_ROWS ? Math.min(PAGE_ROWS, row * 2) : row * 2);
-    const offset = sequence - this.base;
-    if (this.#offsets === undefined && offset !== row) {
-      this.#offsets = new Uint32Array(this.cells.length / CELLS).map((_, i) => i);
-    }
-    if (this.#offsets !== undefined) this.#offsets[row] = offset;
-    this.used++;
-    this.#write(row, subject, size, next);
-  }
-
-  /** Drops the rows from `sequence` on. They are empty: a rollback freed their sequences for reuse. */
-  forgetFrom(sequence: Sequence): void {
-    if (this.last < sequence) return;
-    this.#own();
-    while (this.last >= sequence) this.used--;
-  }
-
-  #write(row: number, subject: number, size: number, next: number): void {
-    const at = row * CELLS;
-    this.cells[at + SUBJECT] = subject;
-    this.cells[at + SIZE] = size;
-    this.cells[at + NEXT] = next;
-    this.left++;
-  }
-
-  #grow(rows: number): void {
-    const cells = new Uint32Array(rows * CELLS);
-    cells.set(this.cells);
-    this.cells = cells;
-    if (this.#offsets === undefined) return;
-    const offsets = new Uint32Array(rows);
-    offsets.set(this.#offsets);
-    this.#offsets = offsets;
-  }
-
-  /** Returns `false` if the message's empty row no longer exists. */
-  putBack(sequence: Sequence, subject: number, size: number): boolean {
-    const row = this.rowFrom(sequence);
-    if (row === this.used || this.sequenceAt(row) !== sequence) return false;
-    this.#own();
-    this.#write(row, subject, size, 0);
-    this.#first = Math.min(this.#first, row);
-    return true;
-  }
-
-  clear(row: number): void {
-    this.#own();
-    this.cells[row * CELLS + SUBJECT] = 0;
-    this.left--;
-    if (this.left > 0) { while (this.cells[this.#first * CELLS] === 0) this.#first++; }
-  }
-
-  /** The first live message. The page must have one. */
-  get first(): Sequence {
-    return this.sequenceAt(this.#first);
-  }
-
-  get last(): Sequence {
-    return this.sequenceAt(this.used - 1);
-  }
-
-  sequenceAt(row: number): Sequence {
-    return this.base + (this.#offsets === undefined ? row : this.#offsets[row]!);
-  }
-
-  /** The first row whose sequence is not below this one. */
-  rowFrom(sequence: Sequence): number {
-    const offset = sequence - this.base;
-    const offsets = this.#offsets;
-    if (offsets === undefined) return Math.max(0, Math.min(offset, this.used));
-    let low = 0;
-    let high = this.used;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (offsets[middle]! < offset) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-
-  /** Returns a page with only the live rows in `[from, to)`. */
-  part(from: Sequence, to: Sequence): Page {
-    const part = new Page(Math.max(from, this.base), this.left + 1);
-    this.copyTo(part, from, to);
-    return part;
-  }
-
-  /** Appends the live rows in `[from, to)` to another page. */
-  copyTo(into: Page, from = 0, to = Infinity): void {
-    const { cells } = this;
-    for (let row = this.rowFrom(from); row < this.used; row++) {
-      const sequence = this.sequenceAt(row);
-      if (sequence >= to) return;
-      const at = row * CELLS;
-      if (cells[at] !== 0) into.push(sequence, cells[at + SUBJECT]!, cells[at + SIZE]!, cells[at + NEXT]!);
-    }
-  }
-}
-
-const NO_PAGE = new Page(0, 0);
-
-/** Merges the live rows of `pages` into one page. */
-function joined(pages: readonly Page[]): Page {
-  const base = pages.find(({ left }) => left > 0)!.first;
-  const whole = new Page(base, pages.reduce((sum, { left }) => sum + left, 0));
-  for (const page of pages) page.copyTo(whole);
-  return whole;
 }

@@ -1,90 +1,184 @@
-/** The expiry times of messages that have a TTL of their own. */
+/**
+ * The expiry times of messages that have a TTL of their own, in pages by sequence. Each page knows its earliest time, so
+ * no call touches all entries.
+ */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 
-/** Entries of removed messages are dropped when there are this many more than twice the live messages. */
+/** Entries of removed messages are dropped while there are this many more than twice the live messages. */
 const SURPLUS = 1_000;
+const PAGE_ENTRIES = 1_024;
 
 interface Messages {
   readonly size: number;
   has(sequence: Sequence): boolean;
 }
 
+/** Ascending sequences and their times. The time of a deleted entry is NaN. */
+export interface ExpiryPage {
+  readonly sequences: readonly Sequence[];
+  readonly times: readonly Millis[];
+}
+
 export class MessageExpiries {
-  /** May include messages that were removed in the meantime. */
-  readonly #times = new Map<Sequence, Millis>();
-  /** A binary min-heap by time. An entry that differs from `#times` is stale. */
-  readonly #heapTimes: Millis[] = [];
-  readonly #heapSequences: Sequence[] = [];
-  /** Messages that were found due. They stay here until their removal is committed. */
-  readonly #due = new Set<Sequence>();
+  /** None is empty. They may include messages that were removed in the meantime. */
+  readonly #pages: Page[] = [];
+  #size = 0;
+  /** `undefined` after the earliest entry was deleted. */
+  #earliest: Millis | undefined = Infinity;
+  /** The page that was last cleared of removed messages. */
+  #swept = 0;
 
   /** `live`: the stream's messages. */
   add(sequence: Sequence, at: Millis, live: Messages): void {
-    this.#times.set(sequence, at);
-    this.#push(sequence, at);
-    if (this.#heapTimes.length <= 2 * live.size + SURPLUS) return;
-    this.#heapTimes.length = this.#heapSequences.length = 0;
-    for (const [each, time] of this.#times) {
-      if (!live.has(each)) this.delete(each);
-      else if (!this.#due.has(each)) this.#push(each, time);
-    }
+    const pages = this.#pages;
+    const last = pages.at(-1);
+    const isLast = last === undefined || sequence > last.sequences.at(-1)!;
+    if (!isLast) this.delete(sequence);
+    if (pages.length === 0 || (isLast && last!.sequences.length >= PAGE_ENTRIES)) pages.push(new Page());
+    pages[isLast ? pages.length - 1 : this.#placeOf(sequence)]!.add(sequence, at);
+    if (this.#earliest !== undefined) this.#earliest = Math.min(this.#earliest, at);
+    if (++this.#size <= 2 * live.size + SURPLUS) return;
+    this.#swept = (this.#swept + 1) % pages.length;
+    for (const each of pages[this.#swept]!.sequences.filter((each) => !live.has(each))) this.delete(each);
   }
 
   has(sequence: Sequence): boolean {
-    return this.#times.has(sequence);
+    return (this.#pages[this.#placeOf(sequence)]?.find(sequence) ?? -1) >= 0;
   }
 
   /** No message is due before this wall time. */
   get next(): Millis {
-    return this.#due.size > 0 ? 0 : this.#heapTimes[0] ?? Infinity;
+    return this.#earliest ??= this.#pages.reduce((least, page) => Math.min(least, page.earliest), Infinity);
   }
 
   delete(sequence: Sequence): void {
-    if (this.#times.delete(sequence)) this.#due.delete(sequence);
+    const place = this.#placeOf(sequence);
+    const page = this.#pages[place];
+    const row = page?.find(sequence) ?? -1;
+    if (page === undefined || row < 0) return;
+    if (page.times[row] === this.#earliest) this.#earliest = undefined;
+    page.clear(row);
+    this.#size--;
+    if (page.left === 0) this.#pages.splice(place, 1);
+    else if (page.left * 2 < page.sequences.length) {
+      const from = place > 0 && this.#pages[place - 1]!.left + page.left <= PAGE_ENTRIES / 2 ? place - 1 : place;
+      this.#pages.splice(from, place + 1 - from, Page.joined(this.#pages.slice(from, place + 1)));
+    }
   }
 
-  /** Returns up to `most` messages that are due at the wall time `now`, in ascending order. */
+  /** Returns up to `most` messages that are due at the wall time `now`, in ascending order. They stay until deleted. */
   due(now: Millis, most = Infinity): Sequence[] {
-    while (this.#due.size < most && (this.#heapTimes[0] ?? Infinity) <= now) {
-      const sequence = this.#heapSequences[0]!;
-      if (this.#times.get(sequence) === this.#heapTimes[0]) this.#due.add(sequence);
-      this.#pop();
+    const due: Sequence[] = [];
+    if (this.next > now) return due;
+    for (const { earliest, sequences, times } of this.#pages) {
+      if (earliest > now) continue;
+      for (let row = 0; row < times.length; row++) {
+        if (times[row]! <= now && due.push(sequences[row]!) >= most) return due;
+      }
     }
-    return [...this.#due].filter((sequence) => this.#times.get(sequence)! <= now).sort((a, b) => a - b);
+    return due;
+  }
+
+  /** Returns the entries as they are now, unaffected by later changes. */
+  share(): ExpiryPage[] {
+    return this.#pages.map((page) => page.share());
   }
 
   /** Pairs of sequence and time. */
-  get pairs(): number[] {
-    const pairs: number[] = [];
-    for (const [sequence, at] of this.#times) pairs.push(sequence, at);
+  get pairs(): Float64Array {
+    const pairs = new Float64Array(2 * this.#size);
+    let at = 0;
+    for (const { sequences, times } of this.#pages) {
+      for (let row = 0; row < times.length; row++) {
+        if (Number.isNaN(times[row])) continue;
+        pairs[at++] = sequences[row]!;
+        pairs[at++] = times[row]!;
+      }
+    }
     return pairs;
   }
 
-  #push(sequence: Sequence, at: Millis): void {
-    let place = this.#heapTimes.length;
-    for (let parent; place > 0 && this.#heapTimes[parent = (place - 1) >> 1]! > at; place = parent) {
-      this.#put(place, this.#heapSequences[parent]!, this.#heapTimes[parent]!);
+  /** Returns the index of the last page that starts at or before `sequence`, or 0. */
+  #placeOf(sequence: Sequence): number {
+    let low = 0;
+    for (let high = this.#pages.length - 1; low < high;) {
+      const middle = (low + high + 1) >> 1;
+      if (this.#pages[middle]!.sequences[0]! <= sequence) low = middle;
+      else high = middle - 1;
     }
-    this.#put(place, sequence, at);
+    return low;
+  }
+}
+
+class Page implements ExpiryPage {
+  sequences: Sequence[] = [];
+  times: Millis[] = [];
+  /** The entries that are not deleted. */
+  left = 0;
+  #earliest: Millis | undefined = Infinity;
+  #isShared = false;
+
+  static joined(pages: readonly Page[]): Page {
+    const whole = new Page();
+    for (const { sequences, times } of pages) {
+      times.forEach((time, row) => Number.isNaN(time) || whole.add(sequences[row]!, time));
+    }
+    return whole;
   }
 
-  #pop(): void {
-    const times = this.#heapTimes;
-    const at = times.pop()!;
-    const sequence = this.#heapSequences.pop()!;
-    if (times.length === 0) return;
-    let place = 0;
-    for (let child = 1; child < times.length; child = 2 * place + 1) {
-      if (child + 1 < times.length && times[child + 1]! < times[child]!) child++;
-      if (times[child]! >= at) break;
-      this.#put(place, this.#heapSequences[child]!, times[child]!);
-      place = child;
-    }
-    this.#put(place, sequence, at);
+  get earliest(): Millis {
+    return this.#earliest ??= this.times.reduce((least, time) => time < least ? time : least, Infinity);
   }
 
-  #put(place: number, sequence: Sequence, at: Millis): void {
-    this.#heapTimes[place] = at;
-    this.#heapSequences[place] = sequence;
+  share(): ExpiryPage {
+    this.#isShared = true;
+    return { sequences: this.sequences, times: this.times };
+  }
+
+  /** Returns the row of an entry that is not deleted, or -1. */
+  find(sequence: Sequence): number {
+    const row = this.#rowFrom(sequence);
+    return this.sequences[row] === sequence && !Number.isNaN(this.times[row]) ? row : -1;
+  }
+
+  /** The sequence must have no entry, or a deleted one. */
+  add(sequence: Sequence, at: Millis): void {
+    this.#own();
+    const { sequences, times } = this;
+    if (sequences.length === 0 || sequence > sequences.at(-1)!) {
+      sequences.push(sequence);
+      times.push(at);
+    } else {
+      const row = this.#rowFrom(sequence);
+      const replaced = sequences[row] === sequence ? 1 : 0;
+      sequences.splice(row, replaced, sequence);
+      times.splice(row, replaced, at);
+    }
+    this.left++;
+    if (this.#earliest !== undefined) this.#earliest = Math.min(this.#earliest, at);
+  }
+
+  clear(row: number): void {
+    this.#own();
+    if (this.times[row] === this.#earliest) this.#earliest = undefined;
+    this.times[row] = NaN;
+    this.left--;
+  }
+
+  #own(): void {
+    if (!this.#isShared) return;
+    this.sequences = this.sequences.slice();
+    this.times = this.times.slice();
+    this.#isShared = false;
+  }
+
+  #rowFrom(sequence: Sequence): number {
+    let low = 0;
+    for (let high = this.sequences.length; low < high;) {
+      const middle = (low + high) >> 1;
+      if (this.sequences[middle]! < sequence) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }

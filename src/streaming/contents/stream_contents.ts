@@ -11,6 +11,8 @@ import type { Sequence } from "../../protocol/units.ts";
 /** The messages of one subject. Valid while the subject has at least one. */
 export interface SubjectMessages {
   readonly name: string;
+  /** In bytes. */
+  readonly nameLength: number;
   readonly count: number;
   readonly first: Sequence;
   readonly last: Sequence;

@@ -17,6 +17,11 @@ export class Subject {
     return decodeText(bytes, start, end);
   }
 
+  get nameLength(): number {
+    const { start, end } = this.bytes;
+    return end - start;
+  }
+
   get bytes(): ByteRun {
     return this.#index.table.name(this.id);
   }

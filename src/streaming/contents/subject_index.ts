@@ -5,12 +5,12 @@
 import type { ByteRun } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { hasWildcard } from "../../protocol/subjects.ts";
-import { anyByteFilter, byteFilter } from "../../protocol/subject_filter.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 import { MessageRows } from "./message_rows.ts";
 import type { RemovedMessage, StreamContents } from "./stream_contents.ts";
 import { Subject } from "./subject.ts";
+import { SubjectPatterns } from "./subject_patterns.ts";
 import { SubjectTable } from "./subject_table.ts";
 
 export interface IndexWatcher {
@@ -26,6 +26,12 @@ export interface IndexWatcher {
  */
 const STEPS = 16;
 const ROWS = 512;
+/**
+ * A search by pattern scans this many rows before it considers looking up the matching subjects instead. Following a
+ * subject's chain costs about as much per message as scanning {@link CHAIN_COST} rows.
+ */
+const FIRST_SCAN = 1_024;
+const CHAIN_COST = 16;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
@@ -69,7 +75,11 @@ export class SubjectIndex implements StreamContents {
 
   /** Serializes the index for {@link restore}. */
   *pieces(): Iterable<Uint8Array> {
-    yield pieceOf(Float64Array.from([this.size, this.bytes].concat(this.ending.pairs)));
+    const { pairs } = this.ending;
+    const numbers = new Float64Array(2 + pairs.length);
+    numbers.set([this.size, this.bytes]);
+    numbers.set(pairs, 2);
+    yield pieceOf(numbers);
     yield* this.#rows.pieces();
     yield* this.table.pieces();
   }
@@ -115,27 +125,29 @@ export class SubjectIndex implements StreamContents {
     return id === 0 ? undefined : new Subject(this, id);
   }
 
-  *subjects(pattern = ">"): Iterable<Subject> {
-    if (hasWildcard(pattern)) return yield* this.subjectsOf([pattern]);
+  subjects(pattern = ">"): Iterable<Subject> {
+    if (hasWildcard(pattern)) return this.subjectsOf([pattern]);
     const only = this.subject(pattern);
-    if (only !== undefined) yield only;
+    return only === undefined ? [] : [only];
   }
 
   /** Returns each subject that matches one of the patterns once. Without patterns, all match. */
-  *subjectsOf(patterns: readonly string[]): Iterable<Subject> {
-    if (patterns.length > 0 && !patterns.some(hasWildcard)) {
-      for (const pattern of new Set(patterns)) yield* this.subjects(pattern);
+  *subjectsOf(patterns: readonly string[] | SubjectPatterns): Iterable<Subject> {
+    const compiled = patterns instanceof SubjectPatterns ? patterns : new SubjectPatterns(patterns);
+    if (compiled.isLiteral) {
+      for (const pattern of new Set(compiled.patterns)) yield* this.subjects(pattern);
       return;
     }
-    const isWanted = anyByteFilter(patterns);
-    for (const id of this.table.candidates(patterns)) if (isWanted(this.table.name(id))) yield new Subject(this, id);
+    const wanted = this.table.allMatch(compiled) ? ALL : compiled;
+    for (let id = 0; (id = this.table.nextMatch(wanted, id)) > 0;) yield new Subject(this, id);
   }
 
   /** The last message whose subject matches; 0: there is none. */
   lastOf(pattern: string): Sequence {
-    if (pattern === ">" && this.has(this.last)) return this.last;
-    let last = 0;
-    for (const subject of this.subjects(pattern)) last = Math.max(last, subject.last);
+    if (!hasWildcard(pattern)) return this.subject(pattern)?.last ?? 0;
+    const patterns = new SubjectPatterns([pattern]);
+    let last = this.#rows.findLast(FIRST_SCAN, (id) => this.table.matches(patterns, id));
+    if (last === 0) { for (const subject of this.subjectsOf(patterns)) last = Math.max(last, subject.last); }
     return last;
   }
 
@@ -146,13 +158,60 @@ export class SubjectIndex implements StreamContents {
   /** The first message from `from` on whose subject matches; 0: there is none. */
   firstOf(pattern: string, from: Sequence): Sequence {
     if (!hasWildcard(pattern)) return this.subject(pattern)?.firstFrom(from) ?? 0;
-    const isWanted = byteFilter(pattern);
     let first = 0;
-    this.#rows.visit(from, (sequence, id) => {
-      if (isWanted(this.table.name(id))) first = sequence;
-      return first === 0;
-    });
+    this.visitMatching(new SubjectPatterns([pattern]), from, Infinity, (sequence) => (first = sequence, false));
     return first;
+  }
+
+  /**
+   * Visits the matching messages in `[from, to]` in order, until `visitor` returns `false`. It scans the rows, and turns to
+   * the subjects' chains once those are cheaper than the scan has been, so it costs about as much as the better of the two.
+   */
+  visitMatching(
+    patterns: SubjectPatterns,
+    from: Sequence,
+    to: Sequence,
+    visitor: (sequence: Sequence) => boolean,
+  ): void {
+    const { table } = this;
+    let scanned = 0;
+    let nextTry = patterns.queries === undefined && !patterns.isLiteral ? Infinity : FIRST_SCAN;
+    this.#rows.visit(from, (sequence, id) => {
+      if (sequence > to) return false;
+      if (++scanned > nextTry) {
+        const few = this.#fewMatching(patterns, nextTry / CHAIN_COST);
+        few?.filter((each) => each >= sequence && each <= to).sort().every((each) => visitor(each));
+        if (few !== undefined) return false;
+        nextTry *= 4;
+      }
+      return !table.matches(patterns, id) || visitor(sequence);
+    });
+  }
+
+  /** Counts the matching messages from `from` on. A repeated call only reads the rows near those that have changed. */
+  countMatching(patterns: SubjectPatterns, from: Sequence): number {
+    const { table } = this;
+    if (from > this.last) return 0;
+    if (table.allMatch(patterns)) return from <= this.first ? this.size : this.#rows.count(from);
+    if (from <= this.first && (patterns.isLiteral || table.size < this.size / CHAIN_COST)) {
+      let count = 0;
+      for (const subject of this.subjectsOf(patterns)) count += subject.count;
+      return count;
+    }
+    const few = this.#fewMatching(patterns, FIRST_SCAN);
+    if (few !== undefined) return few.filter((sequence) => sequence >= from).length;
+    return this.#rows.count(from, { key: patterns.patterns.join(" "), accepts: (id) => table.matches(patterns, id) });
+  }
+
+  /** Returns the matching messages in any order, or `undefined` if there are more than `most`. */
+  #fewMatching(patterns: SubjectPatterns, most: number): Float64Array | undefined {
+    const subjects: Subject[] = [];
+    let count = 0;
+    for (const subject of this.subjectsOf(patterns)) {
+      if ((count += subject.count) > most) return undefined;
+      subjects.push(subject);
+    }
+    return Float64Array.from(subjects.flatMap(({ sequences }) => sequences));
   }
 
   /** Visits messages from `from` on, in order, until `visitor` returns `false`. */
@@ -220,6 +279,8 @@ export class SubjectIndex implements StreamContents {
     rows.removeFound();
     this.size--;
     this.bytes -= size;
+    // A table keeps the memory of its largest size.
+    if (this.size === 0 && table.highest >= CLEARED_FROM) this.table = new SubjectTable(this.#seed);
     return { name, size };
   }
 
@@ -286,6 +347,7 @@ export class SubjectIndex implements StreamContents {
   }
 }
 
+const ALL = new SubjectPatterns([]);
 const encoder = new TextEncoder();
 
 function runOf(name: string | ByteRun): ByteRun {

@@ -5,6 +5,7 @@
 import { type ByteRun, copyBytes, sameBytes } from "../../protocol/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/pieces.ts";
 import { fromHalves, type Offset, type Sequence } from "../../protocol/units.ts";
+import type { SubjectPatterns } from "./subject_patterns.ts";
 import { TokenHashes } from "./token_hashes.ts";
 
 /**
@@ -20,9 +21,8 @@ const LAST = 6;
 const CELLS = 8;
 const HALF = 2 ** 32;
 
-/** A wildcard lookup in fewer subjects, or for more patterns, reads every name. */
+/** A wildcard lookup in fewer subjects reads every name. */
 const HASHED_FROM = 1_024;
-const HASHED_PATTERNS_MAX = 32;
 
 const SMALLEST = 16;
 const SMALLEST_BYTES = 256;
@@ -46,7 +46,7 @@ export class SubjectTable {
   #isShared = false;
   /** A secret hash seed, so that publishers cannot choose subjects that collide. */
   readonly #seed: number;
-  /** Built by the first wildcard lookup that profits from it. */
+  /** Kept from {@link HASHED_FROM} subjects on. Building it for the first lookup would stall the server. */
   #tokens: TokenHashes | undefined;
 
   constructor(seed: number) {
@@ -93,6 +93,7 @@ export class SubjectTable {
     table.#slots = pieces.words();
     table.#bytes = pieces.bytes();
     table.#used = table.#bytes.length;
+    if (highest >= HASHED_FROM) table.#hashTokens();
     return table;
   }
 
@@ -119,7 +120,8 @@ export class SubjectTable {
     cells[at + LENGTH] = end - start;
     cells[at + HASH] = hash;
     this.#slots[slot] = id;
-    this.#tokens?.set(id, { bytes, start, end });
+    if (this.#tokens !== undefined) this.#tokens.add(id);
+    else if (id >= HASHED_FROM) this.#hashTokens();
     if (++this.size * 2 > this.#slots.length) this.#spread();
     return id;
   }
@@ -140,15 +142,33 @@ export class SubjectTable {
     for (let id = 1; id <= this.#highest; id++) if (this.count(id) > 0) yield id;
   }
 
-  /** Returns the subjects that have messages and may match one of the patterns. Without patterns, all may. */
-  *candidates(patterns: readonly string[]): Iterable<number> {
-    const isSelective = patterns.length > 0 && patterns.length <= HASHED_PATTERNS_MAX && !patterns.includes(">");
-    if (this.size < HASHED_FROM || !isSelective) return yield* this.ids();
-    if (this.#tokens === undefined) {
-      this.#tokens = new TokenHashes();
-      for (let id = this.#highest; id > 0; id--) if (this.count(id) > 0) this.#tokens.set(id, this.name(id));
+  /** Returns the first id after `after` whose subject has messages and matches, or 0. */
+  nextMatch(patterns: SubjectPatterns, after: number): number {
+    const tokens = this.#tokens;
+    const queries = tokens && patterns.queries;
+    for (let id = after + 1; id <= this.#highest; id++) {
+      if (queries !== undefined && (id = tokens!.next(queries, id)) === 0) break;
+      if (id <= this.#highest && this.count(id) > 0 && (patterns.matchesAll || patterns.matches(this.name(id)))) {
+        return id;
+      }
     }
-    for (const id of this.#tokens.candidates(patterns, this.#highest)) if (this.count(id) > 0) yield id;
+    return 0;
+  }
+
+  matches(patterns: SubjectPatterns, id: number): boolean {
+    const queries = this.#tokens && patterns.queries;
+    return (queries === undefined || this.#tokens!.mayMatch(queries, id)) && patterns.matches(this.name(id));
+  }
+
+  /** Whether all subjects are known to match, as those of a bucket match `$KV.<bucket>.>`. */
+  allMatch(patterns: SubjectPatterns): boolean {
+    const tokens = this.#tokens;
+    return patterns.matchesAll || (tokens !== undefined && patterns.prefixes.some((each) => tokens.allStartWith(each)));
+  }
+
+  #hashTokens(): void {
+    const tokens = this.#tokens = new TokenHashes((id) => this.name(id <= this.#highest ? id : 0));
+    for (let id = 1; id <= this.#highest; id++) tokens.add(id);
   }
 
   name(id: number): ByteRun {
@@ -228,9 +248,10 @@ export class SubjectTable {
   #spread(): void {
     const slots = new Uint32Array(2 * this.#slots.length);
     const mask = slots.length - 1;
-    for (const id of this.#slots) {
-      if (id === 0) continue;
-      let slot = this.#cells[id * CELLS + HASH]! & mask;
+    const cells = this.#cells;
+    // The table never held more subjects than now, so no id is free.
+    for (let id = 1; id <= this.#highest; id++) {
+      let slot = cells[id * CELLS + HASH]! & mask;
       while (slots[slot] !== 0) slot = slot + 1 & mask;
       slots[slot] = id;
     }
@@ -244,12 +265,14 @@ export class SubjectTable {
     return at;
   }
 
-  /** Reallocates the name buffer with space for `more` bytes, and drops the names of deleted subjects. */
+  /** Reallocates the name buffer with space for `more` bytes. It drops the names of deleted subjects if that pays. */
   #growBytes(more: number): void {
-    const cells = this.#own();
     const before = this.#bytes;
-    const left = this.#used - this.#idle;
-    const bytes = new Uint8Array(Math.max(SMALLEST_BYTES, Math.ceil(left * GROWTH) + more));
+    const isCompacted = this.#idle > this.#used / 8;
+    const left = this.#used - (isCompacted ? this.#idle : 0);
+    const bytes = this.#bytes = new Uint8Array(Math.max(SMALLEST_BYTES, Math.ceil(left * GROWTH) + more));
+    if (!isCompacted) return bytes.set(before.subarray(0, left));
+    const cells = this.#own();
     let used = 0;
     for (let at = CELLS; at <= this.#highest * CELLS; at += CELLS) {
       const length = cells[at + LENGTH]!;
@@ -258,7 +281,6 @@ export class SubjectTable {
       cells[at + START] = used;
       used = copyBytes(before, start, start + length, bytes, used);
     }
-    this.#bytes = bytes;
     this.#used = used;
     this.#idle = 0;
   }

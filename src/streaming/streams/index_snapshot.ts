@@ -1,9 +1,9 @@
 /** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
-import { copyBytes } from "../../protocol/bytes.ts";
 import { bytes, type Message, message, packed } from "../../protocol/schema.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { VarintReader, writeVarint } from "../../protocol/varint.ts";
-import type { Subject, SubjectIndex } from "../contents/mod.ts";
+import { VarintReader } from "../../protocol/varint.ts";
+import type { ExpiryPage, SubjectIndex } from "../contents/mod.ts";
+import { FieldWriter, type Writing } from "./snapshot_pieces.ts";
 
 export const IndexSnapshot = message({
   /** The subjects, separated by CRLF, which no subject contains. */
@@ -14,68 +14,47 @@ export const IndexSnapshot = message({
   ending: packed(3),
 });
 
-/** The most bytes that a message's three varints take. */
-const MESSAGE_MAX = 24;
-const SUBJECT_END = new TextEncoder().encode("\r\n");
+const CR = 0x0d;
 
 /** Messages that one step writes. */
 const STEP = 10_000;
 
-/** Subjects are numbered in the order of their first messages, which is the same on all replicas. */
-export class IndexWriting {
-  readonly #index: SubjectIndex;
-  readonly #ending: number[];
-  /** Each subject's index in the snapshot plus one, by subject id; 0 if it is not written yet. */
-  readonly #places: Uint32Array;
-  /** One buffer, because an object per subject would take several times the memory of the index itself. */
-  #names: Uint8Array = new Uint8Array(256);
-  #namesEnd = 0;
-  #nameCount = 0;
-  #messages: Uint8Array;
-  #end = 0;
-  /** The message that was written last. */
-  #last: Sequence = 0;
+/** Writes the index as it is now. Subjects are numbered in the order of their first messages, which all replicas share. */
+export function writeIndex(index: SubjectIndex): Writing {
+  return indexSteps(index.share(), index.table.highest, index.ending.share());
+}
 
-  /** Writes the index as it is now. */
-  constructor(index: SubjectIndex) {
-    this.#index = index.share();
-    this.#ending = index.ending.pairs;
-    this.#places = new Uint32Array(index.table.highest + 1);
-    this.#messages = new Uint8Array(MESSAGE_MAX + 8 * index.size);
-  }
-
-  /** Writes the next messages. Returns `false` when all are written. */
-  step(): boolean {
-    let left = STEP;
-    this.#index.visit(this.#last + 1, (sequence, subject, size) => {
-      this.#messages = withCapacity(this.#messages, this.#end + MESSAGE_MAX);
-      let end = writeVarint(this.#messages, this.#end, sequence - this.#last);
-      end = writeVarint(this.#messages, end, this.#placeOf(subject));
-      this.#end = writeVarint(this.#messages, end, size);
-      this.#last = sequence;
+function* indexSteps(index: SubjectIndex, highestId: number, expiries: readonly ExpiryPage[]): Writing {
+  const [subjects, messages, ending] = [new FieldWriter(), new FieldWriter(), new FieldWriter()];
+  /** Each subject's number plus one, by subject id; 0 if it is not written yet. */
+  const places = new Uint32Array(highestId + 1);
+  let subjectCount = 0;
+  let last: Sequence = 0;
+  for (let left = 0; left === 0;) {
+    left = STEP;
+    index.visit(last + 1, (sequence, subject, size) => {
+      if (places[subject.id] === 0) {
+        const { bytes, start, end } = subject.bytes;
+        subjects.line(bytes, start, end);
+        places[subject.id] = ++subjectCount;
+      }
+      messages.number(sequence - last);
+      messages.number(places[subject.id]! - 1);
+      messages.number(size);
+      last = sequence;
       return --left > 0;
     });
-    return left === 0;
+    if (left === 0) yield;
   }
-
-  #placeOf(subject: Subject): number {
-    const known = this.#places[subject.id]!;
-    if (known > 0) return known - 1;
-    const { bytes, start, end } = subject.bytes;
-    const names = this.#names = withCapacity(this.#names, this.#namesEnd + SUBJECT_END.length + end - start);
-    const at = this.#nameCount === 0 ? 0 : copyBytes(SUBJECT_END, 0, SUBJECT_END.length, names, this.#namesEnd);
-    this.#namesEnd = copyBytes(bytes, start, end, names, at);
-    this.#places[subject.id] = ++this.#nameCount;
-    return this.#nameCount - 1;
+  for (const { sequences, times } of expiries) {
+    times.forEach((time, row) => {
+      if (Number.isNaN(time)) return;
+      ending.number(sequences[row]!);
+      ending.number(time);
+    });
+    yield;
   }
-
-  get snapshot(): Message<typeof IndexSnapshot> {
-    return {
-      subjects: this.#names.subarray(0, this.#namesEnd),
-      messages: this.#messages.subarray(0, this.#end),
-      ending: this.#ending,
-    };
-  }
+  return [...subjects.field(1), ...messages.field(2), ...ending.field(3)];
 }
 
 export function restoreIndex(index: SubjectIndex, { subjects, messages, ending }: Message<typeof IndexSnapshot>): void {
@@ -120,18 +99,11 @@ export function* removedRanges(
 function addSubjects(index: SubjectIndex, bytes: Uint8Array): number[] {
   const ids: number[] = [];
   for (let start = 0;;) {
-    const end = bytes.indexOf(SUBJECT_END[0]!, start);
+    const end = bytes.indexOf(CR, start);
     ids.push(index.table.take({ bytes, start, end: end < 0 ? bytes.length : end }));
     if (end < 0) return ids;
-    start = end + SUBJECT_END.length;
+    start = end + 2;
   }
-}
-
-function withCapacity(buffer: Uint8Array, capacity: number): Uint8Array {
-  if (capacity <= buffer.length) return buffer;
-  const larger = new Uint8Array(Math.max(capacity, 2 * buffer.length));
-  larger.set(buffer);
-  return larger;
 }
 
 /** The part of a channel's snapshot that tells which messages are left. */

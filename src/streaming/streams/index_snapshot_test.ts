@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
-import { IndexSnapshot, IndexWriting, restoreIndex } from "./index_snapshot.ts";
+import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
+import { concatenated, written } from "./snapshot_pieces.ts";
 import { SubjectIndex } from "../contents/subject_index.ts";
 
 const COUNT = 35_000;
@@ -19,10 +20,9 @@ Deno.test("an index snapshot is unaffected by additions, removals and reinsertio
   while (last < COUNT) add();
   for (let i = 0; i < 5_000; i++) index.remove(1 + random.below(COUNT));
   const before = listed(index);
-  const whole = new IndexWriting(index);
-  while (whole.step());
-  const expected = IndexSnapshot.encode(whole.snapshot);
-  const writing = new IndexWriting(index);
+  const expected = written(writeIndex(index));
+  const writing = writeIndex(index);
+  let step;
   let steps = 0;
   do {
     steps++;
@@ -32,9 +32,9 @@ Deno.test("an index snapshot is unaffected by additions, removals and reinsertio
       if (removed !== undefined && random.below(4) === 0) index.putBack(sequence, removed.name, removed.size);
       if (random.below(3) === 0) index.add(++last, `b.${random.below(9_000)}`, 5);
     }
-  } while (writing.step());
+  } while (!(step = writing.next()).done);
   assert.ok(steps > 3);
-  assert.deepEqual(IndexSnapshot.encode(writing.snapshot), expected);
+  assert.deepEqual(concatenated(step.value), expected);
   const restored = new SubjectIndex();
   restoreIndex(restored, IndexSnapshot.decode(expected));
   assert.deepEqual(listed(restored), before);

@@ -2,8 +2,9 @@
 import { type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { IndexSnapshot, restoreIndex } from "./index_snapshot.ts";
-import type { MessageIds } from "../contents/mod.ts";
+import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
+import { fieldOf, FieldWriter, type Writing } from "./snapshot_pieces.ts";
+import type { IdRun, MessageIds } from "../contents/mod.ts";
 import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
 import { restoreStream, streamNote } from "./streams.ts";
 
@@ -30,27 +31,38 @@ export const StreamSnapshot = message({
   origins: string(6),
 });
 
-/** Omits the index, which is written in steps: see `index_snapshot.ts`. */
-export function streamSnapshot(stream: Stream): Message<typeof StreamSnapshot> {
-  return {
+/** Writes the stream as it is now, as a {@link StreamSnapshot}. */
+export function writeStream(stream: Stream): Writing {
+  const small = StreamSnapshot.encode({
     note: streamNote(stream),
-    ids: [idsSnapshot(stream.ids)],
     deletions: runsOf(stream.deletions.sorted),
-    indexes: [],
     exhausted: [...stream.exhausted],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
-  };
+  });
+  return streamSteps(small, writeIds(stream.ids), stream.index && writeIndex(stream.index));
 }
 
-export function idsSnapshot(ids: MessageIds): Message<typeof IdsSnapshot> {
-  const stored = [...ids];
-  return {
-    ids: stored.map(({ id }) => id).join(LINE_END),
-    sequences: stored.map(({ sequence }) => sequence),
-    times: stored.map(({ time }) => time),
-    newest: ids.newest.id,
-    newestSequence: ids.newest.sequence,
-  };
+function* streamSteps(small: Uint8Array, ids: Writing, index: Writing | undefined): Writing {
+  return [small, ...fieldOf(2, yield* ids), ...(index === undefined ? [] : fieldOf(4, yield* index))];
+}
+
+/** Writes the ids as they are now, as an {@link IdsSnapshot}. */
+export function writeIds(ids: MessageIds): Writing {
+  const { id: newest, sequence: newestSequence } = ids.newest;
+  return idSteps(ids.share(), IdsSnapshot.encode({ newest, newestSequence }));
+}
+
+function* idSteps(runs: readonly IdRun[], newest: Uint8Array): Writing {
+  const [ids, sequences, times] = [new FieldWriter(), new FieldWriter(), new FieldWriter()];
+  for (const run of runs) {
+    run((bytes, start, end, sequence, time) => {
+      ids.line(bytes, start, end);
+      sequences.number(sequence);
+      times.number(time);
+    });
+    yield;
+  }
+  return [...ids.field(1), ...sequences.field(2), ...times.field(3), newest];
 }
 
 export function restoreIds(into: MessageIds, snapshot: Message<typeof IdsSnapshot>): void {

@@ -5,7 +5,8 @@
 import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../core/mod.ts";
-import { IdsSnapshot, idsSnapshot, restoreIds } from "./stream_snapshot.ts";
+import { written } from "./snapshot_pieces.ts";
+import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 
 /** A summary in another format is ignored. The value also detects a different byte order. */
@@ -21,7 +22,7 @@ export interface StreamSummary {
 
 export function* summaryOf({ stream, last, lastTimestamp }: Channel): Iterable<Uint8Array> {
   yield pieceOf(Float64Array.of(FORMAT, last, Number(lastTimestamp / HALF), Number(lastTimestamp % HALF)));
-  yield IdsSnapshot.encode(idsSnapshot(stream!.ids));
+  yield written(writeIds(stream!.ids));
   yield* stream!.index!.pieces();
 }
 

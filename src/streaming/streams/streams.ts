@@ -142,7 +142,7 @@ function newStream(
     contents: index ?? new ChannelContents(name, deletions, expiredBefore, last),
     index,
     deletions,
-    ids: new MessageIds(),
+    ids: new MessageIds(seedOf(recorded.created)),
     exhausted: new Set(),
     origins: new Map(),
     staged: 0,
@@ -152,7 +152,7 @@ function newStream(
   };
 }
 
-/** The hash seed of the subject table. Only clients that may read the stream's info know its creation time. */
+/** The hash seed of the subjects and message ids. Only clients that may read the stream's info know its creation time. */
 function seedOf(created: Nanos): number {
   return Number(created % 0xffffffffn);
 }

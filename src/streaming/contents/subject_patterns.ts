@@ -1,0 +1,50 @@
+/** A set of patterns, compiled for lookups in a subject index. */
+import type { ByteRun } from "../../protocol/bytes.ts";
+import { anyByteFilter, type ByteFilter } from "../../protocol/subject_filter.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
+import { hasWildcard } from "../../protocol/subjects.ts";
+import { decodeText } from "../../protocol/text.ts";
+import { TokenQuery } from "./token_hashes.ts";
+
+/** Up to this many patterns are tried one by one. More are looked up in a trie. */
+const FEW = 32;
+const encoder = new TextEncoder();
+
+export class SubjectPatterns {
+  /** Without patterns, all subjects match. */
+  readonly patterns: readonly string[];
+  readonly matches: ByteFilter;
+  readonly matchesAll: boolean;
+  readonly isLiteral: boolean;
+  #queries: readonly TokenQuery[] | undefined;
+
+  constructor(patterns: readonly string[]) {
+    this.patterns = patterns;
+    this.matchesAll = patterns.length === 0 || patterns.includes(">");
+    this.isLiteral = !this.matchesAll && !patterns.some(hasWildcard);
+    this.matches = patterns.length <= FEW ? anyByteFilter(patterns) : trieFilter(patterns);
+  }
+
+  /** `undefined` if there are too many patterns to compare their token hashes. */
+  get queries(): readonly TokenQuery[] | undefined {
+    if (this.matchesAll || this.patterns.length > FEW) return undefined;
+    return this.#queries ??= this.patterns.map((pattern) => new TokenQuery(pattern));
+  }
+
+  /** The start of each pattern that is literal up to a final `>`. */
+  get prefixes(): Uint8Array[] {
+    return this.patterns.filter((pattern) => pattern.endsWith(".>") && !hasWildcard(pattern.slice(0, -2)))
+      .map((pattern) => encoder.encode(pattern.slice(0, -1)));
+  }
+}
+
+function trieFilter(patterns: readonly string[]): ByteFilter {
+  const trie = SubjectMap.of(patterns, true);
+  let exact: ByteFilter | undefined;
+  return (subject: ByteRun) => {
+    const name = decodeText(subject.bytes, subject.start, subject.end);
+    // The trie would take these for wildcards, or confuse invalid UTF-8 with a replacement character in a pattern.
+    if (/[*>\ufffd]|\.\.|^\.|\.$/.test(name)) return (exact ??= anyByteFilter(patterns))(subject);
+    return trie.findCovering(name) !== undefined;
+  };
+}

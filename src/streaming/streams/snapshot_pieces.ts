@@ -1,0 +1,76 @@
+/** Writes large protobuf fields as lists of pieces, so that no step copies or measures all of their bytes. */
+import { copyBytes } from "../../protocol/bytes.ts";
+import type { Offset } from "../../protocol/units.ts";
+import { writeVarint } from "../../protocol/varint.ts";
+
+const LENGTH_DELIMITED = 2;
+const VARINT_MAX = 8;
+const SMALLEST_PIECE = 32;
+const LARGEST_PIECE = 256 * 1024;
+
+export type Pieces = readonly Uint8Array[];
+
+/** Work in steps. The generator returns the pieces after the last step. */
+export type Writing = Generator<void, Pieces, void>;
+
+/** Returns one occurrence of a length-delimited field. */
+export function fieldOf(number: number, body: Pieces): Pieces {
+  const head = new Uint8Array(2 * VARINT_MAX);
+  const length = body.reduce((sum, piece) => sum + piece.length, 0);
+  return [head.subarray(0, writeVarint(head, writeVarint(head, 0, number * 8 + LENGTH_DELIMITED), length)), ...body];
+}
+
+export function concatenated(pieces: Pieces): Uint8Array {
+  const bytes = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    bytes.set(piece, at);
+    at += piece.length;
+  }
+  return bytes;
+}
+
+/** Runs all steps at once. */
+export function written(writing: Writing): Uint8Array {
+  for (;;) {
+    const step = writing.next();
+    if (step.done) return concatenated(step.value);
+  }
+}
+
+/** The body of a bytes field or of a packed one. */
+export class FieldWriter {
+  readonly #full: Uint8Array[] = [];
+  #piece = new Uint8Array(SMALLEST_PIECE);
+  #end = 0;
+  #lines = 0;
+
+  number(value: number): void {
+    this.#reserve(VARINT_MAX);
+    this.#end = writeVarint(this.#piece, this.#end, value);
+  }
+
+  /** Appends the bytes, after CRLF unless they are the first. */
+  line(bytes: Uint8Array, start: Offset, end: Offset): void {
+    this.#reserve(2 + end - start);
+    if (this.#lines++ > 0) {
+      this.#piece[this.#end++] = 0x0d;
+      this.#piece[this.#end++] = 0x0a;
+    }
+    this.#end = copyBytes(bytes, start, end, this.#piece, this.#end);
+  }
+
+  /** Returns the field, which is omitted if it is empty. */
+  field(number: number): Pieces {
+    return this.#end + this.#full.length === 0
+      ? []
+      : fieldOf(number, [...this.#full, this.#piece.subarray(0, this.#end)]);
+  }
+
+  #reserve(length: number): void {
+    if (this.#end + length <= this.#piece.length) return;
+    this.#full.push(this.#piece.subarray(0, this.#end));
+    this.#piece = new Uint8Array(Math.max(length, Math.min(LARGEST_PIECE, 4 * this.#piece.length)));
+    this.#end = 0;
+  }
+}
