@@ -97,7 +97,7 @@ export {
   type StreamSummary,
   summaryOf,
 } from "./streams/mod.ts";
-export { ChannelContents, type StreamContents } from "./contents/mod.ts";
+export { ChannelContents, type StreamContents, SubjectPatterns } from "./contents/mod.ts";
 export type { Replay } from "./stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";

@@ -22,11 +22,14 @@ import type { Sequence } from "../protocol/units.ts";
 import {
   addChannel,
   channelLimits,
-  IndexWriting,
+  concatenated,
+  fieldOf,
   newChannel,
+  type Pieces,
   restoreStreamFrom,
   StreamSnapshot,
-  streamSnapshot,
+  writeStream,
+  type Writing,
 } from "./streams/mod.ts";
 import { addClient, newClient, newGroup, REASSIGNED } from "./stan/mod.ts";
 import { attachConsumer } from "./consumers/mod.ts";
@@ -55,6 +58,8 @@ export type FirstOf = (channel: string) => Sequence;
 const VERSION = 1;
 /** The fields of a recent publish: guid, reply subject and client. */
 const PARTS = MARKS - 2;
+const CHANNELS_FIELD = 5;
+const STREAMS_FIELD = 10;
 
 const LimitsSnapshot = message({
   pattern: string(1),
@@ -124,7 +129,7 @@ const ChannelSnapshot = message({
   /** The first message that the limits retained; 0 if unknown. */
   first: uint64(9),
   /** One at most. */
-  streams: repeated(10, StreamSnapshot),
+  streams: repeated(STREAMS_FIELD, StreamSnapshot),
 });
 /** A channel in a snapshot. It holds no messages, only their range: from `first` and `expiredBefore` to `last`. */
 export type ChannelSnapshot = Message<typeof ChannelSnapshot>;
@@ -140,7 +145,7 @@ const StateSnapshot = message({
   maxChannels: uint64(2),
   limits: repeated(3, LimitsSnapshot),
   clients: repeated(4, ClientInfo),
-  channels: repeated(5, ChannelSnapshot),
+  channels: repeated(CHANNELS_FIELD, ChannelSnapshot),
   /** See `digest.ts`; 0 in snapshots of releases without a digest. */
   digest: uint64(6),
   digestScheme: uint64(7),
@@ -160,11 +165,11 @@ interface Along {
 
 /**
  * Writes a point-in-time snapshot in steps. The state may change meanwhile, provided that {@link before} is called for
- * each channel before its first change. Protobuf fields can be concatenated, so the pieces give the same bytes as a
- * single encoding.
+ * each channel before its first change. Protobuf fields can be concatenated, so the pieces decode like a single
+ * encoding.
  */
 export class SnapshotWriter {
-  readonly #pieces: Uint8Array[] = [];
+  readonly #pieces: (Uint8Array | Pieces)[] = [];
   readonly #clients: readonly Client[];
   readonly #channels: readonly Channel[];
   /** The piece index of each channel that is not written yet. */
@@ -174,8 +179,8 @@ export class SnapshotWriter {
   readonly #digest: number;
   #nextClient = 0;
   #nextChannel = 0;
-  /** The channels whose subject index is not written yet, with their piece indexes. */
-  readonly #indexes: { readonly place: number; readonly channel: ChannelSnapshot; readonly index: IndexWriting }[] = [];
+  /** The channels whose stream is not written yet, with their piece indexes. */
+  readonly #streams: { readonly place: number; readonly channel: Uint8Array; readonly stream: Writing }[] = [];
 
   constructor(state: State, { recent = [], firstOf = () => 0 }: Along = {}) {
     const { maxChannels, channels } = state.limits;
@@ -200,12 +205,11 @@ export class SnapshotWriter {
     this.#left.delete(channel);
     const first = this.#firsts[place - this.#clients.length - 1]!;
     const snapshot = channelSnapshot(channel, first);
-    const { index } = channel.stream ?? {};
-    if (index === undefined) this.#pieces[place] = StateSnapshot.encode({ channels: [snapshot] });
-    else this.#indexes.push({ place, channel: snapshot, index: new IndexWriting(index) });
+    if (channel.stream === undefined) this.#pieces[place] = StateSnapshot.encode({ channels: [snapshot] });
+    else this.#streams.push({ place, channel: ChannelSnapshot.encode(snapshot), stream: writeStream(channel.stream) });
   }
 
-  /** Writes one client, one channel or part of an index. Returns `false` when everything is written. */
+  /** Writes one client, one channel or part of a stream. Returns `false` when everything is written. */
   step(): boolean {
     if (this.#nextClient < this.#clients.length) {
       const client = this.#clients[this.#nextClient++]!;
@@ -216,27 +220,19 @@ export class SnapshotWriter {
       this.before(this.#channels[this.#nextChannel++]!);
       return true;
     }
-    const [next] = this.#indexes;
+    const next = this.#streams.at(-1);
     if (next === undefined) return false;
-    if (next.index.step()) return true;
-    this.#indexes.shift();
-    const streams = next.channel.streams.map((stream) => ({ ...stream, indexes: [next.index.snapshot] }));
-    this.#pieces[next.place] = StateSnapshot.encode({ channels: [{ ...next.channel, streams }] });
+    const step = next.stream.next();
+    if (!step.done) return true;
+    this.#streams.pop();
+    this.#pieces[next.place] = fieldOf(CHANNELS_FIELD, [next.channel, ...fieldOf(STREAMS_FIELD, step.value)]);
     return true;
   }
 
   /** Returns the snapshot. {@link step} must have returned `false`. */
   finish(): Uint8Array {
     this.#pieces.push(StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME }));
-    let size = 0;
-    for (const piece of this.#pieces) size += piece.length;
-    const bytes = new Uint8Array(size);
-    let at = 0;
-    for (const piece of this.#pieces) {
-      bytes.set(piece, at);
-      at += piece.length;
-    }
-    return bytes;
+    return concatenated(this.#pieces.flat());
   }
 }
 
@@ -247,6 +243,7 @@ export function encodeSnapshot(state: State): Uint8Array {
   return writing.finish();
 }
 
+/** Omits the stream, which is written in steps. */
 function channelSnapshot(channel: Channel, first: Sequence): ChannelSnapshot {
   const groups = [...channel.groups.values()];
   const { name, incarnation, last, lastTimestamp, expiredBefore, lastSubscriptionId } = channel;
@@ -267,7 +264,7 @@ function channelSnapshot(channel: Channel, first: Sequence): ChannelSnapshot {
     }),
     subscriptions: [...channel.subscriptions.values()].map((each) => subscriptionSnapshot(each, groups)),
     first,
-    streams: channel.stream === undefined ? [] : [streamSnapshot(channel.stream)],
+    streams: [],
   };
 }
 

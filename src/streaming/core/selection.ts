@@ -1,12 +1,11 @@
 /** Which messages of an indexed stream belong to a consumer, according to its filters and its deliver policy. */
 import type { ConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
-import { hasWildcard, matches } from "../../protocol/subjects.ts";
-import { anyByteFilter, type ByteFilter } from "../../protocol/subject_filter.ts";
+import { matches } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { ConsumerIndex } from "./consumer_index.ts";
 import type { Channel, Consumer } from "./state.ts";
-import { type Subject, SubjectIndex } from "../contents/mod.ts";
+import { type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 
 export function filtersOf({ filter_subject: one, filter_subjects: several = [] }: ConsumerConfig): readonly string[] {
   return one === undefined ? several : [one];
@@ -81,14 +80,15 @@ export function firstUndelivered(
  * stream.
  */
 const CHAINS_MAX = 32;
+/** The messages in a longer range of sequences are counted by the index instead of one by one. */
+const WALKED_MAX = 100_000;
 
 /** A view of a subject index. Its owner reports every change of a matching subject. */
 export class Selection {
   readonly #index: SubjectIndex;
   /** Among the messages up to this sequence, only the last of each subject is selected. */
   readonly #lastOnlyUpTo: Sequence;
-  readonly #filters: readonly string[];
-  readonly #isWanted: ByteFilter;
+  readonly #filters: SubjectPatterns;
   readonly #followsChains: boolean;
   /** Invariant: `#countAfter` selected messages have a sequence above `#at`. */
   #at: Sequence = 0;
@@ -100,20 +100,19 @@ export class Selection {
   constructor(index: SubjectIndex, filters: readonly string[], lastOnlyUpTo: Sequence) {
     this.#index = index;
     this.#lastOnlyUpTo = lastOnlyUpTo;
-    this.#filters = filters;
-    this.#isWanted = anyByteFilter(filters);
-    this.#followsChains = filters.length > 0 && filters.length <= CHAINS_MAX && !filters.some(hasWildcard);
+    this.#filters = new SubjectPatterns(filters);
+    this.#followsChains = this.#filters.isLiteral && filters.length <= CHAINS_MAX;
     this.#countAfter = this.#countAll();
   }
 
   /** Whether a filter matches the subject. */
   wants(subject: ByteRun): boolean {
-    return this.#isWanted(subject);
+    return this.#filters.matches(subject);
   }
 
   /** Whether the message is selected, delivered or not. */
   takes(sequence: Sequence, subject: Subject): boolean {
-    return this.#isWanted(subject.bytes) && this.#isCurrent(sequence);
+    return this.wants(subject.bytes) && this.#isCurrent(sequence);
   }
 
   /** The number of selected messages after `sequence`. The cost is the distance from the previous call's sequence. */
@@ -169,6 +168,10 @@ export class Selection {
 
   /** The number of selected messages in `(after, to]`. */
   #count(after: Sequence, to: Sequence): number {
+    const index = this.#index;
+    if (Math.min(to, index.last) - after > WALKED_MAX && this.#areAllCurrent(after)) {
+      return index.countMatching(this.#filters, after + 1) - index.countMatching(this.#filters, to + 1);
+    }
     let count = 0;
     this.#visit(after, (sequence) => {
       if (sequence <= to && this.#isCurrent(sequence)) count++;
@@ -179,11 +182,10 @@ export class Selection {
 
   /** Counts from the subject table where possible, which is smaller than the stream. */
   #countAll(): number {
-    if (this.#filters.length === 0 && this.#lastOnlyUpTo === 0) return this.#index.size;
+    if (this.#areAllCurrent(0)) return this.#index.countMatching(this.#filters, 0);
     let count = 0;
     for (const subject of this.#index.subjectsOf(this.#filters)) {
-      if (this.#lastOnlyUpTo === 0) count += subject.count;
-      else if (subject.last <= this.#lastOnlyUpTo) count++;
+      if (subject.last <= this.#lastOnlyUpTo) count++;
       else return this.#count(0, Infinity);
     }
     return count;
@@ -196,10 +198,7 @@ export class Selection {
   #visit(after: Sequence, visitor: (sequence: Sequence) => boolean, to: Sequence = Infinity): void {
     const index = this.#index;
     const from = (after >= this.#gapFrom && after < this.#gapTo ? this.#gapTo : after) + 1;
-    if (!this.#followsChains) {
-      index.visit(from, (sequence, subject) => sequence <= to && (!this.#isWanted(subject.bytes) || visitor(sequence)));
-      return;
-    }
+    if (!this.#followsChains) return index.visitMatching(this.#filters, from, to, visitor);
     const heads = Array.from(index.subjectsOf(this.#filters), (subject) => subject.firstFrom(from));
     for (let next = heads.filter((sequence) => sequence > 0); next.length > 0;) {
       const first = Math.min(...next);
@@ -207,6 +206,11 @@ export class Selection {
       const successor = index.nextTo(first);
       next = next.flatMap((each) => each !== first ? [each] : successor === 0 ? [] : [successor]);
     }
+  }
+
+  /** Whether the deliver policy selects every matching message after `sequence`. */
+  #areAllCurrent(sequence: Sequence): boolean {
+    return sequence >= this.#lastOnlyUpTo || this.#index.size === this.#index.subjectCount;
   }
 
   /** Whether the deliver policy selects a message whose subject matches. */

@@ -19,7 +19,7 @@ export {
   startIdling,
   stopIdling,
 } from "./channel.ts";
-export { IndexWriting, removedRanges } from "./index_snapshot.ts";
+export { removedRanges } from "./index_snapshot.ts";
 export {
   findRemovable,
   isOfInterest,
@@ -33,7 +33,8 @@ export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "
 export { conditionsOfCopy, stage, unstage } from "./publish_conditions.ts";
 export { purge } from "./purge.ts";
 export { type Arrival, goneAt, isStrict, limit, sizeOf, take, trim } from "./retention.ts";
+export { concatenated, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";
 export { afterStreamChange, beforeStreamChange, measured, refusalBySeal } from "./stream_changes.ts";
-export { restoreStreamFrom, StreamSnapshot, streamSnapshot } from "./stream_snapshot.ts";
+export { restoreStreamFrom, StreamSnapshot, writeStream } from "./stream_snapshot.ts";
 export { readSummary, resume, type StreamSummary, summaryOf } from "./stream_summary.ts";
 export { needsIndex, refusalToCapture, restoreStream, setStream, streamNote, upgradeStream } from "./streams.ts";
