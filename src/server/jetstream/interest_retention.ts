@@ -103,12 +103,10 @@ export class AckedMessageRemover {
 }
 
 /** Returns the messages to delete, ascending. */
-function removable(channel: Channel, { done, checksAll, exhausted }: Settled): Sequence[] {
+function removable(channel: Channel, { done, checksAll }: Settled): Sequence[] {
   const { config, index } = channel.stream!;
-  const check = (candidates?: Set<Sequence>) =>
-    findRemovable(channel, candidates).filter((each) => !exhausted.has(each));
-  if (config.retention !== "workqueue") return check(checksAll ? undefined : done);
+  if (config.retention !== "workqueue") return findRemovable(channel, checksAll ? undefined : done);
   // In a work queue an ack is final, even if the message once reached `max_deliver` or the consumer's filter has changed.
   const acknowledged = [...done].filter((sequence) => index!.has(sequence));
-  return (checksAll ? [...new Set([...acknowledged, ...check()])] : acknowledged).sort((a, b) => a - b);
+  return (checksAll ? [...new Set([...acknowledged, ...findRemovable(channel)])] : acknowledged).sort((a, b) => a - b);
 }

@@ -69,12 +69,14 @@ export function acknowledgeUpTo(context: Context, consumer: Consumer, last: Sequ
   const to = Math.min(last, group.lastSent);
   if (to < from) return;
   dispatch.pendingFloor = to + 1;
-  for (const { pending } of group.members) {
-    const candidates = to - from < pending.size
+  // The ack also covers the messages that retention has kept after `max_deliver`.
+  const exhausted = [dispatch.exhausted, sub.channel.stream!.exhausted];
+  for (const messages of [...group.members.map(({ pending }) => pending), ...exhausted]) {
+    const candidates = to - from < messages.size
       ? Array.from({ length: to - from + 1 }, (_, i) => from + i)
-      : pending.keys();
+      : messages.keys();
     for (const sequence of candidates) {
-      if (sequence <= to && pending.has(sequence)) acknowledge(context, sub, sequence);
+      if (sequence <= to && messages.has(sequence)) acknowledge(context, sub, sequence);
     }
   }
   const [lowestPending] = sub.pending.keys();

@@ -16,6 +16,8 @@ export class DispatchState {
   readonly deadlines: DeadlineHeap;
   /** No message below this sequence is pending. */
   pendingFloor: Sequence = 0;
+  /** See `consumer_exhaustion.ts`. The value is `false` once this consumer has acknowledged the message. */
+  readonly exhausted = new Map<Sequence, boolean>();
   /** With ack policy `none`: the cursor has moved since it was last recorded. */
   hasUnrecordedCursor = false;
   /** Whether the stored ack state is current, has changed since the last checkpoint tick, or had changed before it. */

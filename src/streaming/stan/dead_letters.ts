@@ -9,6 +9,7 @@ import {
   type Channel,
   type Context,
   isExhausted,
+  markExhausted,
   repeatsOf,
   selectionOf,
   setDeadline,
@@ -49,6 +50,7 @@ function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
 function emitExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
   const consumer = owner.group?.consumer;
   if (consumer === undefined) return;
+  markExhausted(consumer, sequence);
   context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
 }
 

@@ -15,6 +15,7 @@ import {
   isFull,
   isShared,
   keepDelivered,
+  markAckOfExhausted,
   type QueueGroup,
   recordDeadline,
   selectionOf,
@@ -169,8 +170,11 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   let holder: Subscription | undefined = subscription;
   if (!subscription.pending.has(sequence) && group !== undefined) holder = holderOf(group, sequence);
   subscription.retryAfter = FIRST_RETRY;
+  const { consumer } = subscription;
+  const wasExhausted = consumer !== undefined && markAckOfExhausted(consumer, sequence);
   if (holder === undefined) {
-    if (isExhaustedWork(subscription, sequence)) reportDone(context, subscription, sequence);
+    // A late ack still completes a message that retention has kept after `max_deliver`.
+    if (wasExhausted && isSelected(consumer, sequence)) reportDone(context, subscription, sequence);
     return askIfRoom(context, subscription);
   }
   forgetRedeliveries(context, holder, sequence);
@@ -178,11 +182,7 @@ export function acknowledge(context: Context, subscription: Subscription, sequen
   reportDone(context, holder, sequence);
 }
 
-/** Whether this consumer left the message in its work queue after `max_deliver`. A late ack still completes it. */
-function isExhaustedWork({ channel: { stream }, consumer }: Subscription, sequence: Sequence): boolean {
-  if (consumer === undefined || stream!.config.retention !== "workqueue" || !stream!.exhausted.has(sequence)) {
-    return false;
-  }
-  const subject = stream!.index!.subjectAt(sequence);
+function isSelected(consumer: Consumer, sequence: Sequence): boolean {
+  const subject = consumer.sub.channel.stream!.index!.subjectAt(sequence);
   return subject !== undefined && selectionOf(consumer)!.takes(sequence, subject);
 }

@@ -15,7 +15,9 @@ import {
   consumersMatching,
   type Context,
   cursorOf,
+  mayHaveExhausted,
   selectionOf,
+  startOf,
   type Stream,
   type StreamLimits,
 } from "../core/mod.ts";
@@ -69,19 +71,19 @@ export function findRemovable(channel: Channel, candidates?: Iterable<Sequence>)
 
 function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boolean {
   const { stream } = channel;
-  if (stream!.exhausted.has(sequence)) return true;
   const takers = consumersMatching(channel, subject.bytes).filter((each) =>
     each.config.direct !== true && selectionOf(each)!.takes(sequence, subject)
   );
   if (stream!.config.retention === "workqueue") {
+    if (stream!.exhausted.has(sequence)) return true;
     // A consumer has not processed the messages before its start.
-    return !takers.some((each) => sequence >= (each.config.opt_start_seq ?? 0) && isDoneBy(each, sequence));
+    return !takers.some((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence));
   }
   return !takers.every((each) => isDoneBy(each, sequence));
 }
 
 function isDoneBy(consumer: Consumer, sequence: Sequence): boolean {
-  return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence);
+  return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence) && !mayHaveExhausted(consumer, sequence);
 }
 
 /** Removes acknowledged or expired messages, and marks those that reached `max_deliver` as retained. */

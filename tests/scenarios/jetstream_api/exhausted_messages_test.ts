@@ -1,0 +1,61 @@
+/** What retention and consumer info do with messages that reach `max_deliver`. */
+import assert from "node:assert/strict";
+import { publishTo, TestConsumer } from "./test_consumer.ts";
+import { standalone, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
+
+/** Creates an interest stream with one message, which each of the consumers has received once. */
+async function delivered(servers: VirtualJetStream, names: readonly string[], config: object = {}) {
+  await servers.client.createStream({ name: "S", subjects: ["s.*"], retention: "interest" });
+  const consumers = [];
+  for (const name of names) {
+    consumers.push(await TestConsumer.create(servers, "S", name, { max_deliver: 1, ...config }));
+  }
+  await publishTo(servers, "s.x");
+  const replies = [];
+  for (const consumer of consumers) {
+    const [message] = await consumer.fetch();
+    replies.push((body?: string) => consumer.ack(message, body));
+  }
+  return replies;
+}
+
+for (const restarts of [false, true]) {
+  const name = `an interest stream keeps an exhausted message until each consumer has acknowledged it`;
+  virtualTest(restarts ? `${name}, across a restart` : name, standalone, async (servers) => {
+    const [a, b, c] = await delivered(servers, ["a", "b", "c"]);
+    await a!("-NAK");
+    await b!("-NAK");
+    if (restarts) await servers.restart();
+    for (const ack of [a, a, c, c]) await ack!();
+    assert.equal(await servers.client.countIn("S"), 1);
+    await b!();
+    assert.equal(await servers.client.countIn("S"), 0);
+  });
+}
+
+virtualTest("a late ack does not remove a message that another consumer has pending", standalone, async (servers) => {
+  const [a, b] = await delivered(servers, ["a", "b"]);
+  await a!("-NAK");
+  await a!();
+  assert.equal(await servers.client.countIn("S"), 1);
+  await b!();
+  assert.equal(await servers.client.countIn("S"), 0);
+});
+
+virtualTest("with ack policy all, the ack of a later message covers an exhausted one", standalone, async (servers) => {
+  const [a] = await delivered(servers, ["a"], { ack_policy: "all" });
+  await a!("-NAK");
+  await publishTo(servers, "s.x");
+  const consumer = new TestConsumer(servers, "S", "a");
+  await consumer.ack((await consumer.fetch())[0]);
+  assert.equal(await servers.client.countIn("S"), 0);
+});
+
+virtualTest("num_redelivered is 0 after an update of max_deliver to 1", standalone, async (servers) => {
+  const [a] = await delivered(servers, ["a"], { max_deliver: 3 });
+  const consumer = new TestConsumer(servers, "S", "a");
+  await a!("-NAK");
+  await consumer.fetch();
+  assert.equal((await consumer.api("INFO")).num_redelivered, 1);
+  assert.equal((await consumer.configure({ max_deliver: 1 })).num_redelivered, 0);
+});
