@@ -7,7 +7,7 @@ import type { Priorities } from "./priority_groups.ts";
 export type DeliverPolicy = "all" | "last" | "new" | "by_start_sequence" | "by_start_time" | "last_per_subject";
 export type AckPolicy = "none" | "all" | "explicit" | "flow_control";
 
-export interface ConsumerConfig extends Priorities {
+export interface ConsumerConfig extends Priorities, InternalFields {
   readonly durable_name?: string;
   readonly name?: string;
   readonly description?: string;
@@ -48,6 +48,28 @@ export interface ConsumerConfig extends Priorities {
   readonly metadata?: Readonly<Record<string, string>>;
   /** Nothing is delivered before this time. RFC 3339. */
   readonly pause_until?: string;
+}
+
+/** What the server stores with a configuration. Clients neither set nor see these fields. */
+interface InternalFields {
+  /** The start sequence of the last reset request. */
+  readonly reset_seq?: number;
+}
+
+export function withoutInternalFields(config: ConsumerConfig): ConsumerConfig {
+  const { reset_seq: _reset, ...shown } = config;
+  return shown;
+}
+
+/** The API level that a server needs for this configuration. */
+export function requiredApiLevel(config: ConsumerConfig): number {
+  if (config.ack_policy === "flow_control") return 4;
+  return config.pause_until !== undefined || config.priority_policy !== undefined ? 1 : 0;
+}
+
+/** Names a setting that nodes without {@link EXTENDED_STREAMS_VERSION} would not honour. */
+export function extendedSettingOf(config: ConsumerConfig): string | undefined {
+  return config.ack_policy === "flow_control" ? "the ack policy flow_control" : undefined;
 }
 
 /** About 285 years. Go clients decode a duration as a 64-bit integer. */

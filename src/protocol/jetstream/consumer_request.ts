@@ -17,6 +17,7 @@ import {
   pedantic,
 } from "./api_error.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
+import { FLOW_ACK_SETTINGS, flowAcksProblem, missingFlowAckSetting } from "./consumer_flow_acks.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, MILLISECOND, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
 import { prioritiesProblem, readPriorities } from "./priority_groups.ts";
@@ -56,7 +57,8 @@ export function readConsumerConfig(
   try {
     const fields = new JsonFields(request);
     const config = read(fields, stream.consumer_limits ?? {});
-    return identityProblem(config) ?? replicasProblem(config, stream, isClustered) ?? redeliveryProblem(config) ??
+    return identityProblem(config) ?? replicasProblem(config, stream, isClustered) ?? flowAcksProblem(config) ??
+      redeliveryProblem(config) ??
       (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
       limitsProblem(config, stream) ?? filtersProblem(config) ?? startProblem(config) ?? optionsProblem(config) ??
       prioritiesProblem(config) ?? workQueueProblem(config, stream) ?? unsupportedOption(fields) ?? config;
@@ -69,14 +71,11 @@ export function readConsumerConfig(
 /** Reads the configuration in a backup. As with streams, only the types and the subjects are checked. */
 export function readStoredConsumerConfig(stored: unknown): ConsumerConfig | ApiError {
   try {
-    const { ack_policy: policy, opt_start_time: start, pause_until: until } = (stored ?? {}) as Partial<ConsumerConfig>;
-    // Earlier releases stored any time that `Date.parse` accepts, and the server itself sets `flow_control`.
-    const lenient = {
-      opt_start_time: null,
-      pause_until: null,
-      ...(policy === "flow_control" && { ack_policy: "all" }),
-    };
-    const config = read(new JsonFields({ ...stored as object, ...lenient }), {});
+    const { opt_start_time: start, pause_until: until } = (stored ?? {}) as Partial<ConsumerConfig>;
+    // Earlier releases stored any time that `Date.parse` accepts.
+    const fields = new JsonFields({ ...stored as object, opt_start_time: null, pause_until: null });
+    const config = read(fields, {});
+    fields.sequence("reset_seq");
     const isTime = (time: unknown) =>
       time === undefined || (typeof time === "string" && !Number.isNaN(Date.parse(time)));
     if (!isTime(start) || !isTime(until)) throw new WrongField(isTime(start) ? "pause_until" : "opt_start_time");
@@ -103,7 +102,8 @@ function read(fields: JsonFields, limits: NonNullable<StreamConfig["consumer_lim
   const metadata = readMetadata(fields);
   const threshold = given.inactive_threshold ?? limits.inactive_threshold ??
     (given.durable_name === undefined ? INACTIVE_THRESHOLD : undefined);
-  const ackPolicy = fields.choice("ack_policy", ["none", "all", "explicit"]);
+  const ackPolicy = fields.choice("ack_policy", ["none", "all", "explicit", "flow_control"]);
+  const hasAckWait = ackPolicy === "explicit" || ackPolicy === "all";
   const isPushWithoutAcks = ackPolicy === "none" && given.deliver_subject !== undefined;
   const maxPending = given.max_ack_pending ?? (isPushWithoutAcks ? undefined : limits.max_ack_pending) ??
     (ackPolicy === "none" ? undefined : MAX_ACK_PENDING);
@@ -120,7 +120,8 @@ function read(fields: JsonFields, limits: NonNullable<StreamConfig["consumer_lim
     ...(metadata === undefined ? {} : { metadata }),
     ...(backoff.length === 0 ? {} : { backoff }),
     ...(filters.length === 0 ? {} : { filter_subjects: filters }),
-    ...(ackPolicy === "none" ? {} : { ack_wait: backoff[0] ?? given.ack_wait ?? ACK_WAIT }),
+    ...(hasAckWait ? { ack_wait: backoff[0] ?? given.ack_wait ?? ACK_WAIT } : {}),
+    ...(ackPolicy === "flow_control" ? FLOW_ACK_SETTINGS : {}),
     ...(maxPending === undefined ? {} : { max_ack_pending: maxPending }),
     ...(given.deliver_subject === undefined ? { max_waiting: given.max_waiting ?? MAX_WAITING } : {}),
   };
@@ -173,7 +174,8 @@ export function changedByLimits(
   }
   const missing = (["max_ack_pending", "inactive_threshold"] as const)
     .find((name) => limits[name] !== undefined && numberOf(name) === 0);
-  return missing && pedantic(`${missing} must be set if it's configured in stream limits`);
+  if (missing !== undefined) return pedantic(`${missing} must be set if it's configured in stream limits`);
+  return missingFlowAckSetting(new JsonFields(request));
 }
 
 function identityProblem(
@@ -280,7 +282,7 @@ function optionsProblem(config: ConsumerConfig): ApiError | undefined {
 
 function workQueueProblem(config: ConsumerConfig, stream: StreamConfig): ApiError | undefined {
   if (stream.retention !== "workqueue" || config.direct === true) return undefined;
-  if (config.ack_policy !== "explicit") return ApiErrors.consumerWorkQueueNeedsAcks;
+  if (config.ack_policy === "none" || config.ack_policy === "all") return ApiErrors.consumerWorkQueueNeedsAcks;
   return config.deliver_policy === "all" ? undefined : ApiErrors.consumerWorkQueueNeedsAll;
 }
 

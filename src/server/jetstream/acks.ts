@@ -101,7 +101,7 @@ export class Acks {
     if (!this.#subject.read(message.buffer, message.subjectStart, message.subjectEnd)) return;
     const consumer = this.#consumerOf(message.buffer);
     const reply = replyTo(message);
-    if (consumer === undefined || consumer.config.ack_policy === "none") {
+    if (consumer === undefined || !hasAckSubjects(consumer)) {
       // Reply "no responders", unless the ack may be meant for another server's consumer.
       const isOurs = !this.#mayBeForeign && !this.#isHeardAfar(message);
       if (reply === undefined || !isOurs) return;
@@ -200,4 +200,8 @@ export class Acks {
 function ackIn({ buffer, payloadStart, payloadEnd }: Inbound): Ack | undefined {
   const isPlain = sameBytes(PLAIN_ACK, 0, PLAIN_ACK.length, buffer, payloadStart, payloadEnd);
   return readAck(isPlain ? "" : decoder.decode(buffer.subarray(payloadStart, payloadEnd)));
+}
+
+function hasAckSubjects({ config: { ack_policy: policy } }: Consumer): boolean {
+  return policy === "explicit" || policy === "all";
 }

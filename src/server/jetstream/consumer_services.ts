@@ -118,6 +118,13 @@ export class ConsumerServices {
     service.activeAt = service.ackedAt = this.#deps.clock.now();
   }
 
+  /** The consumer was reset, so it has no last delivery and no last ack. */
+  restarted(consumer: Consumer): void {
+    const service = this.#serviceOf(consumer);
+    service.ackedAt = undefined;
+    if (consumer.delivered === 0) service.sentAt = undefined;
+  }
+
   /** A pending message has left the stream. That moves the ack floor, but is no activity of a client. */
   terminated(consumer: Consumer): void {
     this.#serviceOf(consumer).ackedAt = this.#deps.clock.now();

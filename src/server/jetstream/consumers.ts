@@ -6,6 +6,7 @@ import {
   changedByLimits,
   type ConsumerConfig,
   consumerNamesProblem,
+  extendedSettingOf,
   invalidConsumer,
   isSameConsumer,
   JsonFields,
@@ -15,16 +16,18 @@ import {
   refusalToChangeConsumer,
 } from "../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
-import type { Operation, Start } from "../../protocol/operations.ts";
+import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
-import { type Consumer, consumerGroup } from "../../streaming/mod.ts";
+import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
+import { invalidReset, refusalToReset } from "./consumer_reset.ts";
+import type { ConsumerServices } from "./consumer_services.ts";
 import { contentsOf } from "./contents.ts";
-import { errorOf, refusalByAge } from "./errors.ts";
+import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 import { pageOf } from "./lists.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "./mirror_consumers.ts";
@@ -41,6 +44,7 @@ export interface ConsumerDependencies extends StreamDependencies {
    * after its predecessor has been applied, so the conditions are decided in log order.
    */
   readonly mutations: KeyedQueue;
+  readonly services: Pick<ConsumerServices, "restarted">;
   readonly useOf: (consumer: Consumer) => ConsumerUse;
 }
 
@@ -81,6 +85,10 @@ export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
       answer: "consumer_pause_response",
       isRepeatable: true,
       handle: serialized((request) => named((channel, consumer) => pause(deps, channel, consumer, request))(request)),
+    },
+    "CONSUMER.RESET": {
+      answer: "consumer_reset_response",
+      handle: serialized((request) => named((channel, consumer) => reset(deps, channel, consumer, request))(request)),
     },
     "CONSUMER.NAMES": {
       answer: "consumer_names_response",
@@ -149,7 +157,12 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
     if (changed !== undefined) return changed;
     const config = readConsumerConfig(given, channel.stream.config, deps.journal.describe !== undefined);
-    return isApiError(config) ? config : createOn(deps, channel, { name, action, config });
+    if (isApiError(config)) return config;
+    const setting = extendedSettingOf(config);
+    const outdated = setting === undefined
+      ? undefined
+      : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
+    return outdated ?? createOn(deps, channel, { name, action, config });
   });
 }
 
@@ -197,7 +210,13 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   // Only a pause request changes the pause of an existing consumer.
   const { pause_until: askedPause, ...settings } = asked.config;
   const pause = present === undefined ? askedPause : present.config.pause_until;
-  const config = { ...settings, name, ...(pause === undefined ? {} : { pause_until: pause }) };
+  const reset = present?.config.reset_seq;
+  const config: ConsumerConfig = {
+    ...settings,
+    name,
+    ...(pause === undefined ? {} : { pause_until: pause }),
+    ...(reset === undefined ? {} : { reset_seq: reset }),
+  };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
     if (isSameConsumer(present.config, config)) return infoOf(deps, channel, present);
@@ -322,6 +341,36 @@ async function pause(
     pause_until: until ?? apiTime(0n),
     ...(left > 0n ? { pause_remaining: Number(left) } : {}),
   };
+}
+
+/** Moves the consumer to the requested sequence, or back to its ack floor. Its consumer sequence begins again at 1. */
+async function reset(
+  deps: ConsumerDependencies,
+  channel: StreamChannel,
+  shown: ShownConsumer,
+  request: ApiRequest,
+): Promise<ApiReply> {
+  const { name, config, group } = shown;
+  const asked = fieldsOf(request).sequence("seq") ?? 0;
+  const time = asked === 0 ? undefined : parseApiTime(config.opt_start_time ?? "");
+  const startByTime = time === undefined ? 0 : await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  if (group.members.some(({ consumer, offline }) => consumer === undefined && !offline)) {
+    return invalidReset(consumerInUse(shown));
+  }
+  const sequence = asked || ackFloorOf(shown).sequence + 1;
+  const start: Start = { kind: "sequence", sequence };
+  const refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
+    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset") ??
+    await commitOn(deps, [
+      settingOf(deps, channel, { name, group, config: { ...config, reset_seq: sequence } }),
+      { kind: "restart consumer", channel: channel.name, consumer: name, start, renumbers: true },
+    ]);
+  if (refusal !== undefined) return refusal;
+  const consumer = channel.consumers.get(name);
+  if (consumer === undefined) return ApiErrors.consumerNotFound;
+  deps.services.restarted(consumer);
+  return { ...infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 })), reset_seq: sequence };
 }
 
 /** Deletes the consumer, unless its group currently has STAN members. */

@@ -55,7 +55,7 @@ export class PushReceivers implements Receivers {
 
   /** Whether flow-control replies are the consumer's acks, as they are for a mirror or source of a work queue. */
   get acksByFlowControl(): boolean {
-    return this.#consumer.config.ack_policy as string === "flow_control";
+    return this.#consumer.config.ack_policy === "flow_control";
   }
 
   send(message: OutgoingMessage, now: Millis): boolean {

@@ -4,7 +4,7 @@ import type { RestartConsumer } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type Context, DispatchState, forgetCounts, storeAckState, storeDelivered } from "../core/mod.ts";
-import { configureSub, consumerInUse, newConsumerSub } from "./consumers.ts";
+import { configureSub, consumerInUse, newConsumerSub, releaseInterest } from "./consumers.ts";
 import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
 
 /**
@@ -16,9 +16,11 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   if (channel === undefined || consumer === undefined) return refused(ApiErrors.consumerNotFound.description);
   if (consumer.group.members.length > 1) return refused(consumerInUse(consumer));
   const { sub: former } = consumer;
+  const position = positionBefore(operation.start, channel.last);
+  releaseInterest(context, consumer, position);
   forgetCounts(context, consumer);
   channel.subscriptions.delete(former.id);
-  const group = consumer.group = newGroup(consumer.group.name, positionBefore(operation.start, channel.last));
+  const group = consumer.group = newGroup(consumer.group.name, position);
   channel.groups.set(group.name, group);
   const sub = consumer.sub = newConsumerSub(channel, group);
   group.consumer = sub.consumer = consumer;
@@ -30,9 +32,9 @@ export function restartConsumer(context: Context, operation: RestartConsumer, no
   consumer.dispatch = new DispatchState(sub.pending);
   consumer.numbers.clear();
   consumer.ackFloor = undefined;
-  consumer.wasReset = true;
+  consumer.wasReset = operation.renumbers !== true;
   // A mirror or source expects the consumer sequence to begin again.
-  if (consumer.config.ack_policy as string === "flow_control") consumer.delivered = 0;
+  if (operation.renumbers === true || consumer.config.ack_policy === "flow_control") consumer.delivered = 0;
   // In this order: a power loss between the two records must not lose the consumer.
   storeRecord(context, sub, "create");
   storeRecord(context, former, "forget");

@@ -105,13 +105,17 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
 }
 
 /**
- * The consumer's filters are about to change, so an interest stream must check whether its messages are still needed.
+ * The consumer's filters or position are about to change, so an interest stream must check whether its messages up to
+ * `last` are still needed.
  */
-function releaseInterest(context: Context, consumer: Consumer): void {
+export function releaseInterest(context: Context, consumer: Consumer, last: Sequence = Infinity): void {
   const { channel, pending } = consumer.sub;
   if (!context.leading || channel.stream!.config.retention !== "interest") return;
-  const undelivered = selectionOf(consumer)?.after(consumer.group.lastSent, Infinity) ?? [];
-  for (const sequence of [...pending.keys(), ...undelivered]) context.emit({ kind: "done with", channel, sequence });
+  const { lastSent } = consumer.group;
+  const undelivered = selectionOf(consumer)?.after(lastSent, last - lastSent) ?? [];
+  for (const sequence of [...pending.keys(), ...consumer.dispatch.exhausted.keys(), ...undelivered]) {
+    if (sequence <= last) context.emit({ kind: "done with", channel, sequence });
+  }
 }
 
 /** In a work queue, at most one consumer may match each subject. */
@@ -205,10 +209,10 @@ export function attachConsumer(
   return consumer;
 }
 
-export function configureSub(
-  sub: Subscription,
-  { ack_wait: ackWait = 30 * SECOND, max_ack_pending: most = -1 }: ConsumerConfig,
-): void {
+export function configureSub(sub: Subscription, config: ConsumerConfig): void {
+  // With ack policy `flow_control`, the receiver detects a loss itself and resets the consumer.
+  const usual = config.ack_policy === "flow_control" ? UNLIMITED * SECOND : 30 * SECOND;
+  const { ack_wait: ackWait = usual, max_ack_pending: most = -1 } = config;
   // A backoff value may be 0, and a message would then be redelivered without any pause.
   sub.ackWaitInSecs = Math.max(0.001, ackWait / SECOND);
   sub.maxInFlight = most > 0 ? most : UNLIMITED;
@@ -262,7 +266,7 @@ export function restoreConsumer(
 }
 
 /** Returns the error text for a consumer whose group still has STAN members. */
-export function consumerInUse({ name }: Consumer): string {
+export function consumerInUse({ name }: Pick<Consumer, "name">): string {
   return `consumer "${name}" is in use by streaming clients`;
 }
 

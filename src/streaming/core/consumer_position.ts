@@ -1,4 +1,5 @@
 /** A consumer's cursor and ack floor, as clients see them. */
+import type { ConsumerConfig } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Consumer, QueueGroup } from "./state.ts";
 
@@ -29,7 +30,12 @@ export type ConsumerPosition = Pick<Consumer, "config" | "delivered" | "numbers"
  */
 export function cursorOf({ config, delivered, group, wasReset }: ConsumerPosition): Sequence {
   const waitsForStart = delivered === 0 && wasReset !== true && config.direct !== true && group.members.length < 2;
-  return waitsForStart ? Math.max(group.lastSent, (config.opt_start_seq ?? 0) - 1) : group.lastSent;
+  return waitsForStart ? Math.max(group.lastSent, startOf(config) - 1) : group.lastSent;
+}
+
+/** The sequence at which the consumer was told to start, by its configuration or by its last reset; 0 if there is none. */
+export function startOf({ reset_seq: reset, opt_start_seq: start = 0 }: ConsumerConfig): Sequence {
+  return reset ?? start;
 }
 
 /** The number of pending messages of all members of the group. */

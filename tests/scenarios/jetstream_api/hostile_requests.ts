@@ -162,6 +162,7 @@ export class HostileRequests {
       [`CONSUMER.INFO.${s}.${c}`, {}],
       [`CONSUMER.DELETE.${s}.${c}`, {}],
       [`CONSUMER.PAUSE.${s}.${c}`, { pause_until: TIME }],
+      [`CONSUMER.RESET.${s}.${c}`, random.pick([{}, { seq: 2 }])],
       [`CONSUMER.UNPIN.${s}.${c}`, { group: "g" }],
       [`CONSUMER.LEADER.STEPDOWN.${s}.${c}`, { placement: { preferred: "nobody" } }],
     ];
@@ -230,7 +231,7 @@ export class HostileRequests {
     });
     return {
       durable_name: name,
-      ack_policy: random.pick(["explicit", "explicit", "all", "none"]),
+      ack_policy: random.pick(["explicit", "explicit", "all", "none", "flow_control"]),
       ...start,
       ...mode,
       ...options,
