@@ -169,6 +169,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
     consumer: string(2),
     startKind: int32(3),
     startSequence: uint64(4),
+    renumbers: bool(5),
   }),
 };
 
@@ -356,11 +357,15 @@ function bodyOf(operation: Exclude<Operation, Publish>): Record<string, unknown>
 
 function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<string, unknown>): Operation {
   if ("startKind" in body) {
-    const { startKind, startSequence, ...rest } = body as { startKind: number; startSequence: number };
+    const { startKind, startSequence, renumbers, ...rest } = body as {
+      startKind: number;
+      startSequence: number;
+      renumbers?: boolean;
+    };
     const name = STARTS[startKind];
     if (name === undefined) throw new Malformed(`unknown start ${startKind}`, 0);
     const start: Start = name === "sequence" ? { kind: name, sequence: startSequence } : { kind: name };
-    return { kind, ...rest, start } as Operation;
+    return { kind, ...rest, start, ...(renumbers && { renumbers }) } as Operation;
   }
   if (kind === "connect") return { kind, ...body as Omit<Connect, "kind"> };
   if (kind === "set limits") {

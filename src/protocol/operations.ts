@@ -235,6 +235,8 @@ export interface RestartConsumer {
   readonly channel: string;
   readonly consumer: string;
   readonly start: Start;
+  /** The consumer sequence begins again at 1. From {@link EXTENDED_STREAMS_VERSION} on. */
+  readonly renumbers?: boolean;
 }
 
 /** Deletes a consumer, and its group unless that has other members. */

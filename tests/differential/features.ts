@@ -1,7 +1,9 @@
 /** The generators of histories, by feature. Each has its own seeds, so a new one changes no existing history. */
+import { consumerResetHistory } from "./consumer_reset_generator.ts";
 import { generateHistory } from "./generator.ts";
 import type { History } from "./history.ts";
 
 export const FEATURES: ReadonlyMap<string, (seed: number, length: number) => History> = new Map([
   ["core", generateHistory],
+  ["reset", consumerResetHistory],
 ]);

@@ -29,7 +29,7 @@ export type Step =
 
 /** The fields of an update are merged into the last configuration that the server accepted. */
 export type StreamRequest = "create stream" | "update stream" | "purge" | "delete message" | "get" | "direct get";
-export type ConsumerRequest = "create consumer" | "update consumer" | "pull" | "pause";
+export type ConsumerRequest = "create consumer" | "update consumer" | "pull" | "pause" | "reset";
 
 export interface Message {
   readonly subject: string;

@@ -11,15 +11,7 @@ export interface KnownDifference {
 }
 
 /** Faults of this server. Remove an entry together with its cause. */
-const OPEN: readonly KnownDifference[] = [
-  {
-    name: "an interest stream keeps a message that is acknowledged after it reached max_deliver",
-    diverges: true,
-    matches: (sighting) =>
-      sighting.path === "stream.state.messages" && !isGreater(sighting) && sighting.step.kind === "ack" &&
-      at(sighting.oracle, "stream.config.retention") === "interest" && mayHaveExhausted(sighting),
-  },
-];
+const OPEN: readonly KnownDifference[] = [];
 
 /** nats-server contradicts its own documentation or its own state. This server keeps the correct behaviour. */
 const ORACLE_FAULTS: readonly KnownDifference[] = [
@@ -171,7 +163,7 @@ const CHOICES: readonly KnownDifference[] = [
   {
     name: "an error reply has no zero-valued result fields",
     matches: ({ path, ours }) =>
-      /\.(purged|paused|pause_until)$/.test(path) && at(ours, "received.reply.0.error") !== undefined,
+      /\.(purged|paused|pause_until|reset_seq)$/.test(path) && at(ours, "received.reply.0.error") !== undefined,
   },
   {
     name: "a consumer that a work queue refuses for two reasons may be told the other one",

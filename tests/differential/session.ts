@@ -120,6 +120,11 @@ export class Session {
         return;
       case "pause":
         return void await this.#api(`CONSUMER.PAUSE.${path}`, step.fields);
+      case "reset":
+        // nats-server does not reply if the consumer does not exist.
+        if (consumer.config === undefined) return;
+        if (await this.#api(`CONSUMER.RESET.${path}`, await this.#resolve(step.fields))) consumer.deliveries = [];
+        return;
       case "pull":
         if (consumer.config === undefined) return;
         consumer.inboxes.push(this.#send(`$JS.API.CONSUMER.MSG.NEXT.${path}`, JSON.stringify(step.fields), consumer));

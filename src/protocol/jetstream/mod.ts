@@ -5,7 +5,13 @@
  */
 export * from "./api_error.ts";
 export { parseApiTime } from "./api_time.ts";
-export { type ConsumerConfig, pauseLeft, refusalToChangeConsumer, samplePercent } from "./consumer_config.ts";
+export {
+  type ConsumerConfig,
+  extendedSettingOf,
+  pauseLeft,
+  refusalToChangeConsumer,
+  samplePercent,
+} from "./consumer_config.ts";
 export {
   changedByLimits,
   consumerNamesProblem,

@@ -1,7 +1,7 @@
 /** Stream and consumer configurations as replies show them, and as repeated create requests compare them. */
 import { API_LEVEL } from "../jetstream_level.ts";
 import { JETSTREAM_NATS_VERSION } from "../nats_version.ts";
-import type { ConsumerConfig } from "./consumer_config.ts";
+import { type ConsumerConfig, requiredApiLevel, withoutInternalFields } from "./consumer_config.ts";
 import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
 
@@ -22,8 +22,7 @@ export function shownStreamConfig(config: StreamConfig): object {
 }
 
 export function shownConsumerConfig(config: ConsumerConfig): object {
-  const needsLevel1 = config.pause_until !== undefined || config.priority_policy !== undefined;
-  return { ...config, metadata: withServerMetadata(config.metadata, needsLevel1 ? 1 : 0) };
+  return { ...withoutInternalFields(config), metadata: withServerMetadata(config.metadata, requiredApiLevel(config)) };
 }
 
 /** Whether two configurations have the same effect, even if different releases stored them. */

@@ -22,7 +22,8 @@ export {
   readCheckpoints,
   restateAll,
 } from "./checkpoints.ts";
-export { ackFloorOf, countPending, cursorOf } from "./consumer_position.ts";
+export { markAckOfExhausted, markExhausted, mayHaveExhausted } from "./consumer_exhaustion.ts";
+export { ackFloorOf, countPending, cursorOf, startOf } from "./consumer_position.ts";
 export {
   consumerKey,
   deliveredKey,
