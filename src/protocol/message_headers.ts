@@ -90,7 +90,13 @@ export class MessageParts {
 export function withHeaders(fields: Uint8Array, headers: Uint8Array): Uint8Array {
   const parts = new MessageParts();
   parts.find(fields, 0, fields.length);
-  const data = fields.subarray(parts.dataStart, parts.dataEnd);
+  return withContent(fields, headers, fields.subarray(parts.dataStart, parts.dataEnd));
+}
+
+/** Returns a message's stored fields with its headers and its data replaced. */
+export function withContent(fields: Uint8Array, headers: Uint8Array, data: Uint8Array): Uint8Array {
+  const parts = new MessageParts();
+  parts.find(fields, 0, fields.length);
   const head = endOfHead(fields, parts);
   const into = new Uint8Array(head + HEADERS_OVERHEAD + headers.length + data.length);
   copyBytes(fields, 0, head, into, 0);

@@ -17,6 +17,22 @@ export interface Unstored {
   readonly why: ApiError | { readonly duplicateOf: Sequence };
 }
 
+/** What a message's ack has besides its sequence. */
+export interface AckDetails {
+  /** The message gets no ack, because it does not end its batch. */
+  readonly isSilent?: true;
+  /** The batch that the message ends, and how many messages that has. */
+  readonly batch?: { readonly id: string; readonly count: number; readonly isDuplicate?: boolean } | undefined;
+  /** The counter's new value. */
+  readonly value?: string | undefined;
+  /** The flow control replies of a fast batch, which precede the ack. */
+  readonly notices?: readonly object[];
+  /** The message's fields as they were stored, if they differ from those that were published. */
+  readonly fields?: Uint8Array;
+}
+
+export const NO_ACK: AckDetails = { isSilent: true };
+
 export type Outcome =
   | Refusal
   /** Success without a result (connect, disconnect, unsubscribe, expire, set limits). */
@@ -34,6 +50,8 @@ export type Outcome =
     readonly unstored?: readonly Unstored[];
     /** For each stored message, the previous sequence of its subject, or 0. Set if republished messages need it. */
     readonly previous?: readonly Sequence[];
+    /** By the message's index in the operation. */
+    readonly details?: readonly (AckDetails | undefined)[];
   }
   | { readonly kind: "subscribed"; readonly subscriptionId: number; readonly ackInbox: string };
 

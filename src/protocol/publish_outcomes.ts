@@ -1,14 +1,15 @@
 /** The result for each message of a publish. */
 import { type ApiError, ApiErrors, notStored } from "./jetstream/mod.ts";
-import { isRefusal, type Outcome } from "./outcomes.ts";
+import { type AckDetails, isRefusal, type Outcome } from "./outcomes.ts";
 import type { Sequence } from "./units.ts";
 
 export interface Stored {
   readonly sequence: Sequence;
-  /** The message was already stored. */
+  /** The message was already stored, or it belongs to a batch and is not stored. */
   readonly isDuplicate: boolean;
   /** The previous sequence of the message's subject, if it is needed. */
   readonly previous?: Sequence | undefined;
+  readonly details?: AckDetails;
 }
 
 /** Iterates over the results in message order. */
@@ -33,12 +34,14 @@ export class PublishOutcomes {
     if (outcome.kind !== "published") throw new Error(`publishing ended as "${outcome.kind}"`);
     this.#index++;
     const exception = outcome.unstored?.[this.#exception];
+    const details = outcome.details?.[this.#index];
     if (exception?.index !== this.#index) {
       const place = this.#stored++;
-      return { sequence: outcome.first + place, isDuplicate: false, previous: outcome.previous?.[place] };
+      const stored = { sequence: outcome.first + place, isDuplicate: false, previous: outcome.previous?.[place] };
+      return details === undefined ? stored : { ...stored, details };
     }
     this.#exception++;
     const { why } = exception;
-    return "duplicateOf" in why ? { sequence: why.duplicateOf, isDuplicate: true } : why;
+    return "duplicateOf" in why ? { sequence: why.duplicateOf, isDuplicate: true, ...(details && { details }) } : why;
   }
 }

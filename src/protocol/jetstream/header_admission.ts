@@ -4,11 +4,16 @@
  */
 import type { Sequence } from "../units.ts";
 import { type ApiError, ApiErrors, badRequest, wrongLastSequence } from "./api_error.ts";
+import { isIncrement } from "./counters.ts";
 import { isSubject } from "./names.ts";
+import { PublishErrors } from "./publish_errors.ts";
+import { SOURCE_HEADER } from "./sources.ts";
 
 export interface HeaderContext {
   readonly stream: string;
   readonly last: Sequence;
+  readonly allowsCounters: boolean;
+  readonly hasPayload: boolean;
   /** The last sequence of `pattern`, or of the message's own subject if there is no pattern. */
   lastOf(pattern: string | undefined): Sequence;
 }
@@ -16,13 +21,33 @@ export interface HeaderContext {
 /** Returns the reason to refuse a message with this header block, if there is one. */
 export function headersProblem(headers: string, context: HeaderContext): ApiError | undefined {
   const values = new Map<string, string>();
-  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Schedule|Expected-[\w-]+)):([^\r]*)/g)) {
+  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Rollup|Schedule|Expected-[\w-]+)):([^\r]*)/g)) {
     if (value!.trim() !== "") values.set(name!, value!.trim());
   }
+  const refusal = incrementProblem(values, context);
+  if (refusal !== undefined) return refusal;
   // A message for another stream is refused even if its id is a duplicate.
   if ((values.get("Nats-Expected-Stream") ?? context.stream) !== context.stream) return ApiErrors.streamNotMatch;
-  if (values.has("Nats-Incr")) return ApiErrors.countersDisabled;
   return values.has("Nats-Schedule") ? ApiErrors.schedulesDisabled : conditionProblem(values, context);
+}
+
+function incrementProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
+  const increment = values.get("Nats-Incr");
+  if (increment === undefined) return context.allowsCounters ? PublishErrors.incrementMissing : undefined;
+  if (!isIncrement(increment)) return PublishErrors.incrementInvalid;
+  if (!context.allowsCounters) return ApiErrors.countersDisabled;
+  if (context.hasPayload) return PublishErrors.incrementWithPayload;
+  const isConditional = values.keys().some((name) => name === "Nats-Rollup" || name.startsWith("Nats-Expected-"));
+  return isConditional ? PublishErrors.incrementInvalid : undefined;
+}
+
+/**
+ * Finds the names of a client's own source headers. Recovery takes a source's position from that header, so in a stream
+ * with sources the leader converts the name to lower case.
+ */
+export function sourceHeaderRanges(headers: string): [start: number, end: number][] {
+  const found = headers.matchAll(new RegExp(`(?<=^|\\r\\n)${SOURCE_HEADER}:`, "g"));
+  return [...found].map(({ index }) => [index, index + SOURCE_HEADER.length]);
 }
 
 /**

@@ -22,7 +22,18 @@ export interface PublishConditions {
   readonly source?: string;
   /** The atomic batch that the message belongs to. */
   readonly batch?: string;
+  readonly batchSequence?: string;
+  readonly batchCommit?: string;
+  /** Why the leader refuses this message of a fast batch. */
+  readonly batchRefusal?: string;
+  /** The API level without which the message's batch must fail. */
+  readonly requiredLevel?: string;
+  /** What the message adds to its counter. */
+  readonly increment?: string;
+  readonly counterSources?: string;
 }
+
+export const MAX_HEADER_BYTES = 65_535;
 
 const NAMES = new Map<string, keyof PublishConditions>([
   ["Nats-Msg-Id", "id"],
@@ -35,6 +46,12 @@ const NAMES = new Map<string, keyof PublishConditions>([
   ["Nats-TTL", "ttl"],
   [SOURCE_HEADER, "source"],
   ["Nats-Batch-Id", "batch"],
+  ["Nats-Batch-Sequence", "batchSequence"],
+  ["Nats-Batch-Commit", "batchCommit"],
+  ["Nats-Batch-Refusal", "batchRefusal"],
+  ["Nats-Required-Api-Level", "requiredLevel"],
+  ["Nats-Incr", "increment"],
+  ["Nats-Counter-Sources", "counterSources"],
 ]);
 const SEQUENCES: ReadonlySet<keyof PublishConditions> = new Set(["expectedLast", "expectedLastOfSubject"]);
 
@@ -73,16 +90,25 @@ export interface StreamEnd {
 
 /** Returns the reason to refuse the message, or `undefined` if it can be stored. */
 export function refusalToStore(conditions: PublishConditions, end: StreamEnd): ApiError | undefined {
-  const { expectedStream = end.stream, expectedLast = end.last, expectedLastOfSubject } = conditions;
   if (conditions.batch !== undefined) return ApiErrors.atomicPublishDisabled;
+  return refusalOfSequences(conditions, end) ?? refusalOfOptions(conditions, end);
+}
+
+/** The part of {@link refusalToStore} that checks the `Nats-Expected-*` headers. */
+export function refusalOfSequences(conditions: PublishConditions, end: StreamEnd): ApiError | undefined {
+  const { expectedStream = end.stream, expectedLast = end.last, expectedLastOfSubject } = conditions;
   if (expectedStream !== end.stream) return ApiErrors.streamNotMatch;
   if (expectedLast !== end.last) return wrongLastSequence(end.last);
   if (expectedLastOfSubject !== undefined) {
     const last = end.lastOfSubject();
     if (expectedLastOfSubject !== last) return wrongLastSequence(last);
   }
-  const { expectedLastId = end.lastId, rollup, ttl } = conditions;
-  if (expectedLastId !== end.lastId) return wrongLastMessageId(end.lastId);
+  const { expectedLastId = end.lastId } = conditions;
+  return expectedLastId === end.lastId ? undefined : wrongLastMessageId(end.lastId);
+}
+
+/** The part of {@link refusalToStore} that checks the TTL and the rollup. */
+export function refusalOfOptions({ rollup, ttl }: PublishConditions, end: StreamEnd): ApiError | undefined {
   if (ttl !== undefined && !end.allowsTtl) return ApiErrors.ttlDisabled;
   if (ttl !== undefined && readTtl(ttl) === undefined) return ApiErrors.ttlInvalid;
   if (rollup === undefined) return undefined;

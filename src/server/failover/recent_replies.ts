@@ -31,7 +31,7 @@ class Slab {
   readonly times = new Float64Array(SLAB_REPLIES);
   readonly sequences = new Float64Array(SLAB_REPLIES);
   readonly channels: string[] = [];
-  /** The outcomes of duplicates and refusals. */
+  /** The outcomes that are more than a sequence. */
   readonly unstored = new Map<number, Stored | ApiError>();
   count = 0;
 
@@ -60,12 +60,17 @@ export class RecentReplies {
   /** Remembers a publish whose reply subject is `bytes[start, end)`. */
   add(channel: string, bytes: Uint8Array, start: number, end: number, outcome: Stored | ApiError, time: Millis): void {
     if (end === start || end - start > SLAB_BYTES) return;
+    const details = "sequence" in outcome ? outcome.details : undefined;
+    // A repeated flow control reply would take a batch's publisher back to an earlier state.
+    if (details?.isSilent === true) return;
     const slab = this.#slabFor(end - start);
     const i = slab.count++;
     slab.offsets[i + 1] = copyBytes(bytes, start, end, slab.subjects, slab.offsets[i]!);
     slab.times[i] = time;
     slab.channels[i] = channel;
-    if ("sequence" in outcome && !outcome.isDuplicate) slab.sequences[i] = outcome.sequence;
+    if (details !== undefined) {
+      slab.unstored.set(i, { ...outcome, details: { batch: details.batch, value: details.value } });
+    } else if ("sequence" in outcome && !outcome.isDuplicate) slab.sequences[i] = outcome.sequence;
     else slab.unstored.set(i, outcome);
     this.#total++;
   }

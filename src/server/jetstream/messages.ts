@@ -1,10 +1,11 @@
 /** The requests of the JetStream API that get or delete single messages. */
 import { Buffer } from "node:buffer";
-import { ApiErrors, messageNotDeleted, sequenceNotFound } from "../../protocol/jetstream/mod.ts";
+import { ApiErrors, COUNTER_CHANGED, messageNotDeleted, sequenceNotFound } from "../../protocol/jetstream/mod.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { commit } from "../requests/mod.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./api.ts";
 import { contentsOf } from "./contents.ts";
+import { counterAfterDeletion } from "./counter_recovery.ts";
 import { getDirectly } from "./direct_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -58,6 +59,8 @@ async function remove(deps: StreamDependencies, channel: StreamChannel, request:
   if (sequence < contentsOf(channel, messagesOf(deps, channel)).first) return messageNotDeleted("no message found");
   if (await readStored(deps, channel, sequence) === undefined) return sequenceNotFound(sequence);
   const { name, incarnation } = channel;
-  const [outcome] = await commit(deps, [{ kind: "delete message", channel: name, incarnation, sequence }]);
-  return isRefusal(outcome!) ? sequenceNotFound(sequence) : { success: true };
+  const counter = await counterAfterDeletion(deps, channel, sequence);
+  const [outcome] = await commit(deps, [{ kind: "delete message", channel: name, incarnation, sequence, ...counter }]);
+  if (!isRefusal(outcome!)) return { success: true };
+  return outcome.text === COUNTER_CHANGED ? messageNotDeleted(outcome.text) : sequenceNotFound(sequence);
 }

@@ -1,5 +1,14 @@
 /** Turns messages of an origin stream into the publish operations of a mirror or source. */
-import { SOURCE_HEADER, sourceKey, type StreamConfig, type StreamSource } from "../../protocol/jetstream/mod.ts";
+import { createHash } from "node:crypto";
+import { joined } from "../../protocol/bytes.ts";
+import {
+  type CounterSource,
+  editHeaders,
+  SOURCE_HEADER,
+  sourceKey,
+  type StreamConfig,
+  type StreamSource,
+} from "../../protocol/jetstream/mod.ts";
 import { MessagePacker } from "../../protocol/message_packer.ts";
 import type { Publish } from "../../protocol/operations.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -12,12 +21,8 @@ const BYTES_MAX = 256 * 1024;
 const ENTRIES_MAX = 10_000;
 
 const NONE = new Uint8Array(0);
-const CR = 0x0d;
-const LF = 0x0a;
-const LINE_END = 2;
-const encoder = new TextEncoder();
+const HASH_DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const decoder = new TextDecoder();
-const NO_HEADERS = encoder.encode("NATS/1.0\r\n\r\n");
 /** Conditions that the origin has checked; they would be wrong for a client that republishes the copy. */
 const CONDITIONS = ["Nats-Expected-", "Nats-Batch-"];
 const CONDITIONS_AND_SOURCE = [...CONDITIONS, `${SOURCE_HEADER}:`];
@@ -33,6 +38,8 @@ export interface Batch {
 export class BatchBuilder {
   readonly #channel: string;
   readonly #key: string;
+  /** Set in a counter stream. */
+  readonly #counterStream: string | undefined;
   readonly #transforms: readonly SubjectRewriting[];
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
@@ -40,6 +47,7 @@ export class BatchBuilder {
   constructor(channel: string, origin: StreamSource, readonly config: StreamConfig) {
     this.#channel = channel;
     this.#key = sourceKey(origin);
+    this.#counterStream = config.allow_msg_counter === true ? counterStreamName(origin) : undefined;
     const rules = (origin.subject_transforms ?? []).filter(({ dest }) => dest !== "");
     this.#transforms = rules.map((rule) => new SubjectRewriting(rule));
     const { subject_transform: own } = config;
@@ -76,7 +84,7 @@ export class BatchBuilder {
         if (missing > 0) this.#close(operations, time);
         if (after + 1 < message.sequence) break;
       }
-      this.#add(this.#subjectOf(message), content, after, message.sequence);
+      this.#add(this.#subjectOf(message), content, after, message.sequence, this.#counterSourceOf(message));
       after = message.sequence;
       entries++;
       bytes += content.payload.length;
@@ -93,8 +101,19 @@ export class BatchBuilder {
     return this.#streamTransform?.apply(mapped) ?? mapped;
   }
 
-  #add(subject: Uint8Array, { payload, data }: Content, after: Sequence, sequence: Sequence): void {
-    const mark = copyMark({ origin: this.#key, after, sequence });
+  #counterSourceOf({ subject }: OriginMessage): CounterSource | undefined {
+    const stream = this.#counterStream;
+    return stream === undefined ? undefined : { stream, subject: decoder.decode(subject) };
+  }
+
+  #add(
+    subject: Uint8Array,
+    { payload, data }: Content,
+    after: Sequence,
+    sequence: Sequence,
+    counterSource?: CounterSource,
+  ): void {
+    const mark = copyMark({ origin: this.#key, after, sequence, counterSource });
     this.#packer.addPlain(subject, payload, 0, 0, 0, data, payload.length, mark);
   }
 
@@ -107,30 +126,22 @@ export class BatchBuilder {
   }
 }
 
-/** Drops the header lines that begin with one of `dropped` and appends `added`. Other lines are kept byte for byte. */
 function withHeaders(message: Content, dropped: readonly string[], added: string): Content {
   const { payload, data } = message;
-  const headers = data === 0 ? NO_HEADERS : payload.subarray(0, data);
-  const text = data === 0 ? "" : decoder.decode(headers);
-  if (added === "" && !dropped.some((prefix) => text.includes(`\n${prefix}`))) return message;
-  const line = encoder.encode(`${added}\r\n`);
-  const result = new Uint8Array(headers.length + line.length + payload.length - data);
-  let length = 0;
-  let lines = 0;
-  for (let start = 0, i = 1; i < headers.length - LINE_END; i++) {
-    if (headers[i] !== LF || headers[i - 1] !== CR) continue;
-    const present = headers.subarray(start, i + 1);
-    start = i + 1;
-    const name = decoder.decode(present);
-    if (dropped.some((prefix) => name.startsWith(prefix))) continue;
-    result.set(present, length);
-    length += present.length;
-    lines++;
-  }
-  // Only the version line is left.
-  if (lines <= 1 && added === "") return { payload: payload.subarray(data), data: 0 };
-  result.set(line, length);
-  length += line.length;
-  result.set(payload.subarray(data), length);
-  return { payload: result.subarray(0, length + payload.length - data), data: length };
+  const present = payload.subarray(0, data);
+  const headers = editHeaders(present, dropped, added);
+  return headers === present ? message : { payload: joined([headers, payload.subarray(data)]), data: headers.length };
+}
+
+/**
+ * Returns nats-server's name for an origin in `Nats-Counter-Sources`. Unlike the origin's key it does not depend on
+ * filters, so a source whose filter changes is not counted twice.
+ */
+function counterStreamName({ name, external }: StreamSource): string {
+  return external === undefined ? name : `${name}:${shortHash(external.api)}`;
+}
+
+function shortHash(text: string): string {
+  const bytes = createHash("sha256").update(text).digest().subarray(0, 8);
+  return Array.from(bytes, (byte) => HASH_DIGITS[byte % HASH_DIGITS.length]).join("");
 }

@@ -5,6 +5,8 @@ import {
   headersProblem,
   isInRepublishCycle,
   keywordRanges,
+  PublishErrors,
+  sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../protocol/jetstream/mod.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
@@ -25,8 +27,9 @@ export function admitPublish(
   message: Inbound,
 ): Inbound | ApiError | undefined {
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
-  if (headersStart === payloadStart) return message;
   const { config, index } = stream!;
+  const allowsCounters = config.allow_msg_counter === true;
+  if (headersStart === payloadStart) return allowsCounters ? PublishErrors.incrementMissing : message;
   const block = buffer.subarray(headersStart, payloadStart);
   const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
@@ -34,9 +37,13 @@ export function admitPublish(
   if (hasReturned) return undefined;
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
     index?.lastOf(pattern) ?? last;
-  const problem = headersProblem(decoder.decode(block), { stream: config.name, last, lastOf });
+  const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload: message.payloadEnd > payloadStart };
+  const problem = headersProblem(decoder.decode(block), context);
   if (problem !== undefined) return problem;
-  const keywords = keywordRanges(byteDecoder.decode(block));
+  const text = byteDecoder.decode(block);
+  const keywords = config.sources === undefined
+    ? keywordRanges(text)
+    : [...keywordRanges(text), ...sourceHeaderRanges(text)];
   if (keywords.length === 0) return message;
   // Other subscribers share the buffer.
   const copy = copyOf(message);

@@ -1,15 +1,28 @@
 /** Receives JetStream publishes on the subjects of all streams, hands them to the publisher, and replies to them. */
 import type { Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import { writeDecimal } from "../../protocol/bytes.ts";
-import { type ApiError, ApiErrors, notStored } from "../../protocol/jetstream/mod.ts";
+import { joined, writeDecimal } from "../../protocol/bytes.ts";
+import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  isFastBatchReply,
+  MAX_HEADER_BYTES,
+  notStored,
+  type PublishConditions,
+  PublishErrors,
+  readPublishConditions,
+  refusalHeaders,
+} from "../../protocol/jetstream/mod.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
-import type { Outcome } from "../../protocol/outcomes.ts";
+import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
-import type { Machine, Stream } from "../../streaming/mod.ts";
+import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { isPlain, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import { copyOf, isPlain, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import type { Advisories } from "./advisories.ts";
+import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
 import { Republishing, SubjectRewriting } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
@@ -17,9 +30,11 @@ import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
 const CONDITION_PREFIX = encoder.encode("Nats-");
+const BATCH_PREFIX = encoder.encode("Nats-Batch-Id:");
+const TOO_MANY_WAITING = notStored("too many publishes are waiting");
 const DUPLICATE_SUFFIX = encoder.encode(', "duplicate": true}');
+const NONE = new Uint8Array(0);
 const CLOSING_BRACE = 0x7d;
-const MAX_HEADER_BYTES = 65_535;
 /** An upper bound on what a STAN delivery adds to a message's subject, headers and data. */
 const STAN_ENVELOPE_BYTES = 64;
 /** What nats-server's size formula adds to a message's subject, headers and data. */
@@ -30,6 +45,7 @@ export interface PublishDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
   readonly publisher: Publisher;
+  readonly advisories: Pick<Advisories, "batchAbandoned">;
   readonly domain: string;
   readonly storeLimits?: CapacityDependencies["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
@@ -56,6 +72,7 @@ export class StreamPublishes implements PlainReplies {
   readonly #deps: PublishDependencies;
   /** By channel. */
   readonly #endpoints = new Map<string, Endpoint>();
+  readonly #batches: OpenBatches;
   #ackBuffer = new Uint8Array(512);
   #isLeading = false;
   /** True while only the preferred successor buffers publishes. */
@@ -63,12 +80,15 @@ export class StreamPublishes implements PlainReplies {
 
   constructor(deps: PublishDependencies) {
     this.#deps = deps;
+    const maxBytes = deps.publisher.maxWaitingBytes / 2;
+    this.#batches = new OpenBatches({ clock: deps.clock, maxBytes, abandoned: (...args) => this.#abandoned(...args) });
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */
   follow(channel: string): void {
     const { machine, bus, publisher, clock } = this.#deps;
     const { config, index } = machine.state.channels.get(channel)?.stream ?? {};
+    if (config?.allow_atomic !== true) this.#batches.drop(channel);
     if (config === undefined || this.#isUnsubscribed) return this.#unsubscribe(channel);
     const previous = this.#endpoints.get(channel);
     const { subjects, subject_transform: transform, republish } = config;
@@ -117,6 +137,7 @@ export class StreamPublishes implements PlainReplies {
   /** This server is no longer the leader. */
   yield(): void {
     this.#isLeading = false;
+    this.#batches.drop();
   }
 
   close(): void {
@@ -141,12 +162,76 @@ export class StreamPublishes implements PlainReplies {
     const known = state.channels.get(channel);
     const endpoint = this.#endpoints.get(channel);
     if (known?.stream === undefined || endpoint === undefined) return;
-    const message = this.#refusalOf(known.stream, received) ?? admitPublish(state, known, received);
+    const { stream } = known;
+    const refusal = this.#refusalOf(stream, received);
+    if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
+    const message = admitPublish(state, known, received);
     if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
-    if ("err_code" in message) return this.#refuse(known.stream, endpoint, received, message);
-    const isConditional = endpoint.literalSubject === undefined || hasCondition(message);
-    if (publisher.handlePlain(channel, storedSubject(endpoint, message), message, isConditional)) return;
-    this.#refuse(known.stream, endpoint, message, notStored("too many publishes are waiting"));
+    if (isFastBatchReply(received.buffer, received.replyStart, received.replyEnd)) {
+      return this.#admitFast(known, endpoint, received, message);
+    }
+    const headers = hasHeader(received, BATCH_PREFIX) ? headersOf(received) : undefined;
+    if (headers?.batch !== undefined) return this.#admitAtomic(known, endpoint, received, headers, message);
+    if ("err_code" in message) return this.#refuse(stream, endpoint, received, message);
+    this.#propose(
+      known,
+      endpoint,
+      message,
+      endpoint.literalSubject === undefined || hasHeader(message, CONDITION_PREFIX),
+    );
+  }
+
+  #propose({ name, stream }: Channel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
+    if (this.#deps.publisher.handlePlain(name, storedSubject(endpoint, message), message, isConditional)) return;
+    this.#refuse(stream!, endpoint, message, TOO_MANY_WAITING);
+  }
+
+  /** Every message of a fast batch goes through the log, which has the batch's progress: see `fast_batches.ts`. */
+  #admitFast(channel: Channel, endpoint: Endpoint, received: Inbound, admitted: Inbound | ApiError): void {
+    const stream = channel.stream!;
+    if (stream.config.allow_batched !== true) {
+      return this.#refuse(stream, endpoint, received, PublishErrors.fastDisabled);
+    }
+    const { requiredLevel = "0" } = headersOf(received) ?? {};
+    const message = exceedsApiLevel(requiredLevel) ? ApiErrors.apiLevelRequired : admitted;
+    if (!("err_code" in message)) return this.#propose(channel, endpoint, message, true);
+    this.#deps.publisher.replies.record(keyOf(endpoint, received));
+    this.#propose(channel, endpoint, refusalInPlaceOf(received, message), true);
+  }
+
+  #admitAtomic(
+    { name, stream }: Channel,
+    endpoint: Endpoint,
+    received: Inbound,
+    headers: PublishConditions,
+    admitted: Inbound | ApiError,
+  ): void {
+    const { allow_atomic: isAllowed, no_ack: noAck } = stream!.config;
+    if (isAllowed !== true) return this.#refuse(stream!, endpoint, received, ApiErrors.atomicPublishDisabled);
+    const problem = "err_code" in admitted ? admitted : undefined;
+    const message = copyOf("err_code" in admitted ? received : admitted);
+    const batch = this.#batches.add(name, headers, { subject: storedSubject(endpoint, message), message }, problem);
+    if (batch === undefined) {
+      const reply = message.buffer.subarray(message.replyStart, message.replyEnd);
+      if (reply.length > 0 && noAck !== true) this.#deps.bus.publish(reply, NONE);
+      return;
+    }
+    if ("err_code" in batch) return this.#refuse(stream!, endpoint, received, batch);
+    const refusal = batch.problem ??
+      refusalToGrow(this.#deps, stream!, batch.bytes + batch.messages.length * RECORD_OVERHEAD_BYTES);
+    if (refusal === undefined && this.#deps.publisher.handleAtomic(name, batch.messages)) return;
+    if (batch.messages.length > 1) this.#abandoned(batch, undefined);
+    this.#refuse(stream!, endpoint, received, refusal ?? TOO_MANY_WAITING);
+  }
+
+  /** Records the batch's first message as decided, so that the next leader cannot complete the batch. */
+  #abandoned({ channel, id, messages: [first] }: OpenBatch, reason: AbandonReason | undefined): void {
+    const { machine, publisher, advisories } = this.#deps;
+    if (first !== undefined) {
+      publisher.replies.record(streamPublishKey(streamSeed(channel), first.subject, first.message));
+    }
+    const name = machine.state.channels.get(channel)?.stream?.config.name;
+    if (name !== undefined && reason !== undefined) advisories.batchAbandoned(name, id, reason);
   }
 
   #refusalOf(stream: Stream, message: Inbound): ApiError | undefined {
@@ -199,6 +284,7 @@ export class StreamPublishes implements PlainReplies {
     if (subject.length === 0 || config?.no_ack === true) return;
     if (!("sequence" in outcome)) return this.#sendError(subject, config?.name ?? "", outcome);
     const prefix = this.#endpoints.get(channel)?.ackPrefix ?? this.#ackPrefixOf(config?.name ?? "");
+    if (outcome.details !== undefined) return this.#sendDetailed(subject, prefix, outcome, outcome.details);
     const maxLength = prefix.length + 20 + DUPLICATE_SUFFIX.length;
     if (this.#ackBuffer.length < maxLength) this.#ackBuffer = new Uint8Array(2 * maxLength);
     const ack = this.#ackBuffer;
@@ -209,6 +295,18 @@ export class StreamPublishes implements PlainReplies {
       end += DUPLICATE_SUFFIX.length;
     } else ack[end++] = CLOSING_BRACE;
     this.#deps.bus.publish(subject, ack, 0, end);
+  }
+
+  #sendDetailed(subject: Uint8Array, prefix: Uint8Array, outcome: Stored, details: AckDetails): void {
+    const { bus } = this.#deps;
+    const { notices = [], isSilent, batch, value } = details;
+    for (const notice of notices) bus.publish(subject, encoder.encode(JSON.stringify(notice)));
+    if (isSilent === true) return;
+    const fields = batch === undefined
+      ? { val: value }
+      : { duplicate: batch.isDuplicate || undefined, batch: batch.id, count: batch.count };
+    const rest = JSON.stringify(fields).slice(1);
+    bus.publish(subject, joined([prefix, encoder.encode(`${outcome.sequence}${rest === "}" ? "" : ","}${rest}`)]));
   }
 
   #ackPrefixOf(stream: string): Uint8Array {
@@ -242,11 +340,23 @@ function replySubjectOf({ bytes, bounds }: PackedMessages, i: number): Uint8Arra
   return bytes.subarray(bounds[i * MARKS + 2]!, bounds[i * MARKS + 3]!);
 }
 
-function hasCondition({ buffer, headersStart, payloadStart }: Inbound): boolean {
-  const last = payloadStart - CONDITION_PREFIX.length;
+function headersOf({ buffer, headersStart, payloadStart }: Inbound): PublishConditions | undefined {
+  return readPublishConditions(buffer, headersStart, payloadStart);
+}
+
+/** Returns a message with the same subject and reply subject whose only content is the refusal. */
+function refusalInPlaceOf(message: Inbound, error: ApiError): Inbound {
+  const head = copyOf({ ...message, payloadStart: message.headersStart, payloadEnd: message.headersStart });
+  const buffer = joined([head.buffer, encoder.encode(refusalHeaders(error))]);
+  return { ...head, buffer, headersStart: head.buffer.length, payloadStart: buffer.length, payloadEnd: buffer.length };
+}
+
+/** Whether `prefix`, which begins with `Nats-`, occurs anywhere in the headers. */
+function hasHeader({ buffer, headersStart, payloadStart }: Inbound, prefix: Uint8Array): boolean {
+  const last = payloadStart - prefix.length;
   for (let i = headersStart; i <= last; i++) {
-    if (buffer[i] !== CONDITION_PREFIX[0] || buffer[i + 1] !== CONDITION_PREFIX[1]) continue;
-    if (CONDITION_PREFIX.every((byte, j) => buffer[i + j] === byte)) return true;
+    if (buffer[i] !== prefix[0] || buffer[i + 1] !== prefix[1]) continue;
+    if (prefix.every((byte, j) => buffer[i + j] === byte)) return true;
   }
   return false;
 }

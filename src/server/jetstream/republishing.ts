@@ -65,14 +65,15 @@ export class Republishing {
 
   /** Republishes message `i`, which was stored at `time`, unless an interest stream dropped it for lack of interest. */
   send(
-    { bytes, bounds }: PackedMessages,
+    { bytes: packed, bounds }: PackedMessages,
     i: number,
-    { sequence, previous = 0 }: Stored,
+    { sequence, previous = 0, details }: Stored,
     channel: Channel | undefined,
     time: Nanos | undefined = channel?.lastTimestamp,
   ): void {
     const parts = this.#parts;
-    parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+    const bytes = details?.fields ?? packed.subarray(bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
+    parts.find(bytes, 0, bytes.length);
     const isDropped = channel?.stream?.index?.has(sequence) === false &&
       !isOfInterest(channel, { bytes, start: parts.subjectStart, end: parts.subjectEnd });
     if (isDropped) return;

@@ -16,9 +16,15 @@ import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 
+/** A JetStream publish and the subject under which it is stored. */
+export interface PlainPublish {
+  readonly subject: Uint8Array;
+  readonly message: Inbound;
+}
+
 export class PublishBatch {
   readonly #packer = new MessagePacker();
-  readonly #places: Uint16Array;
+  #places: Uint16Array;
   /** The index of each channel's publish among the operations. */
   readonly #publishAt: number[] = [];
   readonly #placeOf = new Map<string, number>();
@@ -64,6 +70,17 @@ export class PublishBatch {
     this.plainCount++;
     const { buffer, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
     this.#packer.addPlain(subject, buffer, replyStart, replyEnd, headersStart, payloadStart, payloadEnd);
+  }
+
+  /** Adds the messages of an atomic batch, even beyond the capacity. */
+  addAtomic(channel: string, publishes: readonly PlainPublish[]): void {
+    const count = this.count + publishes.length;
+    if (count > this.#places.length) {
+      const places = new Uint16Array(count);
+      places.set(this.#places);
+      this.#places = places;
+    }
+    for (const { subject, message } of publishes) this.addPlain(channel, subject, message, true);
   }
 
   /** Whether it has messages of the channel. */

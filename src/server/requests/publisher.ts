@@ -27,7 +27,7 @@ import {
   type PublishRepliesDependencies,
   requestedMessage,
 } from "./publish_replies.ts";
-import type { PublishBatch } from "./publish_batch.ts";
+import type { PlainPublish, PublishBatch } from "./publish_batch.ts";
 import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
 import type { ReplyLog } from "./reply_log.ts";
@@ -109,6 +109,11 @@ export class Publisher {
     return this.#answers.refused;
   }
 
+  /** Publishes are refused while this many bytes wait to be committed. */
+  get maxWaitingBytes(): number {
+    return this.#allowance.most;
+  }
+
   /** Makes the refusals of all kinds of request final. */
   get replies(): ReplyLog {
     return this.#answers.replies;
@@ -182,6 +187,18 @@ export class Publisher {
     const batch = this.#queue.batchFor(channel, false);
     if (batch.count === 0) batch.began = this.#clock.now();
     batch.addPlain(channel, subject, message, conditional);
+    this.#added(batch);
+    return true;
+  }
+
+  /** As {@link handlePlain}, for the messages of an atomic batch: they are consecutive in one operation. */
+  handleAtomic(channel: string, publishes: readonly PlainPublish[]): boolean {
+    if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;
+    this.inMessages += publishes.length;
+    for (const { message } of publishes) this.inBytes += message.payloadEnd - message.headersStart;
+    const batch = this.#queue.batchFor(channel, false);
+    if (batch.count === 0) batch.began = this.#clock.now();
+    batch.addAtomic(channel, publishes);
     this.#added(batch);
     return true;
   }

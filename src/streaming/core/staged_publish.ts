@@ -1,6 +1,6 @@
 /** The result of staging a publish: what its conditions let through, and how to roll that back. */
 import type { PackedMessages } from "../../protocol/operations.ts";
-import type { Unstored } from "../../protocol/outcomes.ts";
+import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Stream } from "./state.ts";
 
@@ -9,6 +9,7 @@ export interface StagedPublish {
   /** What is to be stored. */
   readonly stored: PackedMessages;
   readonly unstored: readonly Unstored[];
+  readonly details?: readonly (AckDetails | undefined)[];
   /** The keys of the mirror or sources from which messages were copied. */
   readonly origins?: readonly string[];
   readonly previous?: readonly Sequence[];

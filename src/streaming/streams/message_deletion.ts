@@ -1,10 +1,12 @@
 /** Deleting single messages. A channel-backed stream keeps their sequences, because its store keeps their records. */
 import { Text } from "../../protocol/errors.ts";
+import { COUNTER_CHANGED } from "../../protocol/jetstream/mod.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Channel, Context, Stream } from "../core/mod.ts";
+import { rewindCounter } from "./counters.ts";
 import { trim } from "./retention.ts";
 
 /** A stream with this many deleted sequences must be purged before more are deleted. */
@@ -13,12 +15,14 @@ const DELETED_MAX = 1_000_000;
 const RECORD_SPAN = 1_000;
 const PREFIX = "holes/";
 
-export function deleteMessage(context: Context, { channel: name, incarnation, sequence }: DeleteMessage): Outcome {
+export function deleteMessage(context: Context, operation: DeleteMessage): Outcome {
+  const { channel: name, incarnation, sequence } = operation;
   const channel = context.state.channels.get(name);
   if (channel?.stream === undefined || channel.incarnation !== incarnation) return refused(Text.unknownChannel);
   const { deletions, index, contents } = channel.stream;
   const notFound = refused(`sequence ${sequence} not found`);
   if (index !== undefined) {
+    if (!rewindCounter(channel.stream, operation)) return refused(COUNTER_CHANGED);
     if (index.remove(sequence) === undefined) return notFound;
     trim(context, channel, true);
     return { kind: "done" };

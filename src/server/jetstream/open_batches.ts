@@ -1,0 +1,159 @@
+/**
+ * The atomic batches that the leader is still receiving. They are only in its memory: the next leader rebuilds them from
+ * the publishes that it has buffered, or finds a gap and refuses the batch.
+ */
+import type { Cancel, Clock } from "../../ports/clock.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  ATOMIC_MESSAGES_MAX,
+  atomicTooLarge,
+  BATCH_TIMEOUT,
+  END_OF_BATCH,
+  isBatchId,
+  type PublishConditions,
+  PublishErrors,
+  readBatchSequence,
+} from "../../protocol/jetstream/mod.ts";
+import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { PlainPublish } from "../requests/mod.ts";
+
+const PER_STREAM_MAX = 50;
+const BATCHES_MAX = 1_000;
+
+export type AbandonReason = "timeout" | "large" | "incomplete" | "unsupported";
+
+export interface OpenBatch {
+  readonly channel: string;
+  readonly id: string;
+  readonly messages: PlainPublish[];
+  bytes: number;
+  /** The first reason to refuse one of the messages. Clients expect it in the reply to the commit. */
+  problem: ApiError | undefined;
+  deadline: Millis;
+}
+
+export interface BatchDependencies {
+  readonly clock: Clock;
+  /** The most bytes of all open batches. One batch may have half of them. */
+  readonly maxBytes: number;
+  /** Called for a batch that is dropped. With a reason, its publisher may not learn of that. */
+  readonly abandoned: (batch: OpenBatch, reason: AbandonReason | undefined) => void;
+}
+
+export class OpenBatches {
+  readonly #deps: BatchDependencies;
+  /** By channel and id. */
+  readonly #streams = new Map<string, Map<string, OpenBatch>>();
+  /** In the order of their deadlines. */
+  readonly #all = new Set<OpenBatch>();
+  #bytes = 0;
+  #timer: Cancel | undefined;
+
+  constructor(deps: BatchDependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Adds a message, which must own its buffer. Returns the batch if the message completes it, `undefined` if more must
+   * follow, or the reason to refuse the message. `problem` would refuse the message outside a batch.
+   */
+  add(
+    channel: string,
+    headers: PublishConditions,
+    publish: PlainPublish,
+    problem: ApiError | undefined,
+  ): OpenBatch | ApiError | undefined {
+    const { batch: id = "", batchCommit: commit } = headers;
+    const sequence = readBatchSequence(headers.batchSequence);
+    if (!isBatchId(id)) return PublishErrors.atomicIdInvalid;
+    if (sequence === undefined) return PublishErrors.atomicSequenceMissing;
+    const count = commit === END_OF_BATCH ? sequence - 1 : sequence;
+    const batch = this.#streams.get(channel)?.get(id) ?? this.#open(channel, id, sequence, count);
+    if ("err_code" in batch) return batch;
+    const { length: bytes } = publish.message.buffer;
+    const [refusal, reason] = this.#refusalOf(batch, headers, sequence, count, bytes) ?? [];
+    if (refusal !== undefined) {
+      this.#abandon(batch, reason);
+      return refusal;
+    }
+    batch.messages.push(publish);
+    batch.bytes += bytes;
+    this.#bytes += bytes;
+    if (commit !== END_OF_BATCH) batch.problem ??= problem;
+    if (commit === undefined) return void this.#extend(batch);
+    this.#remove(batch);
+    return batch;
+  }
+
+  /** Drops the batches of one stream, or of all. */
+  drop(channel?: string): void {
+    const batches = channel === undefined ? this.#all : this.#streams.get(channel)?.values() ?? [];
+    for (const batch of [...batches]) this.#remove(batch);
+  }
+
+  #open(channel: string, id: string, sequence: number, count: number): OpenBatch | ApiError {
+    if (sequence !== 1) return count > ATOMIC_MESSAGES_MAX ? TOO_MANY_MESSAGES : PublishErrors.atomicIncomplete;
+    const batches = this.#streams.get(channel) ?? new Map<string, OpenBatch>();
+    if (batches.size >= PER_STREAM_MAX || this.#all.size >= BATCHES_MAX) return PublishErrors.atomicTooMany;
+    const batch: OpenBatch = { channel, id, messages: [], bytes: 0, problem: undefined, deadline: 0 };
+    this.#streams.set(channel, batches.set(id, batch));
+    return batch;
+  }
+
+  #refusalOf(
+    batch: OpenBatch,
+    { batchCommit: commit = "1", requiredLevel }: PublishConditions,
+    sequence: number,
+    count: number,
+    bytes: number,
+  ): [ApiError, AbandonReason?] | undefined {
+    const { maxBytes } = this.#deps;
+    if (commit !== "1" && commit !== END_OF_BATCH) return [PublishErrors.atomicCommitInvalid];
+    if (requiredLevel !== undefined && exceedsApiLevel(requiredLevel)) {
+      return [ApiErrors.apiLevelRequired, "unsupported"];
+    }
+    if (sequence !== batch.messages.length + 1 || count === 0) return [PublishErrors.atomicIncomplete, "incomplete"];
+    if (count > ATOMIC_MESSAGES_MAX) return [TOO_MANY_MESSAGES, "large"];
+    if (batch.bytes + bytes > maxBytes / 2) return [atomicTooLarge(`${Math.floor(maxBytes / 2)} bytes`), "large"];
+    return this.#bytes + bytes > maxBytes ? [PublishErrors.atomicTooMany, "large"] : undefined;
+  }
+
+  #extend(batch: OpenBatch): void {
+    batch.deadline = this.#deps.clock.now() + BATCH_TIMEOUT;
+    this.#all.delete(batch);
+    this.#all.add(batch);
+    if (this.#timer === undefined) this.#expire();
+  }
+
+  /** Abandons the batches whose deadline has passed, and sets the timer for the next one. */
+  #expire(): void {
+    const { clock } = this.#deps;
+    this.#timer = undefined;
+    for (const batch of this.#all) {
+      if (batch.deadline > clock.now()) {
+        return void (this.#timer ??= clock.wakeAt(batch.deadline, () => this.#expire()));
+      }
+      this.#abandon(batch, "timeout");
+    }
+  }
+
+  #abandon(batch: OpenBatch, reason: AbandonReason | undefined): void {
+    this.#remove(batch);
+    this.#deps.abandoned(batch, reason);
+  }
+
+  #remove(batch: OpenBatch): void {
+    const batches = this.#streams.get(batch.channel)!;
+    batches.delete(batch.id);
+    if (batches.size === 0) this.#streams.delete(batch.channel);
+    this.#all.delete(batch);
+    this.#bytes -= batch.bytes;
+    if (this.#all.size > 0) return;
+    this.#timer?.();
+    this.#timer = undefined;
+  }
+}
+
+const TOO_MANY_MESSAGES = atomicTooLarge(String(ATOMIC_MESSAGES_MAX));

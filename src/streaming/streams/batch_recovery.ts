@@ -1,0 +1,17 @@
+/** What a standalone server's metadata records prove about the end of a stream. */
+import { STREAM_KEY, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { Sequence } from "../../protocol/units.ts";
+import { CheckpointLog, readCheckpoints } from "../core/mod.ts";
+import { restoredUpTo } from "./mirror_positions.ts";
+
+/**
+ * Whether message `last` may have been written as part of an atomic batch and never applied. A message with batch headers
+ * may also have been copied before the stream allowed batches; the update that allowed them has written a checkpoint.
+ */
+export function mayEndInTornBatch(notes: ReadonlyMap<string, string>, last: Sequence): boolean {
+  const { config } = JSON.parse(notes.get(STREAM_KEY) ?? "{}") as { readonly config?: StreamConfig };
+  if (config?.allow_atomic !== true) return false;
+  const checkpoints = new CheckpointLog();
+  readCheckpoints(checkpoints, notes);
+  return checkpoints.latest?.last !== last && restoredUpTo(notes) < last;
+}

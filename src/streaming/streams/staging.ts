@@ -1,0 +1,202 @@
+/** Checks the messages of one publish against a stream, applies those that pass, and can roll all of them back. */
+import {
+  type ApiError,
+  type Counter,
+  MILLISECOND,
+  notStored,
+  refusalToStore,
+  type StreamEnd,
+} from "../../protocol/jetstream/mod.ts";
+import type { PackedMessages } from "../../protocol/operations.ts";
+import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
+import { matches } from "../../protocol/subjects.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { Channel, StagedPublish, Stream } from "../core/mod.ts";
+import type { MessageIds } from "../contents/mod.ts";
+import { count, counterOf } from "./counters.ts";
+import { isOfInterest, retainArrival } from "./interest_retention.ts";
+import type { Copied } from "./mirror_positions.ts";
+import { type Arrival, isStrict, lackOfRoom, type Removed } from "./retention.ts";
+import { packKept, type StagedMessage } from "./staged_message.ts";
+
+export class Staging {
+  readonly channel: Channel;
+  readonly stream: Stream;
+  readonly time: Millis;
+  readonly #messages: PackedMessages;
+  readonly #newestBefore: MessageIds["newest"];
+  readonly #kept: StagedMessage[] = [];
+  readonly #unstored: Unstored[] = [];
+  /** By the message's index. */
+  readonly #details: (AckDetails | undefined)[] = [];
+  readonly #ids: string[] = [];
+  /** The messages added to the index, each with those that it removed, in order. */
+  readonly #changes: { readonly added: Sequence; readonly removed: readonly Removed[] }[] = [];
+  readonly #previous: Sequence[] = [];
+  /** The keys of the mirror or sources whose position has changed. */
+  readonly #origins = new Set<string>();
+  /** The entries of the stream's maps before they were changed, in order. */
+  readonly #replaced: [map: Map<unknown, unknown>, key: unknown, value: unknown][] = [];
+  readonly #removalsBefore: number;
+  #last: Sequence;
+
+  constructor(channel: Channel, messages: PackedMessages, last: Sequence, time: Millis) {
+    const stream = this.stream = channel.stream!;
+    this.channel = channel;
+    this.#messages = messages;
+    this.#last = last;
+    this.time = time;
+    this.#newestBefore = stream.ids.newest;
+    this.#removalsBefore = stream.index?.removals?.length ?? 0;
+    stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
+  }
+
+  /** The stream's last sequence, with the messages that were stored so far. */
+  get last(): Sequence {
+    return this.#last;
+  }
+
+  /** Stores a published message, or returns why not. */
+  take(message: StagedMessage): Unstored["why"] | undefined {
+    const { conditions, arrival } = message;
+    const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
+    if (duplicateOf !== undefined) return { duplicateOf };
+    return refusalToStore(conditions, this.endFor(message)) ?? this.#lackOfRoom(arrival) ?? this.#count(message);
+  }
+
+  /** Stores a mirrored, sourced or restored message, or returns why not. One without a subject is a placeholder. */
+  copy(message: StagedMessage, copied: Copied): Unstored["why"] | undefined {
+    const { origin, after, sequence } = copied;
+    const { origins } = this.stream;
+    const known = origins.get(origin);
+    if (known !== undefined && sequence <= known) return { duplicateOf: this.#last };
+    if (known !== undefined && after !== known) {
+      return notStored(`message ${known} was the last one of ${origin}, not ${after}`);
+    }
+    const { start, end } = message.arrival!.subject;
+    if (start === end) this.store({ ...message, arrival: undefined });
+    else {
+      const refusal = this.#lackOfRoom(message.arrival) ?? this.#count(message, copied);
+      if (refusal !== undefined) return refusal;
+    }
+    this.#origins.add(origin);
+    this.set(origins, origin, sequence);
+  }
+
+  /** Stores a message that has passed all other checks, with its new value if it changes a counter. */
+  #count(message: StagedMessage, copied?: Copied): ApiError | undefined {
+    if (this.stream.config.allow_msg_counter !== true) return void this.store(message);
+    const counted = count(this, message, counterOf(this.stream, message), copied?.counterSource);
+    return "err_code" in counted ? counted : void this.store(counted.message, counted.counter);
+  }
+
+  /** Stores a message without any check. `counter` is the one that it holds. */
+  store(message: StagedMessage, counter?: Counter): void {
+    const { place, bytes, conditions: { id }, arrival, isCopy } = message;
+    const { ids, index, counters } = this.stream;
+    this.#kept.push(message);
+    this.#last++;
+    if (bytes !== this.#messages.bytes) this.describe(place, { fields: bytes });
+    if (counter !== undefined) {
+      this.set(counters, index!.subject(arrival!.subject)?.last ?? 0, undefined);
+      this.set(counters, this.#last, counter);
+      this.describe(place, { value: counter.value });
+    }
+    if (arrival !== undefined) this.#retain(arrival);
+    if (id === undefined || isCopy) return;
+    ids.add({ id, sequence: this.#last, time: this.time });
+    this.#ids.push(id);
+  }
+
+  /** Records why a message is not stored, if there is a reason. Calls must be in the order of the messages. */
+  skip(place: number, why: Unstored["why"] | undefined): void {
+    if (why !== undefined) this.#unstored.push({ index: place, why });
+  }
+
+  /** Adds to the reply that a message gets. */
+  describe(place: number, details: AckDetails): void {
+    const known = this.#details[place];
+    this.#details[place] = known === undefined ? details : { ...known, ...details };
+  }
+
+  /** Changes one of the stream's maps in a way that can be rolled back. `undefined` deletes the entry. */
+  set<Key, Value>(map: Map<Key, Value>, key: Key, value: Value | undefined): void {
+    this.#replaced.push([map, key, map.get(key)]);
+    if (value === undefined) map.delete(key);
+    else map.set(key, value);
+  }
+
+  #lackOfRoom(arrival: Arrival | undefined): ApiError | undefined {
+    const lack = arrival && lackOfRoom(this.stream, arrival);
+    if (lack === undefined) return undefined;
+    return isStrict(this.stream) && !isOfInterest(this.channel, arrival!.subject) ? undefined : notStored(lack);
+  }
+
+  #retain(arrival: Arrival): void {
+    const { index, config } = this.stream;
+    if (config.republish !== undefined) this.#previous.push(index!.subject(arrival.subject)?.last ?? 0);
+    const removed: Removed[] = [];
+    retainArrival(this.channel, this.#last, arrival, removed);
+    this.#changes.push({ added: this.#last, removed });
+  }
+
+  /** Returns what the message's conditions are checked against. */
+  endFor({ arrival, conditions: { expectedSubject } }: StagedMessage): StreamEnd {
+    const last = this.#last;
+    const { index, config, ids } = this.stream;
+    return {
+      stream: config.name,
+      last,
+      lastOfSubject: () => {
+        if (arrival === undefined) {
+          const isOther = expectedSubject !== undefined && !matches(expectedSubject, this.channel.name);
+          return isOther && isStrict(this.stream) ? 0 : this.#lastOfChannel();
+        }
+        if (expectedSubject !== undefined) return index!.lastOf(expectedSubject);
+        return index!.subject(arrival.subject)?.last ?? 0;
+      },
+      lastId: ids.lastId(last),
+      allowsRollup: config.allow_rollup_hdrs,
+      allowsTtl: config.allow_msg_ttl === true,
+    };
+  }
+
+  /** Uses only what is replicated of a channel-backed stream. */
+  #lastOfChannel(): Sequence {
+    let last = this.#last;
+    if (isStrict(this.stream)) { while (this.stream.deletions.has(last)) last--; }
+    return this.channel.expiredBefore > last ? 0 : last;
+  }
+
+  end(): StagedPublish {
+    const { index } = this.stream;
+    return {
+      stream: this.stream,
+      stored: packKept(this.#messages, this.#kept),
+      unstored: this.#unstored,
+      ...(this.#details.length === 0 ? {} : { details: this.#details }),
+      ...(this.#origins.size === 0 ? {} : { origins: [...this.#origins] }),
+      ...(index === undefined ? {} : { firstLeft: index.first || this.#last + 1 }),
+      ...(this.#previous.length === 0 ? {} : { previous: this.#previous }),
+      undo: () => this.#undo(),
+    };
+  }
+
+  #undo(): void {
+    const { ids, index } = this.stream;
+    for (const [map, key, value] of this.#replaced.toReversed()) {
+      if (value === undefined) map.delete(key);
+      else map.set(key, value);
+    }
+    for (const id of this.#ids) ids.remove(id);
+    ids.newest = this.#newestBefore;
+    for (const { added, removed } of this.#changes.toReversed()) {
+      index!.remove(added);
+      index!.ending.delete(added);
+      for (const { sequence, name, size } of removed.toReversed()) {
+        if (sequence !== added) index!.putBack(sequence, name, size);
+      }
+    }
+    if (index?.removals !== undefined) index.removals.length = this.#removalsBefore;
+  }
+}
