@@ -33,7 +33,10 @@ export function headersProblem(headers: string, context: HeaderContext): ApiErro
 
 function incrementProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {
   const increment = values.get("Nats-Incr");
-  if (increment === undefined) return context.allowsCounters ? PublishErrors.incrementMissing : undefined;
+  // Staging would take a payload for a value that was stored before. Without one it refuses the message itself.
+  if (increment === undefined) {
+    return context.allowsCounters && context.hasPayload ? PublishErrors.incrementMissing : undefined;
+  }
   if (!isIncrement(increment)) return PublishErrors.incrementInvalid;
   if (!context.allowsCounters) return ApiErrors.countersDisabled;
   if (context.hasPayload) return PublishErrors.incrementWithPayload;

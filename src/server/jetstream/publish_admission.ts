@@ -29,7 +29,8 @@ export function admitPublish(
   const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart } = message;
   const { config, index } = stream!;
   const allowsCounters = config.allow_msg_counter === true;
-  if (headersStart === payloadStart) return allowsCounters ? PublishErrors.incrementMissing : message;
+  const hasPayload = message.payloadEnd > payloadStart;
+  if (headersStart === payloadStart) return allowsCounters && hasPayload ? PublishErrors.incrementMissing : message;
   const block = buffer.subarray(headersStart, payloadStart);
   const hasReturned = config.republish !== undefined && replyStart === replyEnd &&
     timesRepublishedBy(config.name, decoder.decode(block)) > 0 &&
@@ -37,7 +38,7 @@ export function admitPublish(
   if (hasReturned) return undefined;
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
     index?.lastOf(pattern) ?? last;
-  const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload: message.payloadEnd > payloadStart };
+  const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
   const problem = headersProblem(decoder.decode(block), context);
   if (problem !== undefined) return problem;
   const text = byteDecoder.decode(block);

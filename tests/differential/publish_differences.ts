@@ -1,0 +1,27 @@
+/** The deliberate differences from nats-server in batches and counters. */
+import type { Step } from "./history.ts";
+import { at, type Sighting } from "./sighting.ts";
+
+/** The errors that the leader finds before it proposes a batch. */
+const FOUND_FIRST = [10168, 10169, 10170, 10171];
+
+export const PUBLISH_DIFFERENCES = [
+  {
+    name: "a ping also acknowledges the refused messages of a fast batch with gaps, so that its publisher cannot stall",
+    diverges: true,
+    matches: ({ step, path, expected, actual }: Sighting) =>
+      /\.ok\.\d+\.4$/.test(firstMessage(step)?.fast ?? "") && path === "received.fast.0.seq" &&
+      Number(actual) > Number(expected),
+  },
+  {
+    name: "an atomic batch that is refused for two reasons may be told the other one",
+    matches: ({ step, path, oracle, ours }: Sighting) =>
+      firstMessage(step)?.fields["Nats-Batch-Commit"] !== undefined && path.startsWith("received.reply.0.error.") &&
+      at(oracle, "received.reply.0.error") !== undefined &&
+      FOUND_FIRST.includes(at(ours, "received.reply.0.error.err_code") as number),
+  },
+] as const;
+
+function firstMessage(step: Step) {
+  return step.kind === "publish" ? step.messages[0] : undefined;
+}
