@@ -1,4 +1,4 @@
-/** The deliberate differences from nats-server in batches and counters. */
+/** The differences from nats-server in batches and counters: deliberate ones, and its faults. */
 import type { Step } from "./history.ts";
 import { at, type Sighting } from "./sighting.ts";
 
@@ -19,6 +19,15 @@ export const PUBLISH_DIFFERENCES = [
       firstMessage(step)?.fields["Nats-Batch-Commit"] !== undefined && path.startsWith("received.reply.0.error.") &&
       at(oracle, "received.reply.0.error") !== undefined &&
       FOUND_FIRST.includes(at(ours, "received.reply.0.error.err_code") as number),
+  },
+  {
+    name: "for a fast batch's expected sequence, nats-server counts the messages of a refused atomic batch",
+    diverges: true,
+    matches: ({ step, oracle }: Sighting) => {
+      const last = /^wrong last sequence: (\d+)/.exec(String(at(oracle, "received.fast.0.error.description")))?.[1];
+      return firstMessage(step)?.fields["Nats-Expected-Last-Sequence"] !== undefined &&
+        Number(last) > Number(at(oracle, "stream.state.last_seq"));
+    },
   },
 ] as const;
 
