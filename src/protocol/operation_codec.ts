@@ -120,7 +120,7 @@ const ConsumerBody = message({
   config: string(6),
   created: int64(7),
 });
-const MessageBody = message({ channel: string(1), incarnation: uint64(2), sequence: uint64(3) });
+const MessageBody = message({ channel: string(1), incarnation: uint64(2), sequence: uint64(3), counter: string(4) });
 const OriginalBody = message({
   channel: string(1),
   incarnation: uint64(2),
@@ -380,6 +380,10 @@ function operationOf(kind: Exclude<Operation["kind"], "publish">, body: Record<s
       ...(first === 0 && size === 0 ? {} : { first, size }),
       ...(version === 0 ? {} : { version }),
     };
+  }
+  if (kind === "delete message") {
+    const { counter, ...rest } = body as Message<typeof MessageBody>;
+    return { kind, ...rest, ...(counter === "" ? {} : { counter }) };
   }
   if (kind === "create channel") {
     const { channel, last } = body as Message<typeof ChannelBody>;

@@ -252,6 +252,8 @@ export interface DeleteMessage {
   readonly channel: string;
   readonly incarnation: number;
   readonly sequence: Sequence;
+  /** If it is the last message of a counter: the sequence and the counter of the message before it, in JSON. */
+  readonly counter?: string;
 }
 
 /** Purges messages of an indexed stream. */

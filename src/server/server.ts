@@ -19,6 +19,7 @@ import {
   readStore,
   Recorder,
   type Removals,
+  removeTornBatches,
   type Replica,
   Timers,
 } from "./replica/mod.ts";
@@ -71,6 +72,7 @@ export class StreamingServer {
     const account = await deps.claimStore?.(found) ?? info.account ?? "";
     const recovered = found && await finishCopies(found);
     const journal = await deps.journal(recovered, nuid);
+    if (recovered !== undefined && !deps.settings.clustered) await removeTornBatches(recovered, deps.log);
     // A cluster's node keeps its id while it runs standalone, because it may rejoin.
     const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
     const mode = deps.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;

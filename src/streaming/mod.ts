@@ -103,3 +103,4 @@ export { DIGEST_SCHEME } from "./digest.ts";
 export * from "./machine.ts";
 export * from "./recovery.ts";
 export { type ChannelSnapshot, decodeSnapshot, SnapshotWriter, type StateSnapshot } from "./snapshot.ts";
+export { counterBefore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";

@@ -2,8 +2,10 @@
 import { consumerResetHistory } from "./consumer_reset_generator.ts";
 import { generateHistory } from "./generator.ts";
 import type { History } from "./history.ts";
+import { generatePublishHistory } from "./publish_generator.ts";
 
 export const FEATURES: ReadonlyMap<string, (seed: number, length: number) => History> = new Map([
   ["core", generateHistory],
   ["reset", consumerResetHistory],
+  ["publish", generatePublishHistory],
 ]);

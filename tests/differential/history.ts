@@ -34,6 +34,8 @@ export type ConsumerRequest = "create consumer" | "update consumer" | "pull" | "
 export interface Message {
   readonly subject: string;
   readonly size: number;
+  /** In a fast batch: `<id>.<flow>.<gaps>.<sequence>.<operation>` of the reply subject. Such a message is sent alone. */
+  readonly fast?: string;
   readonly fields: Fields;
 }
 

@@ -1,6 +1,7 @@
 /** The differences from nats-server that the test tolerates. Any other difference fails it. */
 import { overlap } from "../../src/protocol/subjects.ts";
 import type { Json, Step } from "./history.ts";
+import { PUBLISH_DIFFERENCES } from "./publish_differences.ts";
 import { at, consumerField, happened, hasMessageBetween, naks, purges, type Sighting } from "./sighting.ts";
 
 export interface KnownDifference {
@@ -260,7 +261,12 @@ const CHOICES: readonly KnownDifference[] = [
   },
 ];
 
-export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [...OPEN, ...ORACLE_FAULTS, ...CHOICES];
+export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
+  ...OPEN,
+  ...ORACLE_FAULTS,
+  ...CHOICES,
+  ...PUBLISH_DIFFERENCES,
+];
 
 /** Whether nats-server's number is the greater one. */
 function isGreater({ expected, actual }: Sighting): boolean {

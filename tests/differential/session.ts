@@ -1,5 +1,12 @@
 /** One client connection that runs a history against one server and records what the server sends. */
-import { connect, headers, type Msg, type NatsConnection, type Subscription } from "@nats-io/transport-node";
+import {
+  connect,
+  headers,
+  type Msg,
+  type MsgHdrs,
+  type NatsConnection,
+  type Subscription,
+} from "@nats-io/transport-node";
 import { matches } from "../../src/protocol/subjects.ts";
 import type { Fields, Json, Message, Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
@@ -45,6 +52,9 @@ export class Session {
       callback: (_error, reply) => this.#replies.get(reply.subject)?.(reply),
     });
     this.#listen("out.>", "republished");
+    connection.subscribe(`fast.${stream}.>`, {
+      callback: (_error, reply) => void (this.#received.fast ??= []).push(bodyOf(reply)),
+    });
   }
 
   /** `stream` must be a name that the server has not seen, so that nothing is left over from another history. */
@@ -73,7 +83,9 @@ export class Session {
       case "direct get":
         return void this.#send(`$JS.API.DIRECT.GET.${stream}`, JSON.stringify(await this.#resolve(step.fields)));
       case "publish":
-        return this.#publish(step.messages);
+        return step.messages[0]?.fast === undefined
+          ? this.#publish(step.messages)
+          : this.#publishFast(step.messages[0]);
       default:
         return this.#performOnConsumer(step);
     }
@@ -174,6 +186,14 @@ export class Session {
     }
   }
 
+  /** A message of a fast batch has any number of replies. */
+  async #publishFast({ subject, size, fields, fast }: Message): Promise<void> {
+    const resolved = await this.#resolve(fields, subject);
+    this.#note(`publish ${subject}, ${size} bytes ${JSON.stringify(resolved)} -> ${fast}`);
+    const reply = `fast.${this.#stream}.${fast}.$FI`;
+    this.#connection.publish(subject, "f".repeat(size), { reply, ...headersOf(resolved) });
+  }
+
   /** Sends an API request as part of the history. Returns whether it succeeded. */
   async #api(operation: string, request: Fields): Promise<boolean> {
     this.#note(`${operation} ${JSON.stringify(request)}`);
@@ -197,9 +217,7 @@ export class Session {
   async #request(subject: string, body: string, fields: Fields, timeoutMs: number): Promise<Msg | undefined> {
     const reply = `reply.${this.#stream}.${this.#requests++}`;
     const replied = new Promise<Msg>((resolve) => this.#replies.set(reply, resolve));
-    const block = headers();
-    for (const [name, value] of Object.entries(fields)) block.set(name, String(value));
-    this.#connection.publish(subject, body, { reply, ...(block.keys().length > 0 ? { headers: block } : {}) });
+    this.#connection.publish(subject, body, { reply, ...headersOf(fields) });
     const timeout = Promise.withResolvers<undefined>();
     const timer = setTimeout(() => timeout.resolve(undefined), timeoutMs);
     const message = await Promise.race([replied, timeout.promise]);
@@ -257,6 +275,12 @@ export class Session {
 /** `null` removes a field. */
 function merge(base: Fields, changes: Fields): Fields {
   return Object.fromEntries(Object.entries({ ...base, ...changes }).filter(([, value]) => value !== null));
+}
+
+function headersOf(fields: Fields): { headers?: MsgHdrs } {
+  const block = headers();
+  for (const [name, value] of Object.entries(fields)) block.set(name, String(value));
+  return block.keys().length > 0 ? { headers: block } : {};
 }
 
 function bodyOf(reply: Msg): Fields {

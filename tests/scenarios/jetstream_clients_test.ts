@@ -190,8 +190,8 @@ test("a pinned client gets all messages until another is pinned, and is notified
 });
 
 test("an unsupported feature is refused by name", async ({ manager }) => {
-  const counting = manager.streams.add({ name: "counter", allow_msg_counter: true });
-  await assert.rejects(counting, /does not support the stream option "allow_msg_counter"/);
+  const counting = manager.streams.add({ name: "counter", allow_msg_counter: true, allow_msg_ttl: true });
+  await assert.rejects(counting, /counter stream cannot use message TTLs/);
 });
 
 scenario("streams and consumers survive the kill of a standalone server", async (fixture) => {

@@ -66,7 +66,7 @@ Deno.test("unsupported stream options are refused by name", () => {
   assert.match(refused({ subjects: Array.from({ length: 10_001 }, (_, i) => `s.${i}`) }), /maximum allowed is 10000/);
   assert.match(refused({ metadata: { a: "é".repeat(65_536) } }), /^10052 stream metadata exceeds/);
   assert.match(refused({ name: "a/b" }), /^10128 /);
-  assert.match(refused({ persist_mode: "async" }), /^10052 .*"persist_mode"/);
+  assert.match(refused({ persist_mode: "later" }), /^10025 /);
   assert.match(refused({ pedantic: true, max_msgs: -2 }), /^10157 .*max_msgs/);
   assert.match(refused({ extra: [null, { a: 1 }] }), /^10052 .*"extra"/);
 });

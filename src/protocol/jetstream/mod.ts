@@ -21,7 +21,12 @@ export {
 export { isSameConsumer, isSameStream, shownConsumerConfig, shownStreamConfig } from "./shown_config.ts";
 export { readStoredStreamConfig, readStreamConfig } from "./stream_request.ts";
 export { refusalToChange, settingOfNewerRelease } from "./stream_update.ts";
-export { headersProblem, keywordRanges } from "./header_admission.ts";
+export { headersProblem, keywordRanges, sourceHeaderRanges } from "./header_admission.ts";
+export * from "./batches.ts";
+export * from "./counters.ts";
+export { editHeaders } from "./header_edits.ts";
+export { atomicTooLarge, PublishErrors } from "./publish_errors.ts";
+export { extendedPublishOption } from "./publish_options.ts";
 export { isInRepublishCycle, timesRepublishedBy } from "./republish_cycles.ts";
 export {
   type Priorities,
@@ -32,7 +37,7 @@ export {
 export { JsonFields, WrongField } from "./json_fields.ts";
 export { isLiteralSubject, isName, isSubject, MILLISECOND, SECOND, SUBJECTS_MAX } from "./names.ts";
 export { SOURCE_HEADER, sourceKey, type StreamSource } from "./sources.ts";
-export { type PublishConditions, readPublishConditions, refusalToStore, type StreamEnd } from "./publish_headers.ts";
+export * from "./publish_headers.ts";
 export {
   channelOf,
   isChannel,

@@ -2,6 +2,7 @@
 import { API_LEVEL } from "../jetstream_level.ts";
 import { JETSTREAM_NATS_VERSION } from "../nats_version.ts";
 import { type ConsumerConfig, requiredApiLevel, withoutInternalFields } from "./consumer_config.ts";
+import { requiredLevel } from "./publish_options.ts";
 import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
 
@@ -17,7 +18,7 @@ export function shownStreamConfig(config: StreamConfig): object {
     allow_msg_ttl: config.allow_msg_ttl === true,
     republish: republish && { ...republish, src: republish.src || ">" },
     consumer_limits: config.consumer_limits ?? {},
-    metadata: withServerMetadata(config.metadata, config.allow_msg_ttl === true ? 1 : 0),
+    metadata: withServerMetadata(config.metadata, requiredLevel(config)),
   };
 }
 
@@ -25,7 +26,7 @@ export function shownConsumerConfig(config: ConsumerConfig): object {
   return { ...withoutInternalFields(config), metadata: withServerMetadata(config.metadata, requiredApiLevel(config)) };
 }
 
-/** Whether two configurations have the same effect, even if different releases stored them. */
+/** Whether a stored configuration `a` has the same effect as `b`, even if an earlier release stored it. */
 export function isSameStream(a: StreamConfig, b: StreamConfig): boolean {
   const canonical = (config: StreamConfig) =>
     canonicalJson({
@@ -33,6 +34,8 @@ export function isSameStream(a: StreamConfig, b: StreamConfig): boolean {
       duplicate_window: config.duplicate_window || defaultDuplicateWindow(config.max_age),
       first_seq: config.first_seq ?? 1,
       mirror_direct: undefined,
+      // The `nats` tool sets this unasked, and earlier releases did not store it.
+      ...(a.allow_atomic === undefined && { allow_atomic: undefined, metadata: userMetadata(config.metadata) }),
     });
   return canonical(a) === canonical(b);
 }
@@ -42,11 +45,11 @@ export function isSameConsumer(a: ConsumerConfig, b: ConsumerConfig): boolean {
   return canonicalJson(shownConsumerConfig(a)) === canonicalJson(shownConsumerConfig(b));
 }
 
-function withServerMetadata(metadata: StreamConfig["metadata"], requiredLevel: number): Record<string, string> {
+function withServerMetadata(metadata: StreamConfig["metadata"], level: number): Record<string, string> {
   return {
     ...userMetadata(metadata),
     "_nats.level": String(API_LEVEL),
-    "_nats.req.level": String(requiredLevel),
+    "_nats.req.level": String(level),
     "_nats.ver": JETSTREAM_NATS_VERSION,
   };
 }

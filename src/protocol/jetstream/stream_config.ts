@@ -1,12 +1,13 @@
 /** A stream's configuration, in the terms of the JetStream API. Durations are nanoseconds, and -1 means "no limit". */
 import { isChannelName, overlap } from "../subjects.ts";
 import { SECOND } from "./names.ts";
+import type { PublishOptions } from "./publish_options.ts";
 import type { Origins } from "./sources.ts";
 import type { StreamAdditions } from "./stream_additions.ts";
 
 export type Retention = "limits" | "interest" | "workqueue";
 
-export interface StreamConfig extends StreamAdditions, Origins {
+export interface StreamConfig extends StreamAdditions, Origins, PublishOptions {
   readonly name: string;
   readonly description?: string;
   /** At least one, unless the stream has a mirror or sources. */
@@ -42,7 +43,7 @@ export interface StreamConfig extends StreamAdditions, Origins {
  */
 export function isChannel(config: StreamConfig): boolean {
   const { subjects, retention, discard, allow_rollup_hdrs: rollup, subject_transform, republish } = config;
-  if (config.mirror !== undefined || config.sources !== undefined) return false;
+  if (config.mirror !== undefined || config.sources !== undefined || config.allow_msg_counter === true) return false;
   if (rollup || config.allow_msg_ttl === true || subject_transform !== undefined || republish !== undefined) {
     return false;
   }

@@ -5,6 +5,7 @@ import { covers, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "./api_error.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
+import { publishOptionsProblem, readPublishOptions } from "./publish_options.ts";
 import { type Origins, readOrigins } from "./sources.ts";
 import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
@@ -41,7 +42,7 @@ export function readStreamConfig(request: unknown, surroundings: StreamSurroundi
     if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
-      retentionProblem(config) ?? mirrorProblem(config) ?? unsupportedOption(fields) ??
+      retentionProblem(config) ?? publishOptionsProblem(config) ?? mirrorProblem(config) ?? unsupportedOption(fields) ??
       subjectsProblem(config, surroundings) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
   } catch (error) {
@@ -102,6 +103,7 @@ function read(fields: JsonFields, origins: Origins): StreamConfig {
     allow_rollup_hdrs: fields.flag("allow_rollup_hdrs"),
     ...origins,
     ...readAdditions(fields),
+    ...readPublishOptions(fields),
   };
 }
 
@@ -182,13 +184,10 @@ function mirrorProblem(config: StreamConfig): ApiError | undefined {
 
 /** Names the first option that this server lacks. No option is ignored. */
 function unsupportedOption(fields: JsonFields): ApiError | undefined {
-  const refuse = (option: string) => invalidStream(`this server does not support ${option}`);
-  // The `nats` tool sets this unasked. The reply shows that it is off, and each message of a batch is refused.
-  fields.flag("allow_atomic");
-  const mode = fields.text("persist_mode") || "default";
-  if (mode !== "default") return refuse(`the stream option "persist_mode" with the value "${mode}"`);
   const { unknown } = fields;
-  return unknown === undefined ? undefined : refuse(`the stream option "${unknown}"`);
+  return unknown === undefined
+    ? undefined
+    : invalidStream(`this server does not support the stream option "${unknown}"`);
 }
 
 function subjectsProblem(config: StreamConfig, { present }: StreamSurroundings): ApiError | undefined {

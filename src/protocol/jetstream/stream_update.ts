@@ -2,6 +2,7 @@
 import { BadTransform, SubjectTransform } from "../subject_transform.ts";
 import { isChannelPattern, overlap } from "../subjects.ts";
 import { type ApiError, ApiErrors, invalidStream } from "./api_error.ts";
+import { refusalToChangeOptions } from "./publish_options.ts";
 import type { SubjectRule } from "./stream_additions.ts";
 import type { StreamConfig } from "./stream_config.ts";
 
@@ -23,7 +24,7 @@ export function refusalToChange(present: StreamConfig, wanted: StreamConfig): Ap
   if (present.allow_msg_ttl === true && wanted.allow_msg_ttl !== true) {
     return invalidStream("message TTL status can not be disabled");
   }
-  return undefined;
+  return refusalToChangeOptions(present, wanted);
 }
 
 /**

@@ -6,13 +6,19 @@ import { COPIED_HEAD } from "../../protocol/administration.ts";
 import { assert } from "../../protocol/assert.ts";
 import {
   type ApiError,
+  extendedPublishOption,
   readStoredConsumerConfig,
   readStoredStreamConfig,
   settingOfNewerRelease,
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import { type Operation, OPERATIONS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import {
+  EXTENDED_STREAMS_VERSION,
+  type Operation,
+  OPERATIONS_VERSION,
+  STRICT_STREAMS_VERSION,
+} from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
@@ -61,9 +67,11 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
     return { kind: "refused", text: `node ${JSON.stringify(outdated)} is of an older release, which has no streams` };
   }
   const config = request.has("stream") ? valid(readStoredStreamConfig(request.json("stream"))) : undefined;
-  const setting = config && versionOf(deps) < STRICT_STREAMS_VERSION
+  const strictSetting = config && versionOf(deps) < STRICT_STREAMS_VERSION
     ? settingOfNewerRelease(config, undefined)
     : undefined;
+  const setting = strictSetting ??
+    (config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedPublishOption(config) : undefined);
   if (setting !== undefined) {
     return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
   }

@@ -78,6 +78,10 @@ export class Advisories {
     this.#publish(`STREAM.${ACTION_SUBJECTS[action]}.${stream}`, "stream_action", { stream, action });
   }
 
+  batchAbandoned(stream: string, batch: string, reason: string): void {
+    this.#publish(`STREAM.BATCH_ABANDONED.${stream}`, "stream_batch_abandoned", { stream, batch, reason });
+  }
+
   consumer(stream: string, consumer: string, action: Exclude<Action, "modify">): void {
     const subject = `CONSUMER.${ACTION_SUBJECTS[action]}.${stream}.${consumer}`;
     this.#publish(subject, "consumer_action", { stream, consumer, action });

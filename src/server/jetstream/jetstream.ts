@@ -68,7 +68,7 @@ export class JetStream {
       abandoned: (consumer) => void this.#remove(consumer),
       pinChanged: (consumer, change) => advisories.pin(consumer, change),
     });
-    this.#publishes = new StreamPublishes(deps);
+    this.#publishes = new StreamPublishes({ ...deps, advisories });
     this.#acks = new Acks({ ...deps, services, advisories });
     const mirrors = this.#mirrors = new Mirrors(deps);
     const common = {

@@ -4,12 +4,13 @@ import type { Journal } from "../../ports/journal.ts";
 import {
   type ApiError,
   ApiErrors,
+  extendedPublishOption,
   invalidStream,
   readStreamConfig,
   settingOfNewerRelease,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type Channel, filtersOf, type Machine } from "../../streaming/mod.ts";
@@ -41,8 +42,12 @@ export async function admitStream(
     const isClustered = journal.describe !== undefined;
     return readStreamConfig(given, { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) });
   };
-  const config = read(Infinity);
-  if (isApiError(config)) return config;
+  const requested = read(Infinity);
+  if (isApiError(requested)) return requested;
+  // The `nats` tool sets `allow_atomic` unasked, so during an upgrade the reply shows it off and batches are refused.
+  const { allow_atomic: _atomic, ...withoutAtomic } = requested;
+  const isUpgrading = (journal.operationsVersion ?? Infinity) < EXTENDED_STREAMS_VERSION;
+  const config = isUpgrading && configOf(name)?.allow_atomic !== true ? withoutAtomic : requested;
   if (config.name !== name) return ApiErrors.streamMismatch;
   const voters = () => journal.describe?.().members.filter(({ voter }) => voter).length ?? 1;
   const deadline = clock.now() + VOTERS_TIMEOUT;
@@ -56,9 +61,11 @@ export async function admitStream(
     await new Promise<void>((resolve) => void clock.wakeAt(clock.now() + VOTERS_POLL_INTERVAL, resolve));
   }
   const setting = settingOfNewerRelease(config, configOf(name));
+  const option = extendedPublishOption(config);
   const problem = (action === "create" ? creationProblem(config) : undefined) ?? messageSizeProblem(config, configOf) ??
     (action === "update" ? retentionProblem(config, machine.state.streams.get(name)) : undefined) ??
-    (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting));
+    (setting === undefined ? undefined : refusalByVersion(journal, STRICT_STREAMS_VERSION, setting)) ??
+    (option === undefined ? undefined : refusalByVersion(journal, EXTENDED_STREAMS_VERSION, option));
   if (problem !== undefined) return problem;
   const { mirror } = config;
   const origin = mirror === undefined || mirror.external !== undefined ? undefined : configOf(mirror.name);

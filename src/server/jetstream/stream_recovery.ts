@@ -10,6 +10,7 @@ import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import { type Channel, conditionsOfCopy, goneAt, type Machine, type Replay, sizeOf } from "../../streaming/mod.ts";
+import { loadCounters } from "./counter_recovery.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import type { StreamDependencies } from "./streams.ts";
 
@@ -69,6 +70,7 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
   replay.end();
   outbound.perform(machine.takeEffects());
   if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
+  await loadCounters(deps, channel);
 }
 
 /** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
@@ -91,7 +93,8 @@ function messageVisitor(machine: Machine, channel: Channel, replay: Replay | und
       published = time.readInt64();
     }
     const at = Math.floor(millisFromNanos(published));
-    if (id !== undefined && source === undefined && published >= oldest) {
+    // In a stream without sources, a source header is the client's own.
+    if (id !== undefined && (source === undefined || sources === undefined) && published >= oldest) {
       machine.restoreMessageId(name, { id, sequence, time: at });
     }
     if (replay === undefined) return true;

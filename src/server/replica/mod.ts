@@ -19,3 +19,4 @@ export { noRemovals, type Removals } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
 export { doInSlices } from "./time_slices.ts";
 export { Timers } from "./timers.ts";
+export { removeTornBatches } from "./torn_batches.ts";

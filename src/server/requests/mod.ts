@@ -19,3 +19,4 @@ export { ARRIVAL_SKEW, isStreamPublish, RequestLedger } from "./request_ledger.t
 export { type ClientRequest, clientRequests, type RequestHandlers, Router } from "./router.ts";
 export { Sessions } from "./sessions.ts";
 export { Subscriptions } from "./subscriptions.ts";
+export type { PlainPublish } from "./publish_batch.ts";

@@ -91,3 +91,4 @@ export {
 } from "./subscription.ts";
 export { beginning, subscriptionLine } from "./subscription_line.ts";
 export { FIRST_RETRY } from "./subscription_state.ts";
+export type { FastBatch } from "./fast_batch.ts";

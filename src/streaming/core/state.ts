@@ -3,7 +3,7 @@
  * Leader-only fields are marked, and are rebuilt when a server becomes leader.
  */
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
-import type { ConsumerConfig, StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { ConsumerConfig, Counter, StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
@@ -11,6 +11,7 @@ import type { DispatchState } from "./dispatch_state.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { CheckpointLog } from "./checkpoints.ts";
 import type { DeletedSequences, MessageIds, StreamContents, SubjectIndex } from "../contents/mod.ts";
+import type { FastBatch } from "./fast_batch.ts";
 import type { Selection } from "./selection.ts";
 import type { RecordedRemovals } from "./legacy_removals.ts";
 import type { StorageBytes } from "./stream_usage.ts";
@@ -109,6 +110,10 @@ export interface Stream {
   readonly exhausted: Set<Sequence>;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
+  /** In a counter stream: each subject's counter, by the sequence of its last message. */
+  readonly counters: Map<Sequence, Counter>;
+  /** The open fast batches, by id. */
+  readonly fastBatches: Map<string, FastBatch>;
   /** Local: publishes that are staged and not yet applied. The index, ids and origins already include them. */
   staged: number;
   /** Local: this stream's share of {@link State.usage}. */

@@ -123,7 +123,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
   channel.lastTimestamp = timestampsOf(channel, channel.stream, operation.time, stored).last;
   if (channel.stream !== undefined && channel.stream.index === undefined) retain(context, channel, first, stored);
   channel.lastActivity = now;
-  const { unstored, previous, firstLeft, origins } = stagedPublish ?? {};
+  const { unstored, previous, details, firstLeft, origins } = stagedPublish ?? {};
   if (firstLeft !== undefined) trimTo(context, channel, firstLeft);
   if (origins !== undefined) recordOrigins(context, channel, origins);
   const outcome: Outcome = {
@@ -132,6 +132,7 @@ export function publish(context: Context, operation: Publish, now: Millis): Outc
     count,
     ...(unstored && { unstored }),
     ...(previous && { previous }),
+    ...(details && { details }),
   };
   context.recentPublishes.add(operation.messages, now);
   return outcome;

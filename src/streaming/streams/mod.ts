@@ -30,7 +30,10 @@ export {
 } from "./interest_retention.ts";
 export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
-export { conditionsOfCopy, stage, unstage } from "./publish_conditions.ts";
+export { mayEndInTornBatch } from "./batch_recovery.ts";
+export { counterBefore, restoreCounter } from "./counters.ts";
+export { stage, unstage } from "./publish_conditions.ts";
+export { conditionsOfCopy } from "./staged_message.ts";
 export { purge } from "./purge.ts";
 export { type Arrival, goneAt, isStrict, limit, sizeOf, take, trim } from "./retention.ts";
 export { concatenated, fieldOf, type Pieces, type Writing } from "./snapshot_pieces.ts";

@@ -6,6 +6,7 @@ import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
 import { fieldOf, FieldWriter, type Writing } from "./snapshot_pieces.ts";
 import type { IdRun, MessageIds } from "../contents/mod.ts";
 import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
+import { publishSnapshot, restorePublishState } from "./publish_snapshot.ts";
 import { restoreStream, streamNote } from "./streams.ts";
 
 const LINE_END = "\r\n";
@@ -29,6 +30,8 @@ export const StreamSnapshot = message({
   exhausted: packed(5),
   /** As JSON: pairs of an origin's key and a sequence. */
   origins: string(6),
+  counters: string(12),
+  fastBatches: string(13),
 });
 
 /** Writes the stream as it is now, as a {@link StreamSnapshot}. */
@@ -38,6 +41,7 @@ export function writeStream(stream: Stream): Writing {
     deletions: runsOf(stream.deletions.sorted),
     exhausted: [...stream.exhausted],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
+    ...publishSnapshot(stream),
   });
   return streamSteps(small, writeIds(stream.ids), stream.index && writeIndex(stream.index));
 }
@@ -85,6 +89,7 @@ export function restoreStreamFrom(
   for (const sequence of snapshot.exhausted) stream.exhausted.add(sequence);
   const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
+  restorePublishState(stream, snapshot);
   for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);
   if (stream.index === undefined) stream.contents.removeBefore(first);
   countUsage(state, stream);

@@ -7,7 +7,12 @@ import {
   STREAM_KEY,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
-import { JETSTREAM_VERSION, type SetStream, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
+import {
+  JETSTREAM_VERSION,
+  OPERATIONS_VERSION,
+  type SetStream,
+  STRICT_STREAMS_VERSION,
+} from "../../protocol/operations.ts";
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { Text } from "../../protocol/errors.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
@@ -24,7 +29,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   const previous = channel.stream?.config;
   const config = operation.config === "" ? previous : JSON.parse(operation.config) as StreamConfig;
   if (config === undefined) return refused(ApiErrors.streamNotFound.description);
-  const proposed = settings.clustered === false ? STRICT_STREAMS_VERSION : operation.version ?? JETSTREAM_VERSION;
+  const proposed = settings.clustered === false ? OPERATIONS_VERSION : operation.version ?? JETSTREAM_VERSION;
   const version = Math.max(proposed, channel.stream?.version ?? 0);
   const refusal = refusalToSet(state, channel, config, version);
   if (refusal !== undefined) return refusal;
@@ -145,6 +150,8 @@ function newStream(
     ids: new MessageIds(seedOf(recorded.created)),
     exhausted: new Set(),
     origins: new Map(),
+    counters: new Map(),
+    fastBatches: new Map(),
     staged: 0,
     countedBytes: 0,
     checkpoints: new CheckpointLog(),
