@@ -11,6 +11,8 @@ interface Layer {
 const throughPorts = "talk through an interface in src/ports and let a plugin in src/compose/plugins/ connect the two";
 const infrastructure = ["src/store/", "src/nats/", "src/raft/", "src/go_cluster/", "src/disk_stall/", "src/system/"];
 
+/** The formats of nats-server's stores and backups. */
+const natsFormats = ["src/nats_store/mod.ts", "src/nats_backup/mod.ts"];
 const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
 /** Each folder of the server, followed by the lower folders that it may import. */
 const serverLayers = [
@@ -23,7 +25,7 @@ const serverLayers = [
   ["monitoring"],
 ].map(([folder, ...lower]) => ({
   place: `src/server/${folder}/`,
-  mayImport: [...belowServer, ...lower.map((name) => `src/server/${name}/mod.ts`)],
+  mayImport: [...belowServer, ...natsFormats, ...lower.map((name) => `src/server/${name}/mod.ts`)],
   remedy: "folders of the server import lower ones only, through their mod.ts; see scripts/check_layers.ts",
 }));
 
@@ -44,9 +46,20 @@ const layers: readonly Layer[] = [
   { place: "src/streaming/", mayImport: ["src/protocol/"], remedy: "return an effect and let src/server perform it" },
   { place: "src/raft/", mayImport: ["src/raft/core/", "src/ports/", "src/protocol/"], remedy: throughPorts },
   ...infrastructure.map((place) => ({ place, mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts })),
+  { place: "src/nats_store/", mayImport: ["src/ports/", "src/protocol/"], remedy: throughPorts },
+  {
+    place: "src/nats_backup/",
+    mayImport: ["src/nats_store/mod.ts", "src/ports/", "src/protocol/"],
+    remedy: throughPorts,
+  },
+  {
+    place: "src/nats_import/",
+    mayImport: ["src/nats_store/mod.ts", "src/ports/", "src/protocol/"],
+    remedy: "pass what it needs as an argument, and have src/compose connect it to the server",
+  },
   {
     place: "src/migrate/",
-    mayImport: ["src/config/language/", "src/ports/", "src/protocol/"],
+    mayImport: [...natsFormats, "src/config/language/", "src/ports/", "src/protocol/"],
     remedy: "pass what it needs as an argument, or have src/commands connect the two",
   },
   ...serverLayers,
@@ -71,6 +84,7 @@ const layers: readonly Layer[] = [
   {
     place: "src/compose/",
     mayImport: [
+      "src/nats_import/mod.ts",
       "src/server/",
       "src/disk_stall/mod.ts",
       "src/streaming/",

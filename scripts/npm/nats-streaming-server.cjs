@@ -16,6 +16,8 @@ const packages = [
   "@nats-io/jetstream",
   "@nats-io/nats-core",
   "@nats-io/nats-core/internal",
+  "@noble/ciphers/aes.js",
+  "@noble/ciphers/chacha.js",
   "bcryptjs",
   "mysql2/promise",
   "pg",

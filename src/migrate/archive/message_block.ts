@@ -1,5 +1,5 @@
 /** Writes a stream's message block in the format of nats-server 2.9 and later. */
-import { HighwayHash } from "./highway_hash.ts";
+import { HighwayHash } from "../../protocol/highway_hash.ts";
 
 /** Length, sequence, time and the subject's length. */
 const HEAD = 22;

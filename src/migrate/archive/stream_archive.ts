@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { beginning, ending, file } from "./container.ts";
-import { HighwayHash } from "./highway_hash.ts";
+import { HighwayHash } from "../../protocol/highway_hash.ts";
 import { MessageBlock } from "./message_block.ts";
 
 const BLOCK_BYTES = 8 * 1024 * 1024;

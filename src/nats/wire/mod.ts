@@ -1,5 +1,5 @@
 /**
- * The NATS protocol as bytes: parsers that yield offsets, frame encoders, and S2 compression. Pure.
+ * The NATS protocol as bytes: parsers that yield offsets, and frame encoders. Pure.
  * Knows the verbs, their arguments, and the syntax of subjects.
  * Must not know connections, subscriptions, permissions, or what a message means.
  */

@@ -8,7 +8,7 @@ import {
   decodeChunk,
   encodeChunks,
   STREAM_IDENTIFIER,
-} from "../../wire/s2_stream.ts";
+} from "../../../protocol/s2_stream.ts";
 
 const READ_SIZE = 128 * 1024;
 
