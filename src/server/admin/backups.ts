@@ -4,6 +4,7 @@
  * leader can continue a backup.
  */
 import { COPIED_HEAD, type CopiedChannel, type CopiedSubscription } from "../../protocol/administration.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { matches } from "../../protocol/subjects.ts";
 import { isLater, type Sequence } from "../../protocol/units.ts";
@@ -22,6 +23,7 @@ export function backupCommands(deps: AdminDependencies): AdminHandlers {
     "backup.state": (request) => {
       const patterns = request.texts("channels");
       const items = [...deps.machine.state.channels.values()]
+        .filter(({ stream }) => !isLoading(stream))
         .filter(({ name }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, name)))
         .flatMap((channel) => [channelCopy(deps, channel), ...subscriptionCopies(channel)]);
       return Promise.resolve({ kind: "list", name: "items", items });

@@ -2,7 +2,7 @@
  * Writes committed operations and delivery facts to the store. It is the only writer of channels, messages and
  * subscriptions, and tracks which channel stores need a flush.
  */
-import { type ChannelLimits, type ChannelStore, type Store, StoreFailed } from "../../ports/store.ts";
+import { type ChannelLimits, type ChannelStore, type MessageLog, type Store, StoreFailed } from "../../ports/store.ts";
 import { type CreateChannel, MARKS, type Original } from "../../protocol/operations.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
@@ -94,6 +94,18 @@ export class Recorder {
     } catch (error) {
       this.#recordFailure(channel, error);
     }
+  }
+
+  /** Lets `append` write to the channel's log. A failure counts like that of any other append. */
+  async write(channel: string, append: (messages: MessageLog) => Promise<void>): Promise<void> {
+    const store = this.#channels.get(channel);
+    if (store === undefined || this.#failures.has(channel)) return;
+    try {
+      await append(store.messages);
+    } catch (error) {
+      this.#recordFailure(channel, error);
+    }
+    this.#dirtyMessages.add(store);
   }
 
   async #appendAfter(cut: Promise<void>, store: ChannelStore, committed: Committed): Promise<void> {

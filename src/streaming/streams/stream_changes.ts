@@ -1,5 +1,6 @@
 /** What the machine does before and after every operation on a stream, whatever the operation is. */
 import { ApiErrors } from "../../protocol/jetstream/mod.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 import type { Operation } from "../../protocol/operations.ts";
 import { type Refusal, refused } from "../../protocol/outcomes.ts";
 import { ChannelContents } from "../contents/mod.ts";
@@ -15,11 +16,15 @@ import {
 import { isStrict, limit, trim } from "./retention.ts";
 import { upgradeStream } from "./streams.ts";
 
-/** Returns the refusal of an operation that would change a sealed stream's messages. */
+/**
+ * Returns the refusal of an operation that would change a sealed stream's messages. A loading stream is sealed, but its
+ * loader removes messages, and nobody may read it yet.
+ */
 export function refusalBySeal(state: State, operation: Operation): Refusal | undefined {
   const isSealed = (name: string) => {
     const stream = state.channels.get(name)?.stream;
-    return stream !== undefined && stream.config.sealed && isStrict(stream);
+    return stream !== undefined && stream.config.sealed && isStrict(stream) &&
+      (operation.kind === "publish" || !isLoading(stream));
   };
   const refuseIf = (changes: boolean) => changes ? refused(ApiErrors.streamSealed.description) : undefined;
   switch (operation.kind) {
@@ -27,6 +32,10 @@ export function refusalBySeal(state: State, operation: Operation): Refusal | und
       const { channel, original } = operation;
       return refuseIf(isSealed(channel) || (original?.subscriptionId === 0 && isSealed(original.channel)));
     }
+    case "subscribe":
+      return isLoading(state.channels.get(operation.channel)?.stream)
+        ? refused(`channel "${operation.channel}" is being restored`)
+        : undefined;
     case "expire":
       return refuseIf(operation.first > 0 && isSealed(operation.channel));
     case "purge":

@@ -1,0 +1,178 @@
+/** Applies the operations that load a stream: see `protocol/load_operations.ts`. */
+import { Text } from "../protocol/errors.ts";
+import {
+  ApiErrors,
+  type ConsumerConfig,
+  readPublishConditions,
+  STREAM_KEY,
+  type StreamConfig,
+} from "../protocol/jetstream/mod.ts";
+import {
+  type BeginLoad,
+  type ConsumerRecord,
+  type FinishLoad,
+  isLoading,
+  type LoadMessages,
+  type LoadOperation,
+  LoadRecordReader,
+} from "../protocol/load_operations.ts";
+import { MessageParts } from "../protocol/message_headers.ts";
+import { EXTENDED_STREAMS_VERSION, type Start } from "../protocol/operations.ts";
+import { isRefusal, type Outcome, refused } from "../protocol/outcomes.ts";
+import { type Millis, millisFromNanos } from "../protocol/units.ts";
+import { consumerGroup, setConsumer } from "./consumers/mod.ts";
+import {
+  armAtMost,
+  type Channel,
+  checkpoint,
+  type Consumer,
+  type Context,
+  recordRedeliveries,
+  setDeadline,
+  type State,
+  storeDelivered,
+} from "./core/mod.ts";
+import {
+  channelLimits,
+  goneAt,
+  isLeft,
+  recordOrigins,
+  refusalToCapture,
+  removeAcked,
+  restoreStream,
+  setStream,
+  sizeOf,
+  streamNote,
+  trim,
+} from "./streams/mod.ts";
+
+const DONE: Outcome = { kind: "done" };
+const version = EXTENDED_STREAMS_VERSION;
+
+export function applyLoad(context: Context, operation: LoadOperation, index: number, now: Millis): Outcome {
+  if (operation.kind === "begin load") return begin(context, operation, index);
+  const channel = loadingChannel(context.state, operation);
+  if (channel === undefined) return refused(Text.channelBeingDeleted);
+  return operation.kind === "load messages" ? append(channel, operation) : finish(context, channel, operation, now);
+}
+
+/** Returns the channel that the operation continues to load, or `undefined` if the operation will be refused. */
+export function loadingChannel(state: State, operation: LoadMessages | FinishLoad): Channel | undefined {
+  const channel = state.channels.get(operation.channel);
+  if (channel?.incarnation !== operation.incarnation || !isLoading(channel.stream)) return undefined;
+  return operation.kind === "finish load" || operation.after === channel.last ? channel : undefined;
+}
+
+function begin(context: Context, { channel: name, config: text, created, indexed }: BeginLoad, index: number): Outcome {
+  const { state } = context;
+  const channel = state.channels.get(name);
+  // An unfinished load is deleted, so it must never take over a channel that a client has created in the meantime.
+  if (channel?.incarnation !== index || channel.stream !== undefined) return refused(`channel "${name}" is in use`);
+  const config = JSON.parse(text) as StreamConfig;
+  if (state.streams.has(config.name)) return refused(ApiErrors.streamExists.description);
+  const record = { config, created: String(created), apart: indexed, version, sizing: config.storage };
+  const stream = restoreStream(state, channel, JSON.stringify(record));
+  context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream) });
+  channel.limits = channelLimits(state, channel);
+  return DONE;
+}
+
+const parts = new MessageParts();
+
+/** The messages are already in the store. Their rollups took effect where they come from, and are not repeated. */
+function append(channel: Channel, operation: LoadMessages): Outcome {
+  const { contents, index, ids, sizing, config } = channel.stream!;
+  const { records: bytes, idsSince } = operation;
+  const hasTtl = config.allow_msg_ttl === true && index !== undefined;
+  const subject = { bytes, start: 0, end: 0 };
+  const record = new LoadRecordReader(operation);
+  while (record.next()) {
+    const { sequence, timestamp } = record;
+    channel.last = sequence;
+    channel.lastTimestamp = timestamp;
+    parts.find(bytes, record.start, record.end);
+    subject.start = parts.subjectStart;
+    subject.end = parts.subjectEnd;
+    if (subject.start === subject.end) continue;
+    contents.add(sequence, subject, sizeOf(parts, sizing));
+    if (parts.headersStart === parts.headersEnd || (!hasTtl && timestamp < idsSince)) continue;
+    const { id, ttl, source } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
+    const time = Math.floor(millisFromNanos(timestamp));
+    if (id !== undefined && source === undefined && timestamp >= idsSince) ids.add({ id, sequence, time });
+    const end = hasTtl ? goneAt(ttl, time) : undefined;
+    if (end !== undefined) index!.ending.add(sequence, end, index!);
+  }
+  return DONE;
+}
+
+/** The stream's metadata record is written after all others, so a crash leaves the stream either loading or whole. */
+function finish(context: Context, channel: Channel, operation: FinishLoad, now: Millis): Outcome {
+  const { state } = context;
+  const stream = channel.stream!;
+  const config = JSON.parse(operation.config) as StreamConfig;
+  if (state.streams.has(config.name)) return refused(ApiErrors.streamExists.description);
+  const refusal = refusalToCapture(state, config, channel.name);
+  if (refusal !== undefined) return refusal;
+  for (const record of JSON.parse(operation.consumers) as ConsumerRecord[]) {
+    const outcome = addConsumer(context, channel, record, now);
+    if (isRefusal(outcome)) return refused(`consumer ${JSON.stringify(record.name)}: ${outcome.text}`);
+  }
+  for (const [key, sequence] of JSON.parse(operation.origins) as [string, number][]) stream.origins.set(key, sequence);
+  recordOrigins(context, channel, stream.origins.keys());
+  trim(context, channel, true);
+  checkpoint(context, channel);
+  state.streams.delete(stream.config.name);
+  stream.config = config;
+  const outcome = setStream(
+    context,
+    { kind: "set stream", channel: channel.name, config: operation.config, created: stream.created, version },
+    now,
+  );
+  checkpoint(context, channel);
+  return outcome;
+}
+
+function addConsumer(context: Context, channel: Channel, record: ConsumerRecord, now: Millis): Outcome {
+  const { name, cursor } = record;
+  const config = record.config as ConsumerConfig;
+  const start: Start = cursor === "last" ? { kind: "last" } : { kind: "sequence", sequence: cursor + 1 };
+  const set = (config: ConsumerConfig) =>
+    setConsumer(context, {
+      ...{ kind: "set consumer", channel: channel.name, consumer: name, start, config: JSON.stringify(config) },
+      ...{ group: consumerGroup(name, config.durable_name !== undefined), created: BigInt(record.created) },
+    }, now);
+  if (cursor === "last") return set(config);
+  // A `last_per_subject` consumer that has a position gets every later message, not only the last of each subject.
+  const outcome = set({ ...config, deliver_policy: "all" });
+  if (isRefusal(outcome)) return outcome;
+  set(config);
+  restoreDeliveries(context, channel.consumers.get(name)!, record, now);
+  return DONE;
+}
+
+function restoreDeliveries(context: Context, consumer: Consumer, record: ConsumerRecord, now: Millis): void {
+  const { sub, sub: { channel }, group } = consumer;
+  const isHeld = (sequence: number) => sequence <= group.lastSent && isLeft(channel.stream!, sequence);
+  const pending = record.pending.filter(([sequence]) => isHeld(sequence));
+  const counts: number[] = [];
+  for (const [sequence, number, redeliveries, wait] of pending) {
+    setDeadline(sub, sequence, now + wait);
+    consumer.numbers.set(sequence, number);
+    recordRedeliveries(sub, sequence, redeliveries);
+    if (redeliveries > 0) counts.push(sequence, redeliveries);
+  }
+  consumer.delivered = record.delivered;
+  storeDelivered(context, consumer);
+  const exhausted = record.exhausted.filter(isHeld).flatMap((sequence) => [sequence, sequence]);
+  if (exhausted.length > 0 && channel.stream!.config.retention !== "limits") {
+    const { name, incarnation } = channel;
+    removeAcked(context, { kind: "settle messages", channel: name, incarnation, removed: [], exhausted });
+  }
+  if (pending.length === 0) return;
+  const [number, sequence] = record.floor;
+  const [lowestPending] = pending[0]!;
+  if (sequence < lowestPending) consumer.ackFloor = { number, sequence, lowestPending };
+  context.emit({ kind: "sent", subscription: sub, sequences: pending.map(([sequence]) => sequence) });
+  if (counts.length > 0) context.emit({ kind: "repeated", subscription: sub, counts });
+  armAtMost(context, sub, consumer.dispatch.deadlines.next);
+}
