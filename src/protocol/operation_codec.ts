@@ -20,6 +20,7 @@ import {
   type Start,
 } from "./operations.ts";
 import { limitsFrom } from "./limits.ts";
+import { LOAD_BODIES } from "./load_operations.ts";
 import {
   bool,
   bytes,
@@ -53,6 +54,9 @@ const KINDS = [
   "purge",
   "settle messages",
   "restart consumer",
+  "begin load",
+  "load messages",
+  "finish load",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -143,6 +147,7 @@ const FactsBody = message({ facts: repeated(1, FactBody) });
 /** The declared body of an operation other than a publish; fields that a body shares by name need no mapping. */
 // deno-lint-ignore no-explicit-any -- indexed by kind; `bodyOf` and `operationOf` keep the types together
 const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
+  ...LOAD_BODIES,
   connect: ConnectBody,
   disconnect: DisconnectBody,
   "create channel": ChannelBody,

@@ -4,6 +4,7 @@
  * same state. Sequences, subscription ids and channel incarnations are assigned at apply time, so an operation that is
  * never committed consumes none.
  */
+import type { LoadOperation } from "./load_operations.ts";
 import type { Millis, Nanos, Sequence } from "./units.ts";
 
 /** The first operations version with JetStream and with copies that replace a message. */
@@ -304,6 +305,7 @@ export type Operation =
   | DeleteMessage
   | Purge
   | RemoveAcknowledged
+  | LoadOperation
   | CorrectTime;
 
 /**

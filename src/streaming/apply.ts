@@ -17,6 +17,7 @@ import {
 import { type Context, correctTime } from "./core/mod.ts";
 import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
 import { deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
+import { applyLoad } from "./stream_load.ts";
 
 /** Never throws. An operation that cannot be applied returns a refusal, the same on every node. */
 export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {
@@ -59,6 +60,10 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return removeAcked(context, operation);
     case "purge":
       return purge(context, operation);
+    case "begin load":
+    case "load messages":
+    case "finish load":
+      return applyLoad(context, operation, index, now);
     case "correct time":
       return correctTime(context, operation);
   }

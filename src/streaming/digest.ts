@@ -35,6 +35,9 @@ const KINDS = {
   "settle messages": 16,
   "purge": 15,
   "restart consumer": 17,
+  "begin load": 40,
+  "load messages": 41,
+  "finish load": 42,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**

@@ -4,6 +4,7 @@
  * Must not know channels, or how a request is carried out.
  */
 export * from "./api_error.ts";
+export * from "./loaded_stream.ts";
 export { parseApiTime } from "./api_time.ts";
 export {
   type ConsumerConfig,

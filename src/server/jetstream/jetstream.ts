@@ -23,6 +23,7 @@ import { jetStreamPage, type PageQuery } from "./page.ts";
 import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
+import { StreamLoader } from "./stream_loader.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
 import { AckedMessageRemover } from "./interest_retention.ts";
 import { Mirrors } from "./mirrors.ts";
@@ -47,6 +48,8 @@ export interface JetStreamDependencies
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
 export class JetStream {
+  /** Loads streams from backups and from the stores of nats-server. */
+  readonly loader: StreamLoader;
   readonly #deps: JetStreamDependencies;
   readonly #advisories: Advisories;
   readonly #services: ConsumerServices;
@@ -80,6 +83,7 @@ export class JetStream {
       useOf: (consumer: Consumer) => services.useOf(consumer),
     };
     this.#common = common;
+    this.loader = new StreamLoader(common);
     this.#settled = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
     this.#api = new Api({ ...deps, settle: () => this.#settled.flush() }, {
@@ -229,6 +233,7 @@ export class JetStream {
   maintain(): void {
     const { clustered, outbound, journal } = this.#deps;
     if (!clustered) this.#checkpointAckStates(false);
+    void this.loader.deleteAbandoned();
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
       this.#api.maintain(leader !== "" && leader !== journal.nodeId);

@@ -19,6 +19,7 @@ import {
   type SetStream,
   STRICT_STREAMS_VERSION,
 } from "../../protocol/operations.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
@@ -162,7 +163,7 @@ async function infoOf(
 /** Returns the streams sorted by name. With `subject`, only those that capture it. */
 function streamsFor({ machine: { state } }: StreamDependencies, request: ApiRequest): StreamChannel[] {
   const subject = fieldsOf(request).text("subject") ?? "";
-  const streams = [...state.streams.values()] as StreamChannel[];
+  const streams = [...state.streams.values()].filter(({ stream }) => !isLoading(stream)) as StreamChannel[];
   return streams.filter(({ stream }) => subject === "" || stream.config.subjects.some((own) => overlap(own, subject)))
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);
 }

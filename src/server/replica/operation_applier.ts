@@ -16,8 +16,9 @@ import {
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
-import { type Channel, type Machine, timestampsOf } from "../../streaming/mod.ts";
+import { type Channel, loadingChannel, type Machine, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
+import { storeLoaded } from "./loaded_messages.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
@@ -167,6 +168,9 @@ export class OperationApplier {
   /** Returns the store write for an operation, if it needs one. */
   #recording(operation: Operation, ends: Map<string, End>): (() => Awaitable<void>) | undefined {
     if (operation.kind === "publish") return this.#appending(operation, ends);
+    if (operation.kind === "load messages") {
+      return loadingChannel(this.#machine.state, operation) && (() => storeLoaded(this.#recorder, operation));
+    }
     if (operation.kind !== "create channel" || isRefusal(this.#machine.mayCreate(operation.channel))) return;
     const { channel, last = 0 } = operation;
     if (last > 0 && !this.#machine.state.channels.has(channel)) ends.set(channel, { last, lastTimestamp: 0n });
@@ -278,7 +282,7 @@ export class OperationApplier {
         this.#recorder.evictBefore(operation.channel, operation.first, ordered);
         this.#recorder.removals[ordered ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
       } else if (operation.kind === "set limits") this.limitAll();
-      else if (operation.kind === "set stream") {
+      else if (operation.kind === "set stream" || operation.kind === "begin load" || operation.kind === "finish load") {
         this.#limit(operation.channel);
         updated.push(operation.channel);
       } else if (operation.kind === "delete message" && !isRefusal(outcome)) deletions.push(operation);
@@ -354,7 +358,7 @@ export class OperationApplier {
 }
 
 function isPublishing(operation: Operation): boolean {
-  return operation.kind === "publish" || operation.kind === "create channel";
+  return operation.kind === "publish" || operation.kind === "create channel" || operation.kind === "load messages";
 }
 
 /** Merges the outcomes of an earlier attempt with those of this one. */
