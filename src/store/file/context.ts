@@ -9,6 +9,7 @@ import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import type { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
+import type { WriteAheadLog } from "./wal/mod.ts";
 import type { FileStoreOptions } from "./file_store_options.ts";
 
 /** The ports of a file store. Without `commands` no archive script is run. */
@@ -27,6 +28,8 @@ export interface FileContext {
   readonly openFiles: OpenFiles;
   readonly directories: Directories;
   readonly writer: DiskWriter;
+  /** Absent if each file is fsynced by itself. */
+  readonly wal: WriteAheadLog | undefined;
   readonly cacheBudget: ReadCacheBudget;
   /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;

@@ -371,6 +371,13 @@ const KINDS: readonly Kind[] = [
     name: "compacting all the time",
     options: { compactMinSize: 0, compactInterval: 1, compactFragmentation: 1, bufferSize: 100 },
   },
+  { name: "with a write-ahead log", steps: 80, options: { walSegmentSize: 1 << 20 } },
+  { name: "frequent checkpoints beside other work", steps: 80, options: { walSegmentSize: 1500, slow: true } },
+  {
+    name: "a write-ahead log, small slices and compaction",
+    steps: 70,
+    options: { ...TINY, bufferSize: 2000, sliceMaxBytes: 2000, compactMinSize: 0, walSegmentSize: 4000 },
+  },
 ];
 
 for (const { name, options, steps = 50 } of KINDS) {
@@ -385,8 +392,9 @@ for (const { name, options, steps = 50 } of KINDS) {
       assert.ok(crashes > 40, `${crashes} crashes`);
     });
   }
-  Deno.test(`a kill at any moment keeps what was flushed, without syncing: ${name}`, async () => {
-    const crashes = await crashEverywhere(4, { ...options, sync: false }, rounds(50, 80), (files) => files.afterKill());
+  const sync = options.walSegmentSize !== undefined;
+  Deno.test(`a kill at any moment keeps what was flushed, ${sync ? "with" : "without"} syncing: ${name}`, async () => {
+    const crashes = await crashEverywhere(4, { ...options, sync }, rounds(50, 80), (files) => files.afterKill());
     assert.ok(crashes > 40, `${crashes} crashes`);
   });
 }

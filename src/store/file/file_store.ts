@@ -14,18 +14,19 @@ import {
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import type { ClientInfo, ServerInfo } from "../../protocol/stored_records.ts";
 import { defaultLimits, type ResolvedLimits, resolveLimits, type StoreLimits } from "../limits.ts";
-import { Checksum } from "./format/mod.ts";
 import { ClientsLog, FileNoteLog, FileSubscriptionsLog } from "./records/mod.ts";
 import { folderObstacle, listChannelFolders, makeChannelFolder, unreadable } from "./channel_folder.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Inventory } from "./inventory.ts";
 import { FileMessageLog } from "./messages/mod.ts";
-import { Directories, diskFailure, DiskWriter, OpenFiles, type WriteSteps } from "./disk/mod.ts";
+import { diskFailure, type WriteSteps } from "./disk/mod.ts";
 import { checkFileStoreOptions, defaultFileStoreOptions, type FileStoreOptions } from "./file_store_options.ts";
 import { readOwnerFile, writeOwnerFile } from "./owner_file.ts";
-import { ReadCacheBudget } from "./read_cache_budget.ts";
 import { type ChannelFiles, openClients, recoverChannel, recoverClients, recoverTolerantly } from "./recovery/mod.ts";
 import { ServerRecord } from "./server_record.ts";
+import { createContext, prepareRoot } from "./store_setup.ts";
+import { removeRewritten } from "./temporary_files.ts";
+import { replayLog } from "./wal/mod.ts";
 import { ChannelJobs } from "./channel_jobs.ts";
 import { ChannelRemoval } from "./channel_removal.ts";
 
@@ -33,8 +34,6 @@ import { ChannelRemoval } from "./channel_removal.ts";
 const LOCK_FILE = ".rootdir.lck";
 /** Exists while the store is open for writing. If it exists at startup, the previous run did not close the store. */
 const OPEN_MARK = ".open.lck";
-/** Marks that the last startup was allowed to truncate torn files. */
-const TRUNCATE_MARK = ".truncate.lck";
 /** The interval between progress lines during recovery. */
 const PROGRESS_INTERVAL: Millis = 3000;
 
@@ -53,55 +52,12 @@ export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePor
   const resolved = resolveLimits(limits ?? defaultLimits);
   checkFileStoreOptions(all);
   try {
-    makeRoot(all, ports);
-    markTruncation(all, ports);
+    prepareRoot(all, ports);
   } catch (error) {
     if (!(error instanceof FileFailed)) throw error;
     throw new StoreFailed("io", error.message, { cause: error });
   }
-  // Half of the process's file descriptors are reserved for connections.
-  const openLimit = all.fileDescriptorsLimit > 0 ? all.fileDescriptorsLimit : Math.floor(ports.files.openLimit / 2);
-  const openFiles = new OpenFiles(ports.files, openLimit);
-  const context: FileContext = {
-    options: all,
-    ports,
-    checksum: new Checksum(all.crcPolynomial),
-    openFiles,
-    directories: new Directories(ports.files, all.sync),
-    writer: new DiskWriter(all.sync, ports.clock, all.replicated ? undefined : () => openFiles.probe(all.directory)),
-    cacheBudget: new ReadCacheBudget(all.readCacheBytes),
-    tick: ports.clock.wall(),
-    unclean: false,
-    known: undefined,
-    scripts: new Set(),
-  };
-  return new FileStore(context, resolved);
-}
-
-/** Creates the root directory and its parents durably. */
-function makeRoot({ directory, sync, replicated }: FileStoreOptions, { files }: FileStorePorts): void {
-  const parents: string[] = [];
-  for (let path = directory.replace(/\/+$/, ""); path !== "" && path !== "." && !files.exists(path);) {
-    const cut = path.lastIndexOf("/");
-    path = cut < 0 ? "." : path.slice(0, cut);
-    parents.push(path === "" ? "/" : path);
-  }
-  files.makeDirectory(directory);
-  if (sync || replicated) { for (const path of parents) files.syncDirectory(path); }
-}
-
-function markTruncation(options: FileStoreOptions, { files }: FileStorePorts): void {
-  const mark = join(options.directory, TRUNCATE_MARK);
-  if (!options.truncateUnexpectedEof) return files.remove(mark);
-  try {
-    files.open(mark, { mode: "new" }).close();
-  } catch (error) {
-    if (!(error instanceof FileFailed && error.code === "exists")) throw error;
-    throw new StoreFailed(
-      "refused",
-      "file store should not be opened consecutively with the TruncateUnexpectedEOF option set to true",
-    );
-  }
+  return new FileStore(createContext(all, ports), resolved);
 }
 
 class FileStore implements Store {
@@ -164,6 +120,7 @@ class FileStore implements Store {
     this.#needLock();
     const { ports: { files, log }, options } = this.#context;
     if (!this.#marked) {
+      await this.#replayLog();
       this.#context.unclean = files.exists(this.#path(OPEN_MARK));
       this.#guard(() => this.#inventory.read());
     }
@@ -175,6 +132,7 @@ class FileStore implements Store {
       this.#guard(() => recoverTolerantly(damages, this.#clients.handle, this.#context, recover));
     tolerate(() => openClients(this.#clients, this.#context));
     if (record === undefined) return undefined;
+    this.#guard(() => removeRewritten(files, options.directory));
     const isRead = damages.length === 0;
     const clients = isRead ? tolerate(() => recoverClients(this.#clients, this.#context, losses).clients) : undefined;
     const channels = await this.#recoverChannels(names);
@@ -185,6 +143,16 @@ class FileStore implements Store {
     if (damage !== undefined) damages.unshift(damage);
     const all = damages.map((each) => ({ ...each, setAside: () => this.#guard(() => each.setAside()) }));
     return { info, clients: [...clients?.values() ?? []], channels, damages: all, losses };
+  }
+
+  /** Runs in every mode: the last run may have had a write-ahead log even if this one has none. */
+  async #replayLog(): Promise<void> {
+    const { ports: { files, log }, checksum } = this.#context;
+    try {
+      await replayLog({ files, log, checksum, root: this.#path("") });
+    } catch (error) {
+      throw storeFailure(error);
+    }
   }
 
   /** Recovers channels concurrently. Throws the first error after the recoveries in flight have finished. */
@@ -329,6 +297,7 @@ class FileStore implements Store {
 
   async #maintain(now: Millis): Promise<void> {
     this.#context.tick = this.#context.ports.clock.wall();
+    this.#context.wal?.maintain(now);
     for (const channel of [...this.#channels.values()]) {
       if (this.#jobs.isDeleting(channel)) continue;
       const { messages, subscriptions, notes } = channel;
@@ -402,6 +371,7 @@ class FileStore implements Store {
     try {
       if (this.#context.writer.failure === undefined) {
         await this.#syncAll().catch((error) => failures.push(error));
+        await this.#context.wal?.close().catch((error) => failures.push(storeFailure(error)));
         for (const { messages } of this.#channels.values()) {
           try {
             messages.finish();
@@ -424,6 +394,7 @@ class FileStore implements Store {
       await notes.settle();
       messages.release();
     }
+    if (this.#context.writer.failure !== undefined) await this.#context.wal?.close();
     this.#context.openFiles.closeAll();
     await Promise.all(this.#context.scripts);
     if (this.#marked && failures.length === 0) this.#context.ports.files.remove(this.#path(OPEN_MARK));
@@ -437,10 +408,15 @@ class FileStore implements Store {
     try {
       return act();
     } catch (error) {
-      if (!(error instanceof FileFailed)) throw error;
-      throw new StoreFailed(error.code === "full" ? "full" : "io", error.message, { cause: error });
+      throw storeFailure(error);
     }
   }
+}
+
+/** Converts FileFailed to StoreFailed, and returns other errors unchanged. */
+function storeFailure(error: unknown): unknown {
+  if (!(error instanceof FileFailed)) return error;
+  return new StoreFailed(error.code === "full" ? "full" : "io", error.message, { cause: error });
 }
 
 /** Whether the error is recoverable and leaves other channels unaffected. */

@@ -23,6 +23,11 @@ export interface FileStoreOptions {
   readonly crcPolynomial: number;
   /** Whether a flush includes an fsync. */
   readonly sync: boolean;
+  /**
+   * The size of each of the two files of the write-ahead log, through which small flushes share one fsync; 0: no log. It needs
+   * `sync`, and a cluster node has its Raft log instead.
+   */
+  readonly walSegmentSize: number;
   /** A slice is closed at this many messages; 0: no such limit. With all three 0 the channel's limits decide. */
   readonly sliceMaxMessages: number;
   /** A slice is closed at this size in bytes. */
@@ -62,6 +67,7 @@ export const defaultFileStoreOptions: Omit<FileStoreOptions, "directory"> = {
   crc: true,
   crcPolynomial: IEEE,
   sync: true,
+  walSegmentSize: 0,
   sliceMaxMessages: 0,
   sliceMaxBytes: 64 * 1024 * 1024,
   sliceMaxAge: 0,

@@ -139,6 +139,7 @@ Deno.test({
     assert.deepEqual([...channels.keys()], ["mini"]);
     assert.equal(channels.get("mini")!.store.messages.count, 10);
     await store.close();
+    assert.ok(before.delete("subs123456789"), "the temporary file of a compaction is removed");
     const after = contents(files, "/data");
     for (const name of [".rootdir.lck", ".inventory"]) after.delete(name);
     assert.deepEqual(after, before);

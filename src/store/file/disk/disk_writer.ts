@@ -26,6 +26,8 @@ const PROBE_INTERVAL = 50;
 const MAKING_AT_ONCE = 32;
 /** The maximum number of concurrent flushes. Each needs two file descriptors. */
 const FLUSHED_AT_ONCE = 64;
+/** Up to this many flushes to the write-ahead log always share one commit. */
+const LOGGED_AT_ONCE = 256;
 
 /** The kinds of logs that are flushed as a group. */
 export type FlushKind = "messages" | "subscriptions";
@@ -35,6 +37,8 @@ export class DiskWriter {
   readonly dirty: Record<FlushKind, number> = { messages: 0, subscriptions: 0 };
   /** The fatal error of the store, if there was one. */
   failure: StoreFailed | undefined;
+  /** Whether the store has a write-ahead log. */
+  hasLog = false;
   /** The moving average of the latency of blocking fsyncs. */
   #average: Millis = 0;
   #sinceProbe = 0;
@@ -66,11 +70,26 @@ export class DiskWriter {
    */
   run(steps: (beside: boolean) => WriteSteps, what: FlushKind, beside: boolean): Awaitable<void> {
     if (!this.enabled) return this.#pace.run(() => this.runBlocking(steps(false)));
-    if (!beside && this.dirty[what] <= 1 && this.#shouldWait()) return this.runBlocking(steps(false));
+    if (!beside && this.dirty[what] <= 1 && this.mayBlock()) return this.runBlocking(steps(false));
     return this.#flushing.run(() => this.#perform(steps(true), (error) => this.#fileFailed(error)));
   }
 
-  #shouldWait(): boolean {
+  /**
+   * Calls `flush`, which writes without fsync and tells the write-ahead log whether it is `alone`. Only flushes of very many
+   * logs are spread over several turns.
+   */
+  runLogged(flush: (alone: boolean) => Awaitable<void>, what: FlushKind): Awaitable<void> {
+    const dirty = this.dirty[what];
+    return dirty <= LOGGED_AT_ONCE ? flush(dirty <= 1) : this.#pace.run(() => flush(false)) as Awaitable<void>;
+  }
+
+  /** Resolves after the work of this turn. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#clock.soon(resolve));
+  }
+
+  /** Whether the next fsync should block. */
+  mayBlock(): boolean {
     if (this.#average < QUICK_SYNC) return true;
     this.#sinceProbe = (this.#sinceProbe + 1) % PROBE_INTERVAL;
     return this.#sinceProbe === 0;
@@ -122,12 +141,17 @@ export class DiskWriter {
   }
 
   #syncNow(changed: Syncable): void {
-    const began = this.#clock.now();
     try {
-      changed.syncNow();
+      this.measure(changed);
     } catch (error) {
       throw this.#fileFailed(error);
     }
+  }
+
+  /** Makes a blocking fsync and records its latency. Throws FileFailed. */
+  measure(changed: Syncable): void {
+    const began = this.#clock.now();
+    changed.syncNow();
     this.#recordLatency(this.#clock.now() - began);
   }
 

@@ -15,6 +15,11 @@ export interface Flushable {
    * the fsyncs are asynchronous.
    */
   writeSteps(beside: boolean): WriteSteps;
+  /**
+   * Flushes through the write-ahead log in place of {@link writeSteps}, or returns `false` without writing. Once the writes
+   * have succeeded, a failure is fatal for the store. `alone`: no other log is dirty.
+   */
+  flushLogged(alone: boolean): Awaitable<void> | false;
   /** Called after the steps have completed. */
   flushed(): void;
   /**
@@ -85,10 +90,7 @@ export class FlushQueue {
     if (this.#running !== undefined) return this.#queued ??= this.#flushNext(this.#running);
     this.check();
     if (!this.#log.dirty) return;
-    const write = () => {
-      if (this.#log.makesFiles) return this.#writer.make(this.#log.writeSteps(true));
-      return this.#writer.run((beside) => this.#log.writeSteps(beside), this.#what, this.#beside);
-    };
+    const write = this.#write;
     let result: Awaitable<void>;
     try {
       result = this.#retryIfFull(write);
@@ -97,6 +99,21 @@ export class FlushQueue {
     }
     if (!isLater(result)) return this.#log.flushed();
     return this.#running = this.#finish(result.catch((error) => this.#retryIfFull(write, error)));
+  }
+
+  readonly #write = (): Awaitable<void> => {
+    if (this.#log.makesFiles) return this.#writer.make(this.#log.writeSteps(true));
+    return this.#writer.hasLog ? this.#writer.runLogged(this.#writeLogged, this.#what) : this.#writeSynced();
+  };
+
+  readonly #writeLogged = (alone: boolean): Awaitable<void> => {
+    this.#writer.check();
+    const committed = this.#log.flushLogged(alone);
+    return committed === false ? this.#writeSynced() : committed;
+  };
+
+  #writeSynced(): Awaitable<void> {
+    return this.#writer.run((beside) => this.#log.writeSteps(beside), this.#what, this.#beside);
   }
 
   async #finish(writing: Promise<void>): Promise<void> {

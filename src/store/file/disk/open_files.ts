@@ -27,10 +27,19 @@ export class FileHandle implements Syncable {
   /** @internal */
   idleSince: Millis = -Infinity;
   #isUnfinished = false;
+  #wasSynced = false;
   readonly #all: OpenFiles;
 
   constructor(readonly path: string, all: OpenFiles) {
     this.#all = all;
+  }
+
+  /**
+   * Whether all of the file is known to survive a power loss. That takes an fsync in this run: recovery may have truncated
+   * the file, and its last writer may not have synced it.
+   */
+  get isDurable(): boolean {
+    return this.#wasSynced && !this.unsynced && this.pins === 0;
   }
 
   /** @internal The current path, which is temporary until {@link finish}. */
@@ -89,6 +98,7 @@ export class FileHandle implements Syncable {
       throw error;
     }
     this.unsynced = false;
+    this.#wasSynced = true;
   }
 
   /** As {@link syncNow}, without blocking. */
@@ -98,6 +108,7 @@ export class FileHandle implements Syncable {
     this.unsynced = false;
     try {
       await file.sync();
+      this.#wasSynced = true;
     } catch (error) {
       this.unsynced = true;
       this.close();

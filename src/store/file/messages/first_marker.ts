@@ -22,6 +22,8 @@ export class FirstMarker {
   /** The sequence in the file; `undefined` if there is none. */
   #persisted: Sequence | undefined;
   #isKept: boolean;
+  /** A purge's first sequence that could not be written yet. */
+  #unwritten: Sequence | undefined;
 
   constructor(directory: string, context: FileContext) {
     this.#directory = directory;
@@ -59,36 +61,67 @@ export class FirstMarker {
    */
   moved(first: Sequence): void {
     if (!this.#context.options.replicated || first === 0 || first === this.#persisted) return;
-    this.#attempt(first, false);
-  }
-
-  /** Like {@link moved}, but with an fsync, for an explicit purge that recovery could not otherwise reproduce. */
-  ordered(first: Sequence): void {
-    // Cluster nodes replay the purge from the Raft log.
-    if (this.#context.options.replicated || first === this.#persisted) return;
-    this.#isKept = true;
-    this.#attempt(first, true);
-    this.#context.directories.keep(this.#directory);
-  }
-
-  #attempt(first: Sequence, durably: boolean): void {
     try {
-      this.#write(first, durably);
+      this.#write(first, false);
     } catch (error) {
       if (!isFileError(error)) throw error;
     }
+  }
+
+  /**
+   * Like {@link moved}, but with an fsync, for an explicit purge that recovery could not otherwise reproduce. The purge has
+   * taken effect, so a failure is logged and left to {@link retry}.
+   */
+  ordered(first: Sequence): void {
+    // Cluster nodes replay the purge from the Raft log.
+    if (this.#context.options.replicated || (first === this.#persisted && this.#unwritten === undefined)) return;
+    this.#isKept = true;
+    try {
+      this.#writeDurably(first);
+    } catch (error) {
+      this.#failed(first, error);
+    }
+  }
+
+  /** Writes a purge's first sequence if that has failed before. */
+  retry(): void {
+    if (this.#unwritten !== undefined) this.ordered(this.#unwritten);
+  }
+
+  /** The last {@link retry}, when the store closes. Throws FileFailed. */
+  finish(): void {
+    if (this.#unwritten !== undefined) this.#writeDurably(this.#unwritten);
+  }
+
+  #writeDurably(first: Sequence): void {
+    this.#write(first, true);
+    this.#context.directories.keep(this.#directory);
+    this.#unwritten = undefined;
+  }
+
+  #failed(first: Sequence, error: unknown): void {
+    if (!isFileError(error)) throw error;
+    if (this.#unwritten === undefined) {
+      this.#context.ports.log.error(
+        `Cannot record in "${this.#handle.path}" that the messages before ${first} were removed; until a retry succeeds, ` +
+          `a restart may bring them back: ${error.message}`,
+      );
+    }
+    this.#unwritten = first;
   }
 
   /** Persists `first` before the slices below it are removed; durably if syncing is enabled. Throws FileFailed. */
   settle(first: Sequence): void {
     const { options: { sync } } = this.#context;
     if (!this.#isKept || this.#persisted === undefined) return;
+    const floor = Math.max(first, this.#unwritten ?? this.#persisted);
     try {
-      this.#write(Math.max(first, this.#persisted), sync);
+      this.#write(floor, sync);
     } catch (error) {
       if (!isFileError(error)) throw error;
       // Without the file, recovery does not report the removed slices as lost.
       this.forget();
+      if (!this.#context.options.replicated) this.#failed(floor, error);
     }
   }
 
@@ -96,7 +129,7 @@ export class FirstMarker {
   forget(): void {
     if (!this.#isKept) return;
     this.close();
-    this.#persisted = undefined;
+    this.#persisted = this.#unwritten = undefined;
     this.#context.ports.files.remove(this.#handle.path);
   }
 
@@ -119,6 +152,6 @@ export class FirstMarker {
 }
 
 /** Whether the error is an I/O failure or a corrupt file. */
-function isFileError(error: unknown): boolean {
+function isFileError(error: unknown): error is FileFailed | StoreFailed {
   return error instanceof FileFailed || error instanceof StoreFailed;
 }

@@ -20,7 +20,7 @@ import type { FileContext } from "../context.ts";
 import { truncateSlices } from "./truncation.ts";
 import { EntryFinder } from "./entry_finder.ts";
 import { FirstMarker } from "./first_marker.ts";
-import { DelayedFlush, diskFailure, type Flushable, FlushQueue, type WriteSteps } from "../disk/mod.ts";
+import { diskFailure, type FlushQueue, type WriteSteps } from "../disk/mod.ts";
 import type { KnownSlice } from "../inventory.ts";
 import { gapFiller } from "./gap_filler.ts";
 import { GapMarker } from "./gap_marker.ts";
@@ -28,51 +28,39 @@ import { HeldMessages } from "./held_messages.ts";
 import { readMessages } from "./message_reader.ts";
 import { eraseMessage, rewriteMessage } from "./message_repair.ts";
 import { ReadCache } from "./read_cache.ts";
-import { Slice, unflushedBytes } from "./slice.ts";
+import { Slice } from "./slice.ts";
 import { LogCompactor } from "./log_compactor.ts";
 import { SparseMark } from "./sparse_mark.ts";
-import { SliceCleanup } from "./slice_cleanup.ts";
+import { LogFlusher } from "./log_flusher.ts";
 import { removeSliceFiles } from "./slice_files.ts";
 import { type SliceLimits, sliceLimits } from "./slice_limits.ts";
 import { SummaryFile } from "./summary_file.ts";
-import { SYNCED_AT_ONCE, Tail } from "./tail.ts";
+import { Tail } from "./tail.ts";
 
 /** The largest sequence gap that is filled. A larger one indicates a bug and would fill the disk. */
 const MAX_GAP = 1_000_000;
-/** The most slices removed in one blocking step. The rest follow with the next flush or maintenance run. */
-const REMOVED_AT_ONCE = 16;
 /** A clock step back of this size starts a new slice. Smaller steps are too frequent in other servers' stores. */
 const CLOCK_SET_BACK: Nanos = 60_000_000_000n;
 
-export class FileMessageLog implements MessageLog, Flushable {
-  /** Slices that were closed since the last flush. */
-  readonly #full: Slice[] = [];
+export class FileMessageLog implements MessageLog {
   readonly #held: HeldMessages;
-  readonly #cleanup: SliceCleanup;
   readonly #tail: Tail;
   readonly #cache: ReadCache;
   readonly #filler: Uint8Array;
   #limits: ChannelLimits;
   #sliceLimits: SliceLimits;
-  #dirty = false;
+  readonly #flusher: LogFlusher;
   readonly #flushes: FlushQueue;
-  readonly #delayed: DelayedFlush | undefined;
-  /** The last sequence that the current flush covers. */
-  #flushTarget: Sequence = 0;
   #warned = false;
   readonly #compactor: LogCompactor;
   /** The messages before this sequence were removed: it follows the last record without filler. */
   #resumesAt: Sequence = 0;
-  /** New slices that were rolled back and whose files may still exist. */
-  #rolledBack: readonly Slice[] = [];
 
   readonly #entries: EntryFinder;
   readonly firstMarker: FirstMarker;
   readonly gapMarker: GapMarker;
   readonly summary: SummaryFile;
   readonly sparseMark: SparseMark;
-  /** What {@link first} was when the present flush began. */
-  #flushedFirst: Sequence = 0;
 
   constructor(
     readonly channel: string,
@@ -81,13 +69,10 @@ export class FileMessageLog implements MessageLog, Flushable {
     readonly context: FileContext,
   ) {
     this.#tail = new Tail(context.checksum);
-    const { readBufferSize, crc, flushLag } = context.options;
+    const { readBufferSize, crc } = context.options;
     this.#cache = new ReadCache(context.cacheBudget, readBufferSize, crc ? context.checksum : undefined);
     this.#entries = new EntryFinder(this.#tail, this.#cache);
     this.#held = new HeldMessages(this.#entries);
-    this.#cleanup = new SliceCleanup(channel, context);
-    this.#flushes = new FlushQueue(context.writer, this, "messages", flushLag > 0);
-    this.#delayed = flushLag > 0 ? new DelayedFlush(this.#flushes, this, flushLag, context.ports.clock) : undefined;
     this.#limits = limits;
     this.#sliceLimits = sliceLimits(context.options, limits);
     this.#filler = gapFiller(channel);
@@ -95,9 +80,19 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.gapMarker = new GapMarker(directory, context);
     this.summary = new SummaryFile(directory, context);
     this.sparseMark = new SparseMark(directory, context);
+    const shared = {
+      channel,
+      context,
+      held: this.#held,
+      tail: this.#tail,
+      cache: this.#cache,
+      firstMarker: this.firstMarker,
+    };
+    this.#flusher = new LogFlusher({ ...shared, directory });
+    this.#flushes = this.#flusher.queue;
     this.#compactor = new LogCompactor({
-      ...{ channel, context, held: this.#held, tail: this.#tail, cache: this.#cache },
-      ...{ firstMarker: this.firstMarker, sparseMark: this.sparseMark },
+      ...shared,
+      sparseMark: this.sparseMark,
       flush: () => this.flushNow(),
       erase: (sequence) => this.#eraseStored(sequence),
     });
@@ -143,7 +138,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     // evicted.
     if (noted > this.first) this.firstMarker.ordered(this.first);
     this.#held.floor = this.first;
-    this.#removeEvicted();
+    this.#flusher.removeEvicted();
     this.#cache.clear();
   }
 
@@ -161,17 +156,12 @@ export class FileMessageLog implements MessageLog, Flushable {
       end,
     );
     if (this.#held.exceeds(this.#limits)) this.#enforceLimits();
-    if (this.#delayed !== undefined || this.#flushes.running) return;
-    if (this.#tail.unwritten > this.context.options.bufferSize) {
-      this.#flushes.writeNow(() => this.#tail.writeAhead(this.#held.slices, this.context.writer));
-    }
+    this.#flusher.writeIfFull();
   }
 
   #put(slice: Slice, sequence: Sequence, time: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     this.#held.add(sequence, time, this.#tail.put(slice, sequence, time, fields, start, end));
-    if (this.#dirty) return;
-    this.#dirty = true;
-    this.context.writer.dirty.messages++;
+    this.#flusher.added();
   }
 
   #fillGap(until: Sequence, time: Nanos): void {
@@ -199,7 +189,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     slice.closeWhenIdle = false;
     if (newest !== undefined) {
       newest.closeWhenIdle = true;
-      this.#full.push(newest);
+      this.#flusher.closed(newest);
     }
     this.#held.begin(slice);
     return slice;
@@ -222,98 +212,20 @@ export class FileMessageLog implements MessageLog, Flushable {
     const before = this.first;
     this.#held.evictBefore(sequence);
     if (ordered && this.first !== before) this.firstMarker.ordered(this.first);
-    if (this.#dirty || this.#flushes.running) return;
+    if (!this.#flusher.isIdle) return;
     if (this.first !== before) this.firstMarker.moved(this.first);
-    this.#removeEvicted();
+    this.#flusher.removeEvicted();
+    // On a full disk, the removed slices may have made room for the marker.
+    if (ordered) this.firstMarker.retry();
   }
 
   flush(): Awaitable<void> {
-    return (this.#delayed ?? this.#flushes).flush();
+    return this.#flusher.flush();
   }
 
   /** As {@link flush}, without lag. */
   flushNow(): Awaitable<void> {
-    return this.#delayed === undefined ? this.#flushes.flush() : this.#delayed.flushNow();
-  }
-
-  /** The slices to write. With an archive script, these include slices that were evicted before their first flush. */
-  #kept(): readonly Slice[] {
-    const { evicted, slices } = this.#held;
-    return this.context.options.sliceArchiveScript === "" ? slices : [...evicted, ...slices];
-  }
-
-  /** Writes the unflushed data, slice by slice. */
-  *writeSteps(beside: boolean): WriteSteps {
-    this.#flushTarget = this.last;
-    this.#flushedFirst = this.first;
-    const targets = this.#kept().filter((slice) => slice.dirty).map((slice) => ({ slice, extent: slice.extent }));
-    for (const { slice, extent } of targets) {
-      if (!this.#kept().includes(slice)) continue;
-      const atOnce = beside && slice === this.#held.slices.at(-1) && extent.end - slice.flushed.end <= SYNCED_AT_ONCE;
-      yield* atOnce ? this.#tail.stepsAtOnce(slice, extent) : this.#tail.steps(slice, extent);
-      slice.flushed = extent;
-    }
-    for (const slice of this.#full.splice(0)) if (this.#kept().includes(slice)) this.#cleanup.trim(slice);
-  }
-
-  /** Frees space by removing evicted slices, unless that would leave no flushed slice on disk. */
-  makeRoom(): boolean {
-    if (!this.#held.slices.some((slice) => slice.flushed.records > 0)) return false;
-    const freed = this.#held.evicted.some((slice) => slice.created);
-    this.#removeEvicted();
-    return freed;
-  }
-
-  flushed(): void {
-    // A store that is only read must not write `.first`.
-    if (this.#dirty) this.firstMarker.moved(this.#flushedFirst);
-    this.#setDirty();
-    if (!this.#dirty) {
-      this.#held.floor = this.first;
-      this.#removeEvicted();
-    }
-    this.#tail.trim(false);
-  }
-
-  #setDirty(): void {
-    const dirty = this.#kept().some((slice) => slice.dirty);
-    if (dirty !== this.#dirty) this.context.writer.dirty.messages += dirty ? 1 : -1;
-    this.#dirty = dirty;
-  }
-
-  /** Removes the files of slices that are evicted. */
-  #removeEvicted(atOnce = REMOVED_AT_ONCE): void {
-    if (this.#held.evicted.length === 0) return;
-    const recordFirst = () => this.firstMarker.settle(this.#held.slices[0]?.first ?? this.first);
-    const removed = this.#cleanup.remove(this.#held.evicted.slice(0, atOnce), recordFirst);
-    for (const slice of removed) this.#cache.clear(slice);
-    this.#tail.dropSlices(removed);
-    this.#held.evicted = this.#held.evicted.filter((slice) => !removed.includes(slice));
-    this.#setDirty();
-  }
-
-  /** With deferred flushes nothing is rolled back: the Raft log has the messages, and the write is retried. */
-  rollBack(failure: StoreFailed): boolean {
-    if (this.#delayed !== undefined) return false;
-    const before = this.last;
-    this.#rolledBack = this.#held.rollBack();
-    const newest = this.#held.slices.at(-1);
-    if (newest !== undefined) newest.closeWhenIdle = false;
-    this.#tail.dropSlices(this.#rolledBack);
-    this.#tail.cut(newest?.last ?? 0);
-    this.#recount(this.#held.floor);
-    this.#setDirty();
-    if (this.last < before) {
-      const lost = `messages ${this.last + 1} to ${before}`;
-      this.context.ports.log.error(`Channel ${this.channel}: ${lost} were not stored: ${failure.message}`);
-    }
-    return this.#flushes.running && before > this.#flushTarget;
-  }
-
-  cut(): void {
-    for (const slice of this.#rolledBack) slice.remove(this.channel);
-    this.#rolledBack = [];
-    for (const slice of this.#held.slices) slice.cut();
+    return this.#flusher.flushNow();
   }
 
   /** Recomputes the counters after the slices have changed, and evicts below `floor`. */
@@ -348,6 +260,7 @@ export class FileMessageLog implements MessageLog, Flushable {
     const slice = this.#held.sliceOf(sequence);
     if (slice === undefined) return;
     this.summary.remove();
+    this.context.wal?.erase();
     const error = eraseMessage(slice, this.#entries, sequence, this.context.options.sync);
     if (error !== undefined) {
       const content = `The content of message ${sequence} of channel ${this.channel}, which was deleted,`;
@@ -433,8 +346,9 @@ export class FileMessageLog implements MessageLog, Flushable {
 
   /** Leaves the files as the Go server would: without evicted slices or preallocated space. Throws FileFailed. */
   finish(): void {
-    this.#removeEvicted(Infinity);
+    this.#flusher.removeEvicted(Infinity);
     for (const slice of this.#held.slices) slice.trim();
+    this.firstMarker.finish();
   }
 
   /** Closes the files and drops all in-memory state, including unflushed messages. */
@@ -445,16 +359,16 @@ export class FileMessageLog implements MessageLog, Flushable {
     this.#held.slices = [];
     this.firstMarker.close();
     this.#held.evicted = [];
-    this.#full.length = 0;
     this.#tail.clear();
     this.#cache.clear();
-    this.#setDirty();
+    this.#flusher.released();
   }
 
   /** Frees idle caches and removes evicted slices. */
   maintain(now: Millis): void {
     this.#cache.maintain(now);
-    if (!this.#dirty && !this.#flushes.running) this.#removeEvicted();
+    if (this.#flusher.isIdle) this.#flusher.removeEvicted();
+    this.firstMarker.retry();
     this.#tail.maintain(now, this.#flushes.running);
   }
 
@@ -463,21 +377,9 @@ export class FileMessageLog implements MessageLog, Flushable {
     return this.#flushes.settle();
   }
 
-  /** Whether something waits to be flushed. */
-  get dirty(): boolean {
-    return this.#dirty;
-  }
-
-  get makesFiles(): boolean {
-    return this.#held.slices.at(-1)?.created === false;
-  }
-
-  get unflushed(): Offset {
-    return unflushedBytes(this.#held.slices);
-  }
   /** Whether any data is unflushed, or written but not fsynced. */
   get unsynced(): boolean {
-    return this.#dirty || this.#held.slices.some((slice) => slice.unsynced);
+    return this.#flusher.dirty || this.#held.slices.some((slice) => slice.unsynced);
   }
 
   /** Yields the files that need an fsync. */

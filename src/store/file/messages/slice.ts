@@ -5,6 +5,7 @@ import { MessageBlock, WORDS } from "../../memory/mod.ts";
 import { type FileContext, join } from "../context.ts";
 import { type Checksum, ENTRY_SIZE, entryBytes, entrySequence, HEADER_SIZE, VERSION_SIZE } from "../format/mod.ts";
 import type { FileHandle, Syncable, WriteSteps } from "../disk/mod.ts";
+import type { Append } from "../wal/mod.ts";
 
 /** Accounting: bytes that a message takes beyond its payload. */
 export const OVERHEAD = HEADER_SIZE + ENTRY_SIZE;
@@ -188,8 +189,8 @@ export class Slice implements Extent {
     return this.#context.directories.changed(this.directory);
   }
 
-  /** Writes the unwritten part of `block`, up to offset `end` of the data file. */
-  writeData(block: SliceBlock, end: Offset): void {
+  /** Writes the unwritten part of `block`, up to offset `end` of the data file, and adds it to `toLog`. */
+  writeData(block: SliceBlock, end: Offset, toLog?: Append[]): void {
     const until = Math.min(block.end, end - block.base);
     if (until <= block.writtenData) return;
     this.begin();
@@ -201,9 +202,14 @@ export class Slice implements Extent {
       if (this.#context.options.sync) this.data.syncNow();
     }
     this.data.unsynced = true;
-    this.data.file.writeAt(block.data.subarray(block.writtenData, until), at);
+    const { file } = this.data;
+    const bytes = block.data.subarray(block.writtenData, until);
+    // A write that fails may have written a part, which a rollback must truncate.
     this.physicalEnd = Math.max(this.physicalEnd, block.base + until);
-    if (this.#context.options.sync && until - block.writtenData <= SMALL_WRITE) this.#growData(block.base + until);
+    file.writeAt(bytes, at);
+    toLog?.push({ file, bytes, at });
+    const { options: { sync }, wal } = this.#context;
+    if (sync && wal === undefined && bytes.length <= SMALL_WRITE) this.#growData(block.base + until);
     block.writtenData = until;
   }
 
@@ -243,14 +249,17 @@ export class Slice implements Extent {
     file.writeAt(record, at);
   }
 
-  /** Writes the entries of `block` up to sequence `last` that are not in the index file yet. */
-  writeEntries(block: SliceBlock, last: Sequence): void {
+  /** Writes the entries of `block` up to sequence `last` that are not in the index file yet, and adds them to `toLog`. */
+  writeEntries(block: SliceBlock, last: Sequence, toLog?: Append[]): void {
     const until = Math.min(block.count, last - block.first + 1);
     if (until <= block.writtenEntries) return;
     const at = VERSION_SIZE + (block.record + block.writtenEntries) * ENTRY_SIZE;
     this.index.unsynced = true;
-    if (this.#context.options.sync) this.#allocate(at, VERSION_SIZE + (block.record + until) * ENTRY_SIZE);
-    this.index.file.writeAt(entryBytes(block.entries, block.writtenEntries * WORDS, until - block.writtenEntries), at);
+    const bytes = entryBytes(block.entries, block.writtenEntries * WORDS, until - block.writtenEntries);
+    if (this.#context.options.sync && toLog === undefined) this.#allocate(at, at + bytes.length);
+    const { file } = this.index;
+    file.writeAt(bytes, at);
+    toLog?.push({ file, bytes, at });
     block.writtenEntries = until;
   }
 

@@ -16,6 +16,7 @@ import {
 import { type Checksum, HEADER_SIZE, sealEntry, writeHeader } from "../format/mod.ts";
 import { type Extent, type Slice, SliceBlock } from "./slice.ts";
 import type { DiskWriter, WriteSteps } from "../disk/mod.ts";
+import type { Append, WriteAheadLog } from "../wal/mod.ts";
 
 /** Written messages are kept up to this many bytes. */
 const KEPT_BYTES = 4 * BLOCK_SIZE;
@@ -85,11 +86,11 @@ export class Tail {
   }
 
   /** Writes the records of a slice, up to `end` in its data file. Throws FileFailed. */
-  writeData(slice: Slice, end: Offset): void {
+  writeData(slice: Slice, end: Offset, toLog?: Append[]): void {
     for (const block of this.#blocks) {
       if (block.slice !== slice) continue;
       const before = block.writtenData;
-      slice.writeData(block, end);
+      slice.writeData(block, end, toLog);
       this.unwritten -= block.writtenData - before;
     }
   }
@@ -106,8 +107,8 @@ export class Tail {
   }
 
   /** Writes the index entries of a slice, up to that of `last`. Throws FileFailed. */
-  writeEntries(slice: Slice, last: Sequence): void {
-    for (const block of this.#blocks) if (block.slice === slice) slice.writeEntries(block, last);
+  writeEntries(slice: Slice, last: Sequence, toLog?: Append[]): void {
+    for (const block of this.#blocks) if (block.slice === slice) slice.writeEntries(block, last, toLog);
   }
 
   /**
@@ -119,6 +120,23 @@ export class Tail {
     this.writeEntries(slice, extent.last);
     yield [slice.data, slice.index].filter((file) => file.unsynced);
     if (!slice.created) yield [slice.finish()];
+  }
+
+  /**
+   * Writes all of the newest slice and adds it to the next commit of the write-ahead log, or returns `false` without writing. A
+   * power loss before that commit leaves the files as one during {@link stepsAtOnce} does. Throws FileFailed.
+   */
+  writeLogged(slice: Slice, wal: WriteAheadLog): boolean {
+    const { data, index, flushed } = slice;
+    if (flushed.records === 0 || !data.isDurable || !index.isDurable) return false;
+    if (!wal.accepts(slice.bytes - flushed.bytes)) return false;
+    const appends: Append[] = [];
+    this.writeData(slice, slice.end, appends);
+    this.writeEntries(slice, slice.last, appends);
+    for (const append of appends) wal.add(append);
+    data.unsynced = index.unsynced = false;
+    slice.flushed = slice.extent;
+    return true;
   }
 
   /** An entry never reaches the disk before its message does. */

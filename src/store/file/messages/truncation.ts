@@ -25,6 +25,8 @@ export function truncateSlices(
     // These messages were never part of the channel, so they are not archived.
     files.remove(slice.index.path);
     files.remove(slice.data.path);
+    // A slice that came back after an earlier one was truncated or removed would leave a gap.
+    files.syncDirectory(slice.directory);
   }
   newest.flushed = extent;
   newest.rollBack();

@@ -79,6 +79,19 @@ export abstract class RecordLog implements Flushable {
     yield [this.handle];
   }
 
+  flushLogged(alone: boolean): Awaitable<void> | false {
+    const { handle, context: { wal } } = this;
+    const { bytes } = this.#buffer;
+    const at = this.#end;
+    // A replay recognizes a file by the record before the logged ones.
+    if (at === VERSION_SIZE || this.#writing.length > 0 || !handle.isDurable) return false;
+    if (wal?.accepts(bytes.length) !== true) return false;
+    this.write(this.#buffer);
+    wal.add({ file: handle.file, bytes, at });
+    handle.unsynced = false;
+    return wal.commit(alone);
+  }
+
   flushed(): void {
     this.#flushedEnd = this.#end;
     this.#setDirty(this.#buffer.length > 0);

@@ -16,6 +16,7 @@ import { FileMessageLog, Slice } from "../messages/mod.ts";
 import type { FileHandle } from "../disk/mod.ts";
 import { VERSION_SIZE } from "../format/mod.ts";
 import { subscriptionCount } from "../inventory.ts";
+import { removeUnfinished } from "../temporary_files.ts";
 import { DamagedRecords } from "./damaged_records.ts";
 import { findMissing, missingLoss } from "./missing_slices.ts";
 import { replayRecords, Unreadable } from "./record_recovery.ts";
@@ -204,6 +205,7 @@ function recoverMessages(
     for (const { name, isFile } of files.list(messages.directory)) if (isFile) names.add(name);
     messages.firstMarker.found(names);
     messages.sparseMark.found(names);
+    removeUnfinished(files, messages.directory, names);
     const data = [...names].filter((name) => name.startsWith("msgs.") && name.endsWith(".dat"));
     const newest = Math.max(...data.map((name) => parseInt(name.slice("msgs.".length))));
     const recoverOne = (slice: Slice) => {
@@ -232,7 +234,7 @@ function recoverMessages(
     }
     const sound = slices.filter(({ number, records }) => records > 0 && bad.every((each) => each.number !== number));
     sound.sort((a, b) => a.number - b.number);
-    const kept = messages.sparseMark.isSet ? finishCompaction(sound, names, context) : sound;
+    const kept = messages.sparseMark.isSet ? finishCompaction(sound, context) : sound;
     const found = ascending(kept, messages.channel, context);
     if (replicated) return channelDamage(messages, found, bad, context);
     const missing = findMissing(messages, found, names, limits, context);
@@ -267,10 +269,9 @@ function sliceNumber(directory: string, name: string): number {
   );
 }
 
-/** Removes what an interrupted compaction left: its temporary files, and slices that a later one has replaced. */
+/** Removes the slices that an interrupted compaction had already replaced with a later one. */
 function finishCompaction(
   slices: readonly Slice[],
-  names: ReadonlySet<string>,
   { ports: { files } }: FileContext,
 ): Slice[] {
   const kept: Slice[] = [];
@@ -281,9 +282,6 @@ function finishCompaction(
       files.remove(data.path);
     }
     kept.push(slice);
-    for (const { path } of [slice.data, slice.index]) {
-      if (names.has(`${path.slice(slice.directory.length + 1)}.new`)) files.remove(`${path}.new`);
-    }
   }
   return kept;
 }

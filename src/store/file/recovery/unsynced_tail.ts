@@ -2,7 +2,9 @@
  * Repairs a flush that a power loss interrupted. Messages and index entries may be fsynced concurrently, so either may
  * be on disk without the other. Such messages were never acknowledged; entries without messages are truncated.
  */
+import type { OpenFile } from "../../../ports/files.ts";
 import { StoreFailed } from "../../../ports/store.ts";
+import type { Offset } from "../../../protocol/units.ts";
 import type { FileContext } from "../context.ts";
 import { ENTRY_SIZE, ENTRY_WORDS, entryOffset, HEADER_SIZE, SIZE, VERSION_SIZE } from "../format/mod.ts";
 import { endsUnsynced } from "./record_recovery.ts";
@@ -23,8 +25,9 @@ export function cutUnsynced(slice: Slice, context: FileContext): boolean {
       record += readRun(slice, entries, BYTES_PER_READ, context.checksum).count;
     } catch (error) {
       if (!(error instanceof StoreFailed)) throw error;
-      const end = entryOffset(entries.words, 0) + HEADER_SIZE + entries.words[SIZE]!;
-      if (!endsUnsynced(slice.data.file, end)) {
+      const start = entryOffset(entries.words, 0);
+      const { file } = slice.data;
+      if (!endsUnsynced(file, start + HEADER_SIZE + entries.words[SIZE]!) && !startsUnsynced(file, start)) {
         // Other corruption is reported when the message is read.
         record++;
         continue;
@@ -40,6 +43,13 @@ export function cutUnsynced(slice: Slice, context: FileContext): boolean {
     }
   }
   return false;
+}
+
+/** Pages reach the disk in any order, so a record may lack its header and have its end. */
+function startsUnsynced(file: OpenFile, start: Offset): boolean {
+  const header = new Uint8Array(HEADER_SIZE);
+  file.readAt(header, start);
+  return header.every((byte) => byte === 0);
 }
 
 /** The first record that may belong to the last flush. */
