@@ -8,6 +8,8 @@ import { durableStoreLimits } from "./store_limits.ts";
 
 /** How long a cluster node may delay flushing its files, in milliseconds. */
 const FLUSH_LAG = 250;
+/** The size of each of the two files of a standalone server's write-ahead log. */
+const WAL_SEGMENT_SIZE = 4 * 1024 * 1024;
 
 export const fileStore: StorePlugin = {
   disownment: ({ streaming: { dir } }) => `remove ${dir}/server.dat`,
@@ -29,6 +31,8 @@ export const fileStore: StorePlugin = {
       // The Raft log holds what has not been flushed.
       flushLag: clustered ? FLUSH_LAG : 0,
       replicated: clustered,
+      // The standby that takes over a shared store may be of a release that cannot replay the log.
+      walSegmentSize: options.streaming.ftGroup === "" ? WAL_SEGMENT_SIZE : 0,
     }, { files, clock, random, log, commands });
   },
 };
