@@ -16,6 +16,14 @@ import type { Environment, Workload } from "./workload.ts";
 
 /** The last digit of a seed selects the workload and the topology: 0 to 4 are standalone, 5 to 9 clustered. */
 const WORKLOADS = [DispatchWorkload, RemovalWorkload, MirrorWorkload, RestartWorkload, FinalityWorkload];
+/** The digit before the last one can select another workload. The last digit still selects the topology. */
+const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => Workload>> = {
+  // 7: batches and counters
+
+  // 8: ordering by key and dead letters
+
+  // 9: schedules
+};
 const FAULTS = 5;
 const TIME_LIMIT: Millis = 600_000;
 
@@ -55,7 +63,8 @@ class StreamSimulation {
   async run(): Promise<void> {
     const { environment, seed } = this;
     const { random, sleep, note } = environment;
-    const workload: Workload = new WORKLOADS[seed % WORKLOADS.length]!(environment);
+    const Selected = BY_TENS_DIGIT[Math.floor(seed / 10) % 10] ?? WORKLOADS[seed % WORKLOADS.length]!;
+    const workload: Workload = new Selected(environment);
     const isClustered = seed % (2 * WORKLOADS.length) >= WORKLOADS.length;
     const hasHub = workload instanceof MirrorWorkload;
     const isHubClustered = hasHub && isClustered && random.chance(0.5);
