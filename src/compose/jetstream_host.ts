@@ -26,18 +26,21 @@ export class JetStreamHost {
     this.#report = report;
   }
 
-  /** Loads JetStream if it is enabled. Whether the account has it is known only once the store's owner is. */
+  /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
   async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream">> {
     const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
     const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
     return {
-      jetstream: (parts) => {
-        const { obstacleToJetStream: obstacle } = nats;
-        if (obstacle === undefined) return new JetStream({ ...parts, ...settings });
-        this.#report("jetstream", "warning", [`JetStream is not served here: ${obstacle}`]);
-        return undefined;
+      jetstream: (deps) => {
+        const { obstacleToJetStream: obstacle, jetStreamAccounts: accounts } = nats;
+        if (obstacle !== undefined && [...accounts?.names() ?? []].length === 0) {
+          this.#report("jetstream", "warning", [`JetStream is not served here: ${obstacle}`]);
+        }
+        // A reload can give JetStream to an account of the embedded server.
+        const isServed = obstacle === undefined || accounts !== undefined;
+        return isServed ? new JetStream({ ...deps, ...settings, accounts }) : undefined;
       },
     };
   }
@@ -51,8 +54,9 @@ export class JetStreamHost {
     this.#options = options;
     const { server, nats } = this.#lifecycle;
     if (server === undefined || (!this.hasDeclarations && this.#declarations === undefined)) return;
-    if (server.jetstream === undefined || nats?.connectUnlisted === undefined) {
-      return this.#report("declarations", "warning", ["The declared streams are ignored: JetStream is not served"]);
+    if (nats?.connectUnlisted === undefined || server.jetstream?.isEnabled(nats.account ?? "") !== true) {
+      const warning = "The declared streams are ignored: JetStream is not served in the streaming account";
+      return this.#report("declarations", "warning", [warning]);
     }
     await server.jetstream.ready;
     const report = (problems: readonly string[]) => this.#report("declarations", "error", problems);

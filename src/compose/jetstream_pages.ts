@@ -18,8 +18,6 @@ type Content = Record<string, unknown>;
 
 interface PageRequest {
   readonly query: URLSearchParams;
-  /** The account that has JetStream. */
-  readonly account: string;
   readonly jetstream: JetStreamView;
   readonly folder: string;
   /** The name by which tools identify this server. */
@@ -56,42 +54,46 @@ export function natsPage(
     const server = nats!.page(path.replace(/jsz$/, "varz"), new URLSearchParams());
     return (JSON.parse(server!.body) as { server_name: string }).server_name;
   };
-  const request = { query, account: nats!.account ?? "", jetstream, folder, serverName };
+  const request = { query, jetstream, folder, serverName };
   const filled = Promise.resolve(fill(JSON.parse(page.body), request));
   return filled.then((content) => serialized(content, query.get("callback"), from.clock));
 }
 
 /** Stream details that are serialized between two pauses. */
 const STREAMS_PER_SLICE = 100;
-const DETAILS_PLACEHOLDER = '"stream_detail": []';
 /** The indentation of `stream_detail` within the page. */
 const DETAILS_INDENT = " ".repeat(6);
+/** JSON strings contain no line breaks, so each one is part of the layout. */
+const DETAILS_START = `\n${DETAILS_INDENT}"stream_detail": [`;
 
-/** Returns the same page as `jsonPage`, but serializes a long list of streams in slices: it can take many megabytes. */
+/** Returns the same page as `jsonPage`, but serializes long lists of streams in slices: they can take many megabytes. */
 async function serialized(content: Content, callback: string | null, clock: Clock): Promise<Page> {
-  const [account] = content["account_details"] as Content[] | undefined ?? [];
-  const streams = account?.["stream_detail"] as object[] | undefined ?? [];
-  if (streams.length <= STREAMS_PER_SLICE) return jsonPage(content, callback);
+  const accounts = content["account_details"] as Content[] | undefined ?? [];
+  const lists = accounts.map((account) => account["stream_detail"] as object[] | undefined).filter((list) => !!list);
+  if (lists.reduce((sum, { length }) => sum + length, 0) <= STREAMS_PER_SLICE) return jsonPage(content, callback);
+  const emptied = accounts.map((account) => "stream_detail" in account ? { ...account, stream_detail: [] } : account);
+  const frame = jsonPage({ ...content, account_details: emptied }, callback);
+  const [head, ...tails] = frame.body.split(`${DETAILS_START}]`);
   const pauses = new Pauses(clock);
-  const slices: string[] = [];
-  for (let at = 0; at < streams.length; at += STREAMS_PER_SLICE) {
-    const { body } = jsonPage(streams.slice(at, at + STREAMS_PER_SLICE), null);
-    // JSON strings contain no line breaks, so each one is part of the layout.
-    slices.push(body.slice("[".length, -"\n]".length).replaceAll("\n", `\n${DETAILS_INDENT}`));
-    await pauses.pause();
+  let body = head!;
+  for (const [i, streams] of lists.entries()) {
+    const slices: string[] = [];
+    for (let at = 0; at < streams.length; at += STREAMS_PER_SLICE) {
+      const slice = jsonPage(streams.slice(at, at + STREAMS_PER_SLICE), null).body;
+      slices.push(slice.slice("[".length, -"\n]".length).replaceAll("\n", `\n${DETAILS_INDENT}`));
+      await pauses.pause();
+    }
+    body += `${DETAILS_START}${slices.join(",")}\n${DETAILS_INDENT}]${tails[i]}`;
   }
-  const frame = jsonPage({ ...content, account_details: [{ ...account, stream_detail: [] }] }, callback);
-  const at = frame.body.lastIndexOf(DETAILS_PLACEHOLDER) + DETAILS_PLACEHOLDER.length - "]".length;
-  return { ...frame, body: `${frame.body.slice(0, at)}${slices.join(",")}\n${DETAILS_INDENT}${frame.body.slice(at)}` };
+  return { ...frame, body };
 }
 
 /**
  * The response to `/healthz` when it names an account, stream or consumer that does not exist, with nats-server's texts.
- * Returns `undefined` otherwise. `owner` is the account that has JetStream.
+ * Returns `undefined` otherwise.
  */
 export function assetHealthPage(
   query: URLSearchParams,
-  owner: string,
   jetstream: JetStreamView | undefined,
 ): Page | undefined {
   // Requests through the system account name the account as `acc`.
@@ -110,12 +112,12 @@ export function assetHealthPage(
   const isShallow = ["js-server-only", "js-enabled-only", "js-enabled"].some((name) => isOn(query, name));
   if (jetstream === undefined || account === "" || isShallow) return undefined;
   const quoted = JSON.stringify;
-  if (account !== owner) return failure(404, `JetStream account ${quoted(account)} not found`);
+  if (!jetstream.isEnabled(account)) return failure(404, `JetStream account ${quoted(account)} not found`);
   const place = `on account ${quoted(account)}`;
-  if (stream !== "" && !jetstream.inspector.hasStream(stream)) {
+  if (stream !== "" && !jetstream.inspector.hasStream(account, stream)) {
     return failure(404, `JetStream stream ${quoted(stream)} not found ${place}`);
   }
-  if (consumer !== "" && !jetstream.inspector.hasConsumer(stream, consumer)) {
+  if (consumer !== "" && !jetstream.inspector.hasConsumer(account, stream, consumer)) {
     return failure(404, `JetStream consumer ${quoted(consumer)} not found for stream ${quoted(stream)} ${place}`);
   }
 }
@@ -124,29 +126,37 @@ function isOn(query: URLSearchParams, name: string): boolean {
   return /^[1tT]/.test(query.get(name) ?? "");
 }
 
+/** nats-server's default for `limit`. */
+const ACCOUNTS_PER_PAGE = 1024;
 const TOTALS_ONLY = { accounts: false, streams: false, consumers: false, config: false };
 
-async function fillServer(content: Content, { account, jetstream, folder }: PageRequest): Promise<Content> {
+async function fillServer(content: Content, { jetstream, folder }: PageRequest): Promise<Content> {
   const { config, memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api, meta_cluster } =
-    await jetstream.page(account, TOTALS_ONLY) as Content;
+    await jetstream.page(TOTALS_ONLY) as Content;
   const stats = { memory, storage, reserved_memory, reserved_storage, accounts, ha_assets, api };
   const meta = meta_cluster === undefined ? {} : { meta: meta_cluster };
   return { ...content, jetstream: { config: withStoreDir(config, folder), stats, ...meta } };
 }
 
-function fillAccount(content: Content, { account }: PageRequest): Content {
+function fillAccount(content: Content, { jetstream }: PageRequest): Content {
   const detail = content["account_detail"] as Content | undefined;
   if (detail === undefined) return content;
-  return { ...content, account_detail: { ...detail, jetstream_enabled: detail["account_name"] === account } };
+  return {
+    ...content,
+    account_detail: { ...detail, jetstream_enabled: jetstream.isEnabled(String(detail["account_name"])) },
+  };
 }
 
 async function fillAll({ server_id, now }: Content, request: PageRequest): Promise<Content> {
-  const { query, account, jetstream, folder } = request;
-  const isSelected = [null, "", account].includes(query.get("acc")) && !(Number(query.get("offset")) > 0);
-  const report = await jetstream.page(account, {
-    accounts: isSelected && (isOn(query, "accounts") || query.get("acc") === account),
-    streams: isSelected && isOn(query, "streams"),
-    consumers: isSelected && isOn(query, "consumers"),
+  const { query, jetstream, folder } = request;
+  const account = query.get("acc") ?? "";
+  const report = await jetstream.page({
+    ...(account === "" ? {} : { account }),
+    offset: Math.max(0, Number(query.get("offset")) || 0),
+    limit: Math.max(0, Number(query.get("limit"))) || ACCOUNTS_PER_PAGE,
+    accounts: isOn(query, "accounts"),
+    streams: isOn(query, "streams"),
+    consumers: isOn(query, "consumers"),
     config: isOn(query, "config"),
     raft: isOn(query, "raft"),
     streamLeaderOnly: isOn(query, "stream-leader-only"),
@@ -154,7 +164,7 @@ async function fillAll({ server_id, now }: Content, request: PageRequest): Promi
   const details = report["account_details"] as { stream_detail?: Content[] }[] | undefined;
   // A standalone server is the leader of its streams.
   let standalone: object | undefined;
-  for (const stream of details?.[0]?.stream_detail ?? []) {
+  for (const stream of details?.flatMap(({ stream_detail: streams = [] }) => streams) ?? []) {
     stream["cluster"] ??= standalone ??= { leader: request.serverName() };
   }
   return { server_id, now, ...report, config: withStoreDir(report["config"], folder) };

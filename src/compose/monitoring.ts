@@ -115,7 +115,7 @@ export class Monitoring {
     const page = nats?.page(path, query);
     if (page?.status !== 200 || server === undefined) return page;
     const health = query.get("live") === "1" ? page : this.#healthPage(query);
-    return health.status === 200 ? assetHealthPage(query, nats!.account ?? "", server.jetstream) ?? health : health;
+    return health.status === 200 ? assetHealthPage(query, server.jetstream) ?? health : health;
   }
 
   #healthPage(query: URLSearchParams): Page {

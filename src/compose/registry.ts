@@ -5,6 +5,7 @@ import type { Options } from "../config/mod.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Commands } from "../ports/commands.ts";
 import type { Files } from "../ports/files.ts";
+import type { JetStreamAccounts } from "../ports/jetstream_accounts.ts";
 import type { Journal } from "../ports/journal.ts";
 import type { Log } from "../ports/log.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
@@ -70,6 +71,8 @@ export interface StoreOwner {
   readonly account: string;
   /** Whether the store holds streams that only JetStream clients can read. */
   readonly hasStreams: boolean;
+  /** Whether an account has streams beside the owner's. It cannot become the owner, because names could collide. */
+  hasOwnStreams?(account: string): boolean;
 }
 
 /** The embedded or external NATS server, as a source of connections. */
@@ -84,7 +87,9 @@ export interface Nats {
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */
   connectUnlisted?(): MessageBus;
-  /** Why this server cannot serve JetStream here; `undefined` if it can. */
+  /** Absent with an external server. */
+  readonly jetStreamAccounts?: JetStreamAccounts;
+  /** Why the streaming account has no JetStream; `undefined` if it has. */
   readonly obstacleToJetStream?: string | undefined;
   /** The account that streaming is in; absent with an external server. */
   readonly account?: string;

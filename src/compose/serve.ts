@@ -12,6 +12,7 @@ import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
+import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import {
   clusterLines,
   FaultTolerance,
@@ -249,12 +250,13 @@ class Serving implements RunningServer {
     const { dir, limits, cluster } = this.#options.streaming;
     const names = limits.channels.map(({ name }) => name);
     const { nodeId, logPath = "" } = journal;
+    const accounts = this.#lifecycle.nats?.jetStreamAccounts;
     return [
       ...(cluster.clustered ? clusterLines({ nodeId, logPath }, cluster.peers) : []),
       `Message store is ${store.name}`,
       ...(dir === "" ? [] : [`Store location: ${dir}`]),
       ...limitsTable({ ...configuredLimits(limits), names, resolved: machineLimits(this.#options) }),
-      ...(jetstream === undefined ? [] : jetStreamLines(this.#options, info.account ?? "")),
+      ...(jetstream === undefined ? [] : jetStreamLines(this.#options, [...accounts?.names() ?? [info.account ?? ""]])),
     ];
   }
 
@@ -334,7 +336,7 @@ class Serving implements RunningServer {
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
-          await nats.serveOwner?.(ownerOf(recovered));
+          await nats.serveOwner?.(ownerOf(recovered, this.#lifecycle));
           return nats.account;
         },
         ...(ft === undefined ? {} : { fence: () => ft.fence() }),
@@ -381,12 +383,14 @@ class Serving implements RunningServer {
 }
 
 /** A store without data that has never joined a cluster has no owner, so a misconfigured new node can be corrected. */
-function ownerOf(recovered: RecoveredState | undefined): StoreOwner {
+function ownerOf(recovered: RecoveredState | undefined, lifecycle: Lifecycle): StoreOwner {
   const { account = "", clusterIdentity = "" } = recovered?.info ?? {};
   const channels = [...recovered?.channels.keys() ?? []];
+  const others = new Set(channels.map(accountOfChannel));
   return {
     account: channels.length > 0 || clusterIdentity !== "" ? account : "",
     hasStreams: channels.some((name) => name.startsWith(STREAM_CHANNEL_PREFIX)),
+    hasOwnStreams: (name) => lifecycle.server?.machine.state.accounts.has(name) ?? others.has(name),
   };
 }
 

@@ -3,6 +3,7 @@ import type { AccountExport, AccountImport } from "../protocol/account_sharing.t
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
+import type { TierLimits } from "../protocol/jetstream/account_limits.ts";
 
 /** Options of the embedded NATS server; logging, pid file and monitoring address also apply to the streaming part. */
 export interface NatsOptions {
@@ -304,6 +305,10 @@ export interface NatsAccount {
   exports: AccountExport[];
   mappings: SubjectMapping[];
   jetstream: boolean;
+  /** Absent: unlimited. */
+  jetstreamLimits?: TierLimits;
+  /** The ignored keys of the `jetstream` map, as written. */
+  jetstreamUnused?: string[];
   limits: AccountLimits;
 }
 

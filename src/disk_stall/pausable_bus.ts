@@ -19,6 +19,8 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024;
 export class PausableBus implements MessageBus {
   readonly #inner: MessageBus;
   readonly #stall: DiskStall;
+  /** The bus whose queue limit and batch listener apply: this one, or the one that opened it in another account. */
+  readonly #root: PausableBus;
   #heldBytes = 0;
   #batchEnded: () => void = () => {};
   readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
@@ -30,8 +32,13 @@ export class PausableBus implements MessageBus {
   readonly caughtUp?: NonNullable<MessageBus["caughtUp"]>;
   readonly holdBack?: NonNullable<MessageBus["holdBack"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
+  readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
-  constructor(inner: MessageBus, stall: DiskStall) {
+  constructor(inner: MessageBus, stall: DiskStall, root?: PausableBus) {
+    this.#root = root ?? this;
+    if (inner.inAccount !== undefined) {
+      this.inAccount = (name) => new PausableBus(inner.inAccount!(name), stall, this.#root);
+    }
     this.#inner = inner;
     this.#stall = stall;
     if (inner.publishAs !== undefined) this.publishAs = this.#publishAs;
@@ -85,8 +92,9 @@ export class PausableBus implements MessageBus {
   #hold(message: Inbound, take: (copy: Inbound) => void): void {
     const start = message.subjectStart;
     const size = message.payloadEnd - start;
-    if (this.#heldBytes + size > HELD_BYTES_MAX) return;
-    this.#heldBytes += size;
+    const root = this.#root;
+    if (root.#heldBytes + size > HELD_BYTES_MAX) return;
+    root.#heldBytes += size;
     const copy: Inbound = {
       buffer: message.buffer.slice(start, message.payloadEnd),
       subjectStart: 0,
@@ -99,9 +107,9 @@ export class PausableBus implements MessageBus {
       noResponders: message.noResponders,
     };
     this.#stall.enter(() => {
-      this.#heldBytes -= size;
+      root.#heldBytes -= size;
       take(copy);
-      this.#batchEnded();
+      root.#batchEnded();
     });
   }
 

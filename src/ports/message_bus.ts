@@ -150,6 +150,12 @@ export interface MessageBus {
   /** Calls `listener` when more NATS servers have become reachable. There is one listener. */
   onTopology?(listener: () => void): void;
 
+  /**
+   * Opens a bus in another account. It shares this bus's batch ends and backpressure. It neither sends nor receives while
+   * that account has no JetStream, unless it is the system account. Absent if the bus cannot reach other accounts.
+   */
+  inAccount?(name: string): MessageBus;
+
   /** Stops; nothing is delivered any more. Idempotent. */
   close(): Promise<void>;
 }

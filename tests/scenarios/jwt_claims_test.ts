@@ -62,7 +62,6 @@ Deno.test("the JetStream API is served only while the account's JWT grants stora
     assert.equal(log.count(/JetStream is off for account .* --js-disk-storage/), 1);
     server.reload(granting({ tiered_limits: { R1: { disk_storage: -1, streams: 5 } } }));
     await replies(/served/);
-    assert.equal(log.count(/are not enforced: streams$/), 1);
     server.reload(granting({ streams: 5 }));
     await replies(/"err_code":10039/);
     await client.close();

@@ -74,6 +74,7 @@ export const embeddedNats: BusPlugin = {
       get account() {
         return account(server);
       },
+      jetStreamAccounts: server.localBuses.jetStream,
       get obstacleToJetStream() {
         return obstacleToJetStream(options.nats, account(server));
       },
@@ -113,7 +114,7 @@ class StreamingLogin {
   async serveOwner(owner: StoreOwner): Promise<void> {
     const configured = account(this.#server);
     if (owner.account !== "" && owner.account !== configured && !isNatsOnly(this.#options)) {
-      if (!await this.#logIn(owner)) throw new StartFailed(foreignStoreText(owner.account));
+      if (!await this.#logIn(owner)) throw new StartFailed(foreignStoreText(owner.account, this.#options));
       if (account(this.#server) !== configured) {
         const name = JSON.stringify(owner.account);
         this.#system.log.warn(
@@ -134,7 +135,7 @@ class StreamingLogin {
       return warnIfUnreachable(this.#server, options, this.#system);
     }
     const isGuarded = owner.account !== "" && (owner.hasStreams || options.nats.jetstream);
-    const reason = isGuarded ? `; if the login is correct, ${foreignStoreText(owner.account)}` : "";
+    const reason = isGuarded ? `; if the login is correct, ${foreignStoreText(owner.account, options)}` : "";
     this.#system.log.error(
       `Reload: nats: Authorization Violation: streaming stays in account "${account(this.#server)}"${reason}`,
     );

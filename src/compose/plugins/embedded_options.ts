@@ -12,6 +12,7 @@ import type { TlsOptions } from "../../ports/network.ts";
 import { ADMIN_SUBJECTS } from "../../protocol/administration.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import type { Millis } from "../../protocol/units.ts";
+import { ALL_TIERS, UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { System } from "../registry.ts";
 import { accountSource } from "./account_resolver.ts";
 import { given } from "./given.ts";
@@ -115,10 +116,12 @@ function globalAccountOf({ mappings }: NatsOptions): AccountOptions[] {
 }
 
 /** -1 is unlimited. */
-function accountOf({ name, limits, imports, exports, mappings }: NatsOptions["accounts"][number]): AccountOptions {
+function accountOf(account: NatsOptions["accounts"][number]): AccountOptions {
+  const { name, limits, imports, exports, mappings, jetstream, jetstreamLimits: tier } = account;
   const { maxConnections, maxSubscriptions, maxPayload, maxLeafNodes } = limits;
   return {
     ...{ name, imports, exports, mappings },
+    ...(jetstream ? { jetStream: tier === undefined ? UNLIMITED_ACCOUNT : new Map([[ALL_TIERS, tier]]) } : {}),
     ...(maxConnections < 0 ? {} : { maxConnections }),
     ...(maxSubscriptions < 0 ? {} : { maxSubscriptions }),
     ...(maxPayload < 0 ? {} : { maxPayload }),

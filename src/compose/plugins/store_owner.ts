@@ -17,19 +17,23 @@ export async function logInAsOwner(
   server: Pick<NatsServer, "logIn">,
   login: OwnLogin,
   options: Options,
-  { account, hasStreams }: StoreOwner,
+  { account, hasStreams, hasOwnStreams = () => false }: StoreOwner,
 ): Promise<boolean> {
   if (account !== "" && !isReleased(account, options)) {
     const pinned = { ...login, homes: [account], owner: account };
     if (exists(account, options) && await server.logIn(pinned)) return true;
     if (hasStreams || options.nats.jetstream) return false;
   }
-  return await server.logIn(login);
+  return await server.logIn({ ...login, isBarred: hasOwnStreams });
 }
 
 /** The reason and the remedy, for a start or a reload that {@link logInAsOwner} has refused. */
-export function foreignStoreText(owner: string): string {
+export function foreignStoreText(owner: string, options: Options): string {
   const name = JSON.stringify(owner);
+  if (isReleased(owner, options)) {
+    return `the store of account ${name} cannot be handed over to an account that has streams of its own. Delete ` +
+      "those streams first, or choose another account for streaming";
+  }
   return `the store belongs to account ${name}, but the configuration puts streaming in another account. Restore ` +
     `account ${name} and its streaming login, or set previous_account: ${name} in the streaming block to hand the ` +
     "data over";

@@ -26,6 +26,9 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
   warnings.push(...cluster.unused.map((key) => `"${key}" of "cluster" has no effect`));
   if (profPort !== 0) warnings.push('"prof_port" has no effect: this server has no profiling port');
   warnings.push(...jetstreamUnused.map((key) => `"${key}" of "jetstream" has no effect`));
+  for (const { name, jetstreamUnused: keys = [] } of nats.accounts) {
+    warnings.push(...keys.map((key) => `"${key}" of "jetstream" in account "${name}" has no effect`));
+  }
   return warnings;
 }
 

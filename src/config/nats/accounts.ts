@@ -80,7 +80,7 @@ function readAccount(entry: Entry, nats: NatsOptions, problems: NatsProblems, sh
         readLimits(part, account, problems);
         break;
       case "jetstream":
-        account.jetstream = readAccountJetStream(part, problems);
+        readAccountJetStream(part, account, problems);
         break;
       default:
         problems.unknownField(part);

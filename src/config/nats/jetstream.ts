@@ -1,5 +1,6 @@
 /** Reads the JetStream settings of the server and of accounts. */
-import type { NatsOptions } from "../nats_options.ts";
+import { type TierLimits, UNLIMITED_TIER } from "../../protocol/jetstream/account_limits.ts";
+import type { NatsAccount, NatsOptions } from "../nats_options.ts";
 import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readDeclaredStreams } from "./declared_streams.ts";
@@ -58,9 +59,29 @@ function readCipher(entry: Entry, problems: NatsProblems): string {
   return cipher ?? "";
 }
 
-/** Returns whether an account has JetStream. Per-account limits are not supported. */
-export function readAccountJetStream(entry: Entry, problems: NatsProblems): boolean {
-  return entry.value instanceof ConfigMap || (switchOf(entry, problems) ?? false);
+/** The keys of an account's `jetstream` map, by the limit that they set. */
+const ACCOUNT_KEYS: readonly (readonly [keyof TierLimits, readonly string[]])[] = [
+  ["max_memory", ["max_memory", "max_mem", "mem", "memory"]],
+  ["max_storage", ["max_store", "max_file", "max_disk", "store", "disk"]],
+  ["max_streams", ["max_streams", "streams"]],
+  ["max_consumers", ["max_consumers", "consumers"]],
+  ["max_ack_pending", ["max_ack_pending"]],
+  ["memory_max_stream_bytes", ["mem_max_stream_bytes", "memory_max_stream_bytes"]],
+  ["storage_max_stream_bytes", ["disk_max_stream_bytes", "store_max_stream_bytes"]],
+  ["max_bytes_required", ["max_bytes_required", "max_stream_bytes", "max_bytes"]],
+];
+
+/** An account's key: a switch, or a map of limits that switches JetStream on. */
+export function readAccountJetStream(entry: Entry, account: NatsAccount, problems: NatsProblems): void {
+  account.jetstream = entry.value instanceof ConfigMap || (switchOf(entry, problems) ?? false);
+  if (!(entry.value instanceof ConfigMap)) return;
+  for (const part of entry.value.entries.values()) {
+    const [limit] = ACCOUNT_KEYS.find(([, keys]) => keys.includes(part.key.toLowerCase())) ?? [];
+    if (limit !== undefined) {
+      const value = limit === "max_bytes_required" ? problems.boolean(part) ?? false : readStorageSize(part, problems);
+      account.jetstreamLimits = { ...UNLIMITED_TIER, ...account.jetstreamLimits, [limit]: value };
+    } else if (!part.used) (account.jetstreamUnused ??= []).push(part.key);
+  }
 }
 
 function switchOf(entry: Entry, problems: NatsProblems): boolean | undefined {

@@ -113,8 +113,7 @@ const accountRows: readonly OptionRow[] = [
   {
     ...ACCOUNTS,
     keys: ["jetstream"],
-    help:
-      "Enable JetStream for this account. Only the account that owns the store gets it; limits in a map have no effect",
+    help: "Enable JetStream for this account. A map also sets [limits](accounts.md#limits)",
     type: "bool or map",
     defaultText: "disabled",
   },

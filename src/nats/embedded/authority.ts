@@ -92,7 +92,9 @@ export class Authority {
     const { clock, turn, delivery, limits, violations } = server;
     const { accounts, buses } = this.#deps;
     const bus = new InProcessBus("system", 0, {
-      ...{ clock, turn, delivery, limits, violations, way: buses.way, url: "", isJetStreamSuspended: false },
+      ...{ clock, turn, delivery, limits, violations, way: buses.way, url: "" },
+      suspension: () => "none",
+      openBranch: (root, account) => buses.openBranch(root, account),
       own: { account: accounts.get(name), user: "" },
       uniqueId: () => server.uniqueId(),
       busClosed: () => {},

@@ -6,18 +6,22 @@ import type { Account, Delivery } from "./delivery/mod.ts";
 import type { InProcessBus } from "./in_process_bus.ts";
 import type { Turn } from "./output/mod.ts";
 
+/** `api`: subscriptions to `$JS.…` receive nothing and announce no interest. `all`: the bus is disconnected. */
+export type Suspension = "none" | "api" | "all";
+
 export interface BusHost {
   readonly clock: Clock;
   readonly turn: Turn;
   readonly delivery: Delivery;
   /** The account and user of the bus. */
   readonly own: { readonly account: Account; readonly user: string };
-  /** While true, subscriptions to `$JS.…` receive nothing and announce no interest. */
-  readonly isJetStreamSuspended: boolean;
   readonly violations: LimitedLog;
   readonly url: string;
   readonly way: NatsEndpoint;
   readonly limits: { readonly maxPayload: number; readonly maxPending: number };
   uniqueId(): string;
+  /** `branch` is the account of a branch; `undefined` for any other bus. */
+  suspension(branch: Account | undefined): Suspension;
+  openBranch(root: InProcessBus, account: string): InProcessBus;
   busClosed(bus: InProcessBus): void;
 }

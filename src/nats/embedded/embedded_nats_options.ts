@@ -4,6 +4,7 @@ import type { Address, TlsOptions } from "../../ports/network.ts";
 import type { SharingAccount } from "../../protocol/account_sharing.ts";
 import type { SubjectMapping } from "../../protocol/subject_mappings.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
+import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";
 
 export type * from "./leaf_options.ts";
@@ -112,8 +113,8 @@ export interface AccountOptions extends SharingAccount {
   readonly maxSubscriptions?: number;
   /** Bytes. */
   readonly maxPayload?: number;
-  /** What the account's JWT grants of JetStream, and the names of the quotas that it sets. Absent without a JWT. */
-  readonly jetStream?: { readonly enabled: boolean; readonly quotas: readonly string[] };
+  /** Absent: the account has no JetStream. */
+  readonly jetStream?: AccountLimits;
   /** The JWT that these options come from, in operator mode. */
   readonly jwt?: string;
 }

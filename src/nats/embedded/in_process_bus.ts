@@ -4,9 +4,10 @@
  */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { type Account, RecentSubject } from "./delivery/mod.ts";
-import type { BusHost } from "./bus_host.ts";
+import type { BusHost, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
-import { copyOf, isNoResponders, noRespondersAt } from "./inbound_message.ts";
+import { BusSubscription } from "./bus_subscription.ts";
+import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { Message } from "./message.ts";
 import type {
   BusReply,
@@ -21,7 +22,7 @@ import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.t
 import {
   type Interest,
   isSingleField,
-  NatsSubscription,
+  type NatsSubscription,
   publishable,
   type Target,
   validSubject,
@@ -36,12 +37,10 @@ interface Waiting {
   readonly inbound: Inbound;
 }
 
-class BusSubscription extends NatsSubscription {
-  readonly handler: Handler;
-  constructor(bus: InProcessBus, subject: string, sid: string, handler: Handler) {
-    super(bus, subject, undefined, sid);
-    this.handler = handler;
-  }
+/** Makes a bus the branch of `root` in another account. */
+export interface Branch {
+  readonly root: InProcessBus;
+  readonly account: Account;
 }
 
 export class InProcessBus implements MessageBus, Target {
@@ -66,18 +65,8 @@ export class InProcessBus implements MessageBus, Target {
   /** The last subject published to, which is known to be valid. */
   readonly #recent = new RecentSubject();
   /** The head of the message being published: `subject reply size CR LF`. */
-  #head = new Uint8Array(1024);
-  readonly #inbound: Inbound = {
-    buffer: none,
-    subjectStart: 0,
-    subjectEnd: 0,
-    replyStart: 0,
-    replyEnd: 0,
-    headersStart: 0,
-    payloadStart: 0,
-    payloadEnd: 0,
-    noResponders: false,
-  };
+  #head = none;
+  readonly #inbound = emptyInbound();
   readonly #waiting: Waiting[] = [];
   readonly #requests: BusRequests;
   #lastSid = 0;
@@ -90,20 +79,23 @@ export class InProcessBus implements MessageBus, Target {
   /** Whether the last published message had a recipient. */
   #heard = false;
   #account: Account;
-  #isJetStreamSuspended: boolean;
+  #suspended: Suspension;
+  /** The bus whose batches include this one's messages: itself, unless it is a branch. */
+  readonly #root: InProcessBus;
   readonly #atEnd = () => this.#endBatch();
 
-  constructor(name: string, id: number, host: BusHost) {
+  constructor(name: string, id: number, host: BusHost, branch?: Branch) {
     this.name = name;
     this.id = id;
     this.started = host.clock.wall();
     this.#startedAt = this.#activeAt = host.clock.now();
     this.#host = host;
-    this.#account = host.own.account;
-    this.#isJetStreamSuspended = host.isJetStreamSuspended;
+    this.#root = branch?.root ?? this;
+    this.#account = branch?.account ?? host.own.account;
+    this.#suspended = host.suspension(branch?.account);
     this.#message.origin = this;
     this.#requests = new BusRequests(this, host.clock, host.uniqueId());
-    host.turn.onEnd(this.#atEnd);
+    if (branch === undefined) host.turn.onEnd(this.#atEnd);
   }
 
   get connected(): boolean {
@@ -166,6 +158,10 @@ export class InProcessBus implements MessageBus, Target {
     return this.#send(to, reply, payload, start, end, data - start, subject) && this.#heard;
   }
 
+  inAccount(name: string): MessageBus {
+    return this.#host.openBranch(this, name);
+  }
+
   isHeard(subject: Uint8Array): boolean {
     const { locals, remotes, groups } = this.#account.cache.find(subject, 0, subject.length);
     return locals.length > 0 || remotes.length > 0 || groups.length > 0;
@@ -210,7 +206,8 @@ export class InProcessBus implements MessageBus, Target {
 
   /** Only a client is held back. A connection to another server carries the messages of many. */
   holdBack(ready: Promise<void>): void {
-    if (this.#publisher !== undefined && "heldBack" in this.#publisher) this.#publisher.heldBack = ready;
+    const publisher = this.#root.#publisher;
+    if (publisher !== undefined && "heldBack" in publisher) publisher.heldBack = ready;
   }
 
   flush(): Promise<void> {
@@ -229,18 +226,22 @@ export class InProcessBus implements MessageBus, Target {
     this.#topologyChanged = listener;
   }
 
-  /** Moves the subscriptions to the host's current account, and suspends or resumes those of JetStream. */
+  /** Moves the subscriptions to the host's current account, unless this is a branch, and suspends or resumes them. */
   enterAccount(): void {
-    const { own: { account }, isJetStreamSuspended } = this.#host;
-    if (!this.#open || (account === this.#account && isJetStreamSuspended === this.#isJetStreamSuspended)) return;
-    this.#isJetStreamSuspended = isJetStreamSuspended;
+    const isBranch = this.#root !== this;
+    const account = isBranch ? this.#account : this.#host.own.account;
+    const suspended = this.#host.suspension(isBranch ? account : undefined);
+    if (!this.#open || (account === this.#account && suspended === this.#suspended)) return;
+    this.#suspended = suspended;
     this.#account.removeAll(this.#subscriptions);
     this.#account = account;
     for (const subscription of this.#subscriptions) this.#register(subscription);
   }
 
   #register(subscription: BusSubscription): void {
-    if (!this.#isJetStreamSuspended || !subscription.subject.startsWith("$JS.")) this.#account.add(subscription);
+    const isSuspended = this.#suspended === "all" ||
+      (this.#suspended === "api" && subscription.subject.startsWith("$JS."));
+    if (!isSuspended) this.#account.add(subscription);
   }
 
   /** Called when a route or a leaf connection has been added. */
@@ -255,7 +256,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#subscriptions.clear();
     this.#waiting.length = 0;
     this.#requests.abandon();
-    this.#host.turn.offEnd(this.#atEnd);
+    if (this.#root === this) this.#host.turn.offEnd(this.#atEnd);
     this.#host.busClosed(this);
     return Promise.resolve();
   }
@@ -271,9 +272,10 @@ export class InProcessBus implements MessageBus, Target {
       this.#wait(subscription as BusSubscription, copyOf(message));
       return true;
     }
-    this.#publisher = message.origin;
-    if (!this.#handedOut) this.#host.turn.touch();
-    this.#handedOut = true;
+    const root = this.#root;
+    root.#publisher = message.origin;
+    if (!root.#handedOut) this.#host.turn.touch();
+    root.#handedOut = true;
     if (message.payload !== message.buffer || message.shownEnd > message.shownStart) {
       // The message comes from another account, or its parts are not contiguous.
       (subscription as BusSubscription).handler(copyOf(message));
@@ -307,7 +309,7 @@ export class InProcessBus implements MessageBus, Target {
     const { map } = this.#account;
     const subject = map === undefined || shown.length > 0 ? to : latin1Bytes(map(textOf(to, 0, to.length)));
     const { length } = subject;
-    if (!this.#open || (size > this.maxPayload && shown.length === 0)) return false;
+    if (!this.#open || this.#suspended === "all" || (size > this.maxPayload && shown.length === 0)) return false;
     if (!this.#recent.is(subject, 0, length) && !publishable(subject)) return false;
     const message = this.#message;
     const needed = subject.length + reply.length + shown.length + 36;
@@ -366,7 +368,7 @@ export class InProcessBus implements MessageBus, Target {
   #handOutWaiting(): void {
     for (const { subscription, inbound } of this.#waiting.splice(0)) {
       if (!subscription.active) continue;
-      this.#handedOut = true;
+      this.#root.#handedOut = true;
       subscription.handler(inbound);
     }
     this.#host.turn.touch();

@@ -53,3 +53,18 @@ export function noRespondersAt(reply: Uint8Array): Inbound {
     noResponders: true,
   };
 }
+
+/** Returns an object that a bus fills for each message. */
+export function emptyInbound(): Inbound {
+  return {
+    buffer: new Uint8Array(0),
+    subjectStart: 0,
+    subjectEnd: 0,
+    replyStart: 0,
+    replyEnd: 0,
+    headersStart: 0,
+    payloadStart: 0,
+    payloadEnd: 0,
+    noResponders: false,
+  };
+}

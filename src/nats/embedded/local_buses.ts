@@ -2,11 +2,12 @@
 import type { MessageBus, NatsEndpoint } from "../../ports/message_bus.ts";
 import { hostPort } from "../../protocol/addresses.ts";
 import type { AccountRegistry } from "./account_registry.ts";
-import type { BusHost } from "./bus_host.ts";
+import type { BusHost, Suspension } from "./bus_host.ts";
 import type { ClientPorts } from "./client_ports.ts";
 import type { Account } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
 import { InProcessBus } from "./in_process_bus.ts";
+import { JetStreamGrants } from "./jetstream_grants.ts";
 import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 
@@ -14,8 +15,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
   readonly all = new Set<InProcessBus>();
   /** Anonymous in the global account until {@link logIn}. */
   own: BusHost["own"];
-  /** True while the JWT of the buses' account does not grant JetStream. */
-  isJetStreamSuspended = false;
+  readonly jetStream: JetStreamGrants;
   readonly #accounts: AccountRegistry;
   readonly #ports: () => ClientPorts;
   /** The last warning about the account's JetStream claims, so that it is logged once. */
@@ -26,6 +26,11 @@ export class LocalBuses extends ServerComponent implements BusHost {
     this.#accounts = accounts;
     this.#ports = ports;
     this.own = { account: accounts.global, user: "" };
+    this.jetStream = new JetStreamGrants({
+      accounts: accounts.all,
+      options: () => this.options,
+      streaming: () => this.own.account.name,
+    });
   }
 
   /** For example `nats://127.0.0.1:4222`. */
@@ -43,6 +48,13 @@ export class LocalBuses extends ServerComponent implements BusHost {
   /** Opens a bus. Monitoring shows a `listed` bus among the connections. */
   open(name: string, listed: boolean): MessageBus {
     const bus = new InProcessBus(name, listed ? this.nextConnectionId() : 0, this);
+    this.all.add(bus);
+    return bus;
+  }
+
+  /** See {@link MessageBus.inAccount}. */
+  openBranch(root: InProcessBus, account: string): InProcessBus {
+    const bus = new InProcessBus(root.name, 0, this, { root, account: this.#accounts.get(account) });
     this.all.add(bus);
     return bus;
   }
@@ -68,30 +80,37 @@ export class LocalBuses extends ServerComponent implements BusHost {
     const isAtHome = !isAnonymous || homes.length === 0 || homes.includes(admission.account.name);
     const own = isAtHome ? admission : { account: this.#accounts.get(homes[0]), user: "" };
     if (login.owner !== undefined && own.account.name !== login.owner) return false;
+    if (login.isBarred?.(own.account.name) === true) return false;
     this.own = own;
     this.applyAccount();
     return true;
   }
 
-  /** Applies the current account and its JetStream claims to all buses. */
+  /** Applies the current account to the buses, and the accounts' current JetStream settings. */
   applyAccount(): void {
-    const { name, said } = this.own.account;
-    const { enabled = true, quotas = [] } = (this.options.jetstream === true && said?.options.jetStream) || {};
-    this.isJetStreamSuspended = !enabled;
     for (const bus of this.all) bus.enterAccount();
-    const warning = !enabled
+    this.jetStream.changed();
+    const { name, said } = this.own.account;
+    const isWithheld = said?.options.jwt !== undefined && name !== this.options.systemAccount &&
+      this.lacksJetStream(this.own.account);
+    const warning = isWithheld
       ? `JetStream is off for account "${name}", because its JWT grants no storage: ` +
         'run "nsc edit account --js-disk-storage -1" and push the account'
-      : quotas.length > 0
-      ? `The JetStream limits in the JWT of account "${name}" are not enforced: ${quotas.join(", ")}`
       : "";
     if (warning !== "" && warning !== this.#warning) this.log.warn(warning);
     this.#warning = warning;
   }
 
   /** Whether the server has JetStream, but not for this account. */
-  lacksJetStream(account: Account): boolean {
-    return this.options.jetstream === true && (account !== this.own.account || this.isJetStreamSuspended);
+  lacksJetStream({ name }: Account): boolean {
+    return this.options.jetstream === true && this.jetStream.limitsOf(name) === undefined;
+  }
+
+  /** The streaming account's streams keep storing without JetStream, because STAN clients may share them. */
+  suspension(branch: Account | undefined): Suspension {
+    if (branch === undefined) return this.lacksJetStream(this.own.account) ? "api" : "none";
+    const isServed = branch.name === this.options.systemAccount || !this.lacksJetStream(branch);
+    return isServed && branch !== this.own.account ? "none" : "all";
   }
 
   /** The names of the accounts whose users cannot reach the buses. */

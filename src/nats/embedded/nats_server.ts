@@ -61,6 +61,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       accountExpired: (name) => {
         expireAll(this.sessions.values(), name);
         this.leaves.expire(name);
+        buses.applyAccount();
       },
     });
     const clients: ClientRegistry = this.clients = new ClientRegistry(this, {
@@ -153,6 +154,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
     this.configured = this.clock.wall();
     Object.assign(this.limits, limitsOf(effective));
     this.#authority.reload();
+    this.localBuses.applyAccount();
     this.clients.clientPorts.reload();
     this.peers.reload();
     reloadSessions([...this.sessions.values()], this.clients, before, effective);

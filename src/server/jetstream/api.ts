@@ -29,7 +29,7 @@ import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { Outbound } from "../replica/mod.ts";
 import { type Publisher, replyTo } from "../requests/mod.ts";
 import { Advisories } from "./advisories.ts";
-import { routeOf } from "./api_subjects.ts";
+import { apiPrefixes, routeOf } from "./api_subjects.ts";
 import { type HeldPull, HeldRequests } from "./held_requests.ts";
 import { sendStatus } from "./statuses.ts";
 
@@ -84,6 +84,8 @@ export interface ApiDependencies {
   readonly outbound: Pick<Outbound, "leading">;
   readonly journal: Pick<Journal, "confirm" | "nodeId">;
   readonly domain: string;
+  /** Empty for the streaming account. */
+  readonly account: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly nuid: Nuid;
@@ -115,7 +117,7 @@ export class Api {
     this.#deps = deps;
     this.#operations = new Map(Object.entries(operations));
     this.#held = new HeldRequests(
-      deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock } : undefined,
+      deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
     );
     this.#advisories = new Advisories(deps);
     this.#failures = new LimitedLog(deps.log, deps.clock, "failed JetStream requests");
@@ -124,9 +126,8 @@ export class Api {
   listen(): void {
     if (this.#subscriptions.length > 0) return;
     const { bus, domain } = this.#deps;
-    const prefixes = domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
-    this.#subscriptions = prefixes.map((prefix) =>
-      bus.subscribe(`${prefix}>`, (message) => this.#receive(message, prefix))
+    this.#subscriptions = apiPrefixes(domain).map((prefix) =>
+      bus.subscribe(`${prefix}>`, (message) => this.receive(message, prefix))
     );
   }
 
@@ -164,7 +165,7 @@ export class Api {
     this.#subscriptions = [];
   }
 
-  #receive(message: Inbound, prefix: string): void {
+  receive(message: Inbound, prefix: string): void {
     const reply = replyTo(message);
     if (reply === undefined) return;
     const { buffer, subjectStart, subjectEnd, payloadStart, payloadEnd } = message;

@@ -28,6 +28,11 @@ export interface Route<T> {
   readonly isWellFormed: boolean;
 }
 
+/** Returns the prefixes under which the API is served. `domain` is empty if the server has none. */
+export function apiPrefixes(domain: string): readonly string[] {
+  return domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
+}
+
 /** Finds the operation for the tokens that follow the API prefix. */
 export function routeOf<T>(operations: ReadonlyMap<string, T>, tokens: readonly string[]): Route<T> | undefined {
   for (let length = Math.min(OPERATION_TOKENS_MAX, tokens.length); length > 0; length--) {

@@ -6,6 +6,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { latin1 } from "../../protocol/bytes.ts";
 import { apiKey, type RequestKey } from "../../protocol/request_keys.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { ReplyLog } from "../requests/mod.ts";
 import type { ApiOperation, ApiRequest } from "./api.ts";
 
@@ -30,8 +31,15 @@ export interface HeldPull extends HeldRequest {
   readonly position: Sequence;
 }
 
+interface Cluster {
+  readonly replies: ReplyLog;
+  readonly clock: Clock;
+  /** Equal requests of two accounts are different requests. Absent or empty for the streaming account. */
+  readonly account?: string;
+}
+
 export class HeldRequests {
-  readonly #cluster: { readonly replies: ReplyLog; readonly clock: Clock } | undefined;
+  readonly #cluster: Cluster | undefined;
   /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();
   #others: HeldRequest[] = [];
@@ -39,7 +47,7 @@ export class HeldRequests {
   #awaitingReply: HeldRequest[] = [];
 
   /** `cluster` is absent on a standalone server. */
-  constructor(cluster?: { readonly replies: ReplyLog; readonly clock: Clock }) {
+  constructor(cluster?: Cluster) {
     this.#cluster = cluster;
   }
 
@@ -58,7 +66,7 @@ export class HeldRequests {
   /** Holds a repeatable request. Any other request cancels the held requests for its stream, which it may have undone. */
   keep(held: HeldRequest): void {
     const { operation, request, at } = held;
-    if (isWrite(operation) && this.#cluster?.replies.ledger.received(keyOf(held), at) === false) return;
+    if (isWrite(operation) && this.#cluster?.replies.ledger.received(this.#keyOf(held), at) === false) return;
     if (this.#awaitingReply.length < MAX_REQUESTS) this.#awaitingReply.push(held);
     if (operation.isRepeatable === true) this.#others.push(held);
     else this.#others = this.#others.filter((other) => other.request.names[0] !== request.names[0]);
@@ -69,7 +77,7 @@ export class HeldRequests {
   /** On the leader, returns whether an earlier leader has answered a request that arrives only now. */
   takeAnswered(operation: ApiOperation, request: ApiRequest): boolean {
     if (this.#cluster === undefined || !isWrite(operation)) return false;
-    return this.#cluster.replies.ledger.takeDecided(keyOf({ operation, request }), this.#cluster.clock.now());
+    return this.#cluster.replies.ledger.takeDecided(this.#keyOf({ operation, request }), this.#cluster.clock.now());
   }
 
   /**
@@ -78,7 +86,7 @@ export class HeldRequests {
    */
   reply(operation: ApiOperation, request: ApiRequest, isRefusal: boolean, send: () => void): void {
     if (this.#cluster === undefined || !isWrite(operation)) return send();
-    this.#cluster.replies.record(keyOf({ operation, request }), isRefusal ? send : undefined);
+    this.#cluster.replies.record(this.#keyOf({ operation, request }), isRefusal ? send : undefined);
     if (!isRefusal) send();
   }
 
@@ -110,7 +118,12 @@ export class HeldRequests {
       // A read may have been answered already, and a second reply on a shared subject would pass for another request's.
       return held.at >= now - MAX_AGE && !shared.has(latin1(held.request.reply));
     }
-    return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(keyOf(held));
+    return held.at >= now - MAX_WRITE_AGE && this.#cluster.replies.ledger.takeUndecided(this.#keyOf(held));
+  }
+
+  #keyOf({ operation, request }: Omit<HeldRequest, "at">): RequestKey {
+    const content = `${operation.answer} ${request.names.join(".")} ${request.text}`;
+    return apiKey(request.reply, qualifiedName(this.#cluster?.account ?? STREAMING_ACCOUNT, content));
   }
 
   clear(): void {
@@ -132,8 +145,4 @@ function sharedReplySubjects(requests: readonly HeldRequest[]): ReadonlySet<stri
 
 function isWrite({ isRepeatable, answer }: ApiOperation): boolean {
   return isRepeatable === true && WRITE_REPLY.test(answer);
-}
-
-function keyOf({ operation, request }: Omit<HeldRequest, "at">): RequestKey {
-  return apiKey(request.reply, `${operation.answer} ${request.names.join(".")} ${request.text}`);
 }

@@ -1,4 +1,4 @@
-/** The JetStream service: API requests, publishes and consumers, which are served while this server leads. */
+/** One account's JetStream service: API requests, publishes and consumers, which are served while this server leads. */
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { BusSubscription, Inbound } from "../../ports/message_bus.ts";
@@ -7,7 +7,7 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { Consumer, StreamEffect } from "../../streaming/mod.ts";
 import type { MessageReader } from "../replica/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import type { CommitDependencies } from "../requests/mod.ts";
+import type { CommitDependencies, PlainReplies } from "../requests/mod.ts";
 import { accountOperations } from "./account.ts";
 import { Acks } from "./acks.ts";
 import { Advisories } from "./advisories.ts";
@@ -19,10 +19,11 @@ import { leadershipOperations } from "./leadership.ts";
 import { MessageExpirer } from "./message_ttl.ts";
 import { messageOperations } from "./messages.ts";
 import { StreamPublishes } from "./publishes.ts";
-import { jetStreamPage, type PageQuery } from "./page.ts";
+import type { PageDependencies } from "./page.ts";
 import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
+import type { CapacityDependencies } from "./stream_capacity.ts";
 import { StreamLoader } from "./stream_loader.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
 import { AckedMessageRemover } from "./interest_retention.ts";
@@ -30,8 +31,11 @@ import { Mirrors } from "./mirrors.ts";
 import { keepSummary } from "./stream_summaries.ts";
 import { streamOperations } from "./streams.ts";
 
-export interface JetStreamDependencies
-  extends Omit<ServicesDependencies, "abandoned" | "pinChanged">, CommitDependencies {
+export interface AccountDependencies
+  extends
+    Omit<ServicesDependencies, "abandoned" | "pinChanged">,
+    CommitDependencies,
+    Omit<CapacityDependencies, "machine"> {
   readonly journal: Journal;
   readonly reader: MessageReader;
   readonly nuid: Nuid;
@@ -47,10 +51,10 @@ export interface JetStreamDependencies
 /** The reason in the advisory for a pending message that has left its stream. */
 const REMOVED_BY_LIMITS = "Unacknowledged message was deleted";
 
-export class JetStream {
+export class AccountJetStream {
   /** Loads streams from backups and from the stores of nats-server. */
   readonly loader: StreamLoader;
-  readonly #deps: JetStreamDependencies;
+  readonly #deps: AccountDependencies;
   readonly #advisories: Advisories;
   readonly #services: ConsumerServices;
   readonly #publishes: StreamPublishes;
@@ -63,7 +67,7 @@ export class JetStream {
   readonly #ready = Promise.withResolvers<void>();
   #flow: BusSubscription | undefined;
 
-  constructor(deps: JetStreamDependencies) {
+  constructor(deps: AccountDependencies) {
     this.#deps = deps;
     const advisories = this.#advisories = new Advisories(deps);
     const services = this.#services = new ConsumerServices({
@@ -86,7 +90,7 @@ export class JetStream {
     this.loader = new StreamLoader(common);
     this.#settled = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
-    this.#api = new Api({ ...deps, settle: () => this.#settled.flush() }, {
+    this.#api = new Api({ ...deps, account: deps.machine.state.account, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
       ...messageOperations(common),
@@ -94,7 +98,16 @@ export class JetStream {
       ...pullOperations(common),
       ...leadershipOperations(common),
     });
-    deps.publisher.answerPlain(this.#publishes);
+  }
+
+  /** Replies to the publishes to this account's streams. */
+  get replies(): PlainReplies {
+    return this.#publishes;
+  }
+
+  /** Handles an API request that arrived before this service had subscribed. */
+  receive(message: Inbound, prefix: string): void {
+    this.#api.receive(message, prefix);
   }
 
   /** Resolves once this server receives client requests, as leader or as follower. */
@@ -182,15 +195,12 @@ export class JetStream {
     this.#api.close();
   }
 
-  /**
-   * Returns `/jsz` without its header fields. `account` is the account that has JetStream. Only the leader knows the
-   * waiting pull requests.
-   */
-  page(account: string, options: PageQuery): Promise<object> {
+  /** For `/jsz`. Only the leader knows the waiting pull requests. */
+  get pageDeps(): PageDependencies {
     const { outbound } = this.#deps;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
-    return jetStreamPage({ ...this.#common, useOf, api: this.#api, account }, options);
+    return { ...this.#common, useOf, api: this.#api };
   }
 
   /** For the status page. */

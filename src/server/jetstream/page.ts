@@ -1,8 +1,12 @@
 /** Builds the JetStream part of `/jsz`, on leaders and followers. */
 import { Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
+import { type AccountLimits, ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import { API_LEVEL } from "../../protocol/jetstream_level.ts";
 import type { Millis } from "../../protocol/units.ts";
+import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
+import { reservedBytes } from "../../streaming/mod.ts";
+import { usageOf } from "./account_quota.ts";
 import { type ConsumerDependencies, consumersOf } from "./consumers.ts";
 import { consumerInfo } from "./consumer_info.ts";
 import { contentsOf } from "./contents.ts";
@@ -17,6 +21,11 @@ export interface PageQuery {
   readonly streams: boolean;
   readonly consumers: boolean;
   readonly config: boolean;
+  /** List only this account. */
+  readonly account?: string;
+  /** The page of accounts to list. */
+  readonly offset?: number;
+  readonly limit?: number;
   /** Include the names of Raft groups. */
   readonly raft?: boolean;
   /** List only the streams that this server leads. */
@@ -26,11 +35,20 @@ export interface PageQuery {
 export interface PageDependencies extends ConsumerDependencies {
   /** API request counters. */
   readonly api: { readonly total: number; readonly errors: number };
-  /** The account that has JetStream. */
-  readonly account: string;
 }
 
-const UNLIMITED = { max_memory: -1, max_storage: -1 };
+export interface ShownAccount {
+  readonly name: string;
+  /** `undefined` for an account that has streams, but no JetStream any more. */
+  readonly limits: AccountLimits | undefined;
+  /** `undefined` for an account that has had neither a stream nor a request. */
+  readonly deps: PageDependencies | undefined;
+}
+
+type ServerDependencies = Pick<
+  PageDependencies,
+  "machine" | "journal" | "domain" | "outbound" | "clusterName" | "storeLimits"
+>;
 
 /** The page yields to other work after this long. */
 const SLICE: Millis = 5;
@@ -38,42 +56,70 @@ const SLICE: Millis = 5;
 const CONCURRENT_READS = 32;
 
 /** Returns the page without `server_id` and `now`. */
-export async function jetStreamPage(deps: PageDependencies, options: PageQuery): Promise<object> {
-  const { machine, journal, domain, api, account, outbound } = deps;
-  const channels = ([...machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(deps, each));
-  const totals = { streams: channels.length, consumers: 0, messages: 0, bytes: 0 };
-  for (const channel of channels) {
-    const { count, bytes } = contentsOf(channel, messagesOf(deps, channel));
-    totals.messages += count;
-    totals.bytes += bytes;
-    totals.consumers += channel.consumers.size + sharedGroups(channel).size;
-  }
+export async function jetStreamPage(
+  server: ServerDependencies,
+  accounts: readonly ShownAccount[],
+  options: PageQuery,
+): Promise<object> {
+  const { machine: { state }, journal, domain, storeLimits } = server;
   const cluster = journal.describe?.();
-  const usage = {
-    memory: 0,
-    storage: totals.bytes,
-    reserved_memory: 0,
-    reserved_storage: 0,
-    accounts: 1,
-    ha_assets: cluster === undefined ? 0 : channels.length,
-    api: { level: API_LEVEL, total: api.total, errors: api.errors },
+  const totals = { streams: 0, consumers: 0, messages: 0, bytes: 0 };
+  const api = { level: API_LEVEL, total: 0, errors: 0 };
+  for (const { deps } of accounts) {
+    if (deps === undefined) continue;
+    api.total += deps.api.total;
+    api.errors += deps.api.errors;
+    for (const channel of streamsIn(deps)) {
+      const { count, bytes } = contentsOf(channel, messagesOf(deps, channel));
+      totals.streams++;
+      totals.messages += count;
+      totals.bytes += bytes;
+      totals.consumers += channel.consumers.size + sharedGroups(channel).size;
+    }
+  }
+  const { file = -1, memory = -1 } = storeLimits ?? {};
+  const summary = {
+    config: { max_memory: memory, max_storage: file, ...(domain === "" ? {} : { domain }) },
+    ...{ memory: state.usage.memory, storage: state.usage.file },
+    ...{ reserved_memory: reservedBytes(state, "memory"), reserved_storage: reservedBytes(state, "file") },
+    ...{ accounts: accounts.length, ha_assets: cluster === undefined ? 0 : totals.streams, api, ...totals },
+    ...(cluster === undefined ? {} : { meta_cluster: metaCluster(server, cluster) }),
   };
-  const withStreams = options.streams || options.consumers;
-  const isListed = withStreams && (options.streamLeaderOnly !== true || outbound.leading);
-  const details = isListed ? await streamDetails(deps, channels, cluster, options) : [];
+  const details: object[] = [];
+  for (const account of listed(accounts, options)) details.push(await accountDetail(account, cluster, options));
+  return details.length === 0 ? summary : { ...summary, account_details: details };
+}
+
+function listed(accounts: readonly ShownAccount[], options: PageQuery): readonly ShownAccount[] {
+  const { account, offset = 0, limit = Infinity } = options;
+  if (account !== undefined) return accounts.filter(({ name }) => name === account);
+  return options.accounts || options.streams || options.consumers ? accounts.slice(offset, offset + limit) : [];
+}
+
+/** As in nats-server, an account's reservations are its limits. */
+async function accountDetail(
+  { name, limits, deps }: ShownAccount,
+  cluster: ClusterPage | undefined,
+  options: PageQuery,
+): Promise<object> {
+  const channels = deps === undefined ? [] : streamsIn(deps);
+  const { memory, storage } = usageOf(channels);
+  const { max_memory: maxMemory = 0, max_storage: maxStorage = 0 } = limits?.get(ALL_TIERS) ?? {};
+  const isListed = deps !== undefined && (options.streams || options.consumers) &&
+    (options.streamLeaderOnly !== true || deps.outbound.leading);
+  const streams = isListed ? await streamDetails(deps, channels, cluster, options) : [];
   return {
-    config: { ...UNLIMITED, ...(domain === "" ? {} : { domain }) },
-    ...usage,
-    ...totals,
-    ...(cluster === undefined ? {} : { meta_cluster: metaCluster(deps, cluster) }),
-    ...(options.accounts || withStreams
-      ? {
-        account_details: [
-          { name: account, id: account, ...usage, ...(details.length === 0 ? {} : { stream_detail: details }) },
-        ],
-      }
-      : {}),
+    ...{ name, id: name, memory, storage },
+    ...{ reserved_memory: Math.max(0, maxMemory), reserved_storage: Math.max(0, maxStorage) },
+    ...{ accounts: 1, ha_assets: cluster === undefined ? 0 : channels.length },
+    api: { level: API_LEVEL, total: deps?.api.total ?? 0, errors: deps?.api.errors ?? 0 },
+    ...(limits === undefined ? { disabled: true } : {}),
+    ...(streams.length === 0 ? {} : { stream_detail: streams }),
   };
+}
+
+function streamsIn(deps: PageDependencies): StreamChannel[] {
+  return ([...deps.machine.state.streams.values()] as StreamChannel[]).filter((each) => exists(deps, each));
 }
 
 /** A stream can be deleted while the page yields. */
@@ -83,7 +129,7 @@ function exists({ machine, recorder }: PageDependencies, channel: StreamChannel)
 }
 
 /** Only the leader knows the replicas' progress, so a follower lists none. */
-function metaCluster({ clusterName, outbound }: PageDependencies, cluster: ClusterPage): object {
+function metaCluster({ clusterName, outbound }: ServerDependencies, cluster: ClusterPage): object {
   const { replicas, ...group } = (clusterInfo(cluster, clusterName) as { cluster: { replicas?: object } }).cluster;
   return {
     ...group,
@@ -116,7 +162,7 @@ async function streamDetails(
     }
     const state = states[i % CONCURRENT_READS];
     if (state === undefined || !exists(deps, channel)) continue;
-    const { config, created } = channel.stream;
+    const { config, created, account } = channel.stream;
     const consumers = options.consumers ? consumersOf(channel) : [];
     const consumerDetails: object[] = [];
     for (const shown of consumers) {
@@ -138,7 +184,9 @@ async function streamDetails(
       state,
       ...(consumerDetails.length === 0 ? {} : { consumer_detail: consumerDetails }),
       ...mirrors.shown(channel.name),
-      ...(options.raft === true && cluster !== undefined ? raftGroups(config.name, consumers) : {}),
+      ...(options.raft === true && cluster !== undefined
+        ? raftGroups(qualifiedName(account, config.name), consumers)
+        : {}),
     });
   }
   return details;

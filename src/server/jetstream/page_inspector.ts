@@ -25,6 +25,12 @@ export interface StreamInspector {
   waitingPulls(consumer: Consumer): number | undefined;
 }
 
+/** The inspector of all accounts. Names are looked up in the given account. */
+export interface ServerInspector extends Omit<StreamInspector, "hasStream" | "hasConsumer"> {
+  hasStream(account: string, name: string): boolean;
+  hasConsumer(account: string, stream: string, name: string): boolean;
+}
+
 export function streamInspector(
   { machine, recorder, mirrors, outbound, useOf }: ConsumerDependencies,
 ): StreamInspector {

@@ -1,43 +1,49 @@
 /**
- * `max_file_store` and `max_memory_store`. The leader checks them before it proposes anything, so all nodes store the same
- * whatever their own settings are. Publishes that are in flight are not counted yet.
+ * The storage limits of the server, `max_file_store` and `max_memory_store`, and of the account. The leader checks them
+ * before it proposes anything, so all nodes store the same whatever their own settings are. Publishes that are in flight
+ * are not counted yet.
  */
+import type { Journal } from "../../ports/journal.ts";
+import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors, type StreamConfig } from "../../protocol/jetstream/mod.ts";
-import { reservedBytes, type State, type StorageBytes, type Stream } from "../../streaming/mod.ts";
+import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
+import { reservedBytes, type StorageBytes, type Stream } from "../../streaming/mod.ts";
+import { INSUFFICIENT, type QuotaDependencies, refusalOfGrowth, refusalOfStream } from "./account_quota.ts";
+import { refusalByVersion } from "./errors.ts";
 
-export interface CapacityDependencies {
-  readonly machine: { readonly state: State };
+export interface CapacityDependencies extends QuotaDependencies {
   /** In bytes; negative or absent: no limit. */
   readonly storeLimits?: Readonly<StorageBytes> | undefined;
 }
 
-const INSUFFICIENT: Record<StreamConfig["storage"], ApiError> = {
-  file: { code: 500, err_code: 10047, description: "insufficient storage resources available" },
-  memory: { code: 500, err_code: 10028, description: "insufficient memory resources available" },
-};
-
-/** Returns why a stream cannot reserve its `max_bytes`. An update that reserves no more than before is never refused. */
+/** Returns why the account or the server has no room for a new or updated stream. */
 export function refusalToReserve(
-  { machine: { state }, storeLimits }: CapacityDependencies,
+  deps: CapacityDependencies & { readonly journal: Journal },
   config: StreamConfig,
 ): ApiError | undefined {
-  const { name, storage, max_bytes: maxBytes } = config;
+  const outdated = deps.machine.state.account === STREAMING_ACCOUNT
+    ? undefined
+    : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a stream outside the streaming account");
+  return outdated ?? refusalOfStream(deps, config) ?? refusalByServer(deps, config);
+}
+
+/** An update that reserves no more than before is never refused. */
+function refusalByServer(
+  { machine: { state }, storeLimits }: CapacityDependencies,
+  { name, storage, max_bytes: maxBytes }: StreamConfig,
+): ApiError | undefined {
   const limit = storeLimits?.[storage] ?? -1;
-  const present = state.streams.get(name)?.stream?.config;
-  if (limit < 0 || (present !== undefined && maxBytes <= Math.max(0, present.max_bytes))) return undefined;
+  const present = state.streams.get(name)?.stream;
+  if (limit < 0 || (present !== undefined && maxBytes <= Math.max(0, present.config.max_bytes))) return undefined;
   // A stream without a limit needs one byte.
-  return reservedBytes(state, storage, name) + Math.max(1, maxBytes) > limit ? INSUFFICIENT[storage] : undefined;
+  return reservedBytes(state, storage, present) + Math.max(1, maxBytes) > limit ? INSUFFICIENT[storage] : undefined;
 }
 
 /** Returns why a stream cannot take a message of `size` bytes. A stream that is at its `max_bytes` does not grow. */
-export function refusalToGrow(
-  { machine, storeLimits }: CapacityDependencies,
-  stream: Stream,
-  size: number,
-): ApiError | undefined {
+export function refusalToGrow(deps: CapacityDependencies, stream: Stream, size: number): ApiError | undefined {
   const { storage, max_bytes: maxBytes } = stream.config;
-  const limit = storeLimits?.[storage] ?? -1;
-  if (limit < 0) return undefined;
+  const limit = deps.storeLimits?.[storage] ?? -1;
   const growth = maxBytes > 0 ? Math.min(size, maxBytes - stream.contents.bytes) : size;
-  return machine.state.usage[storage] + growth > limit ? ApiErrors.insufficientResources : undefined;
+  if (limit >= 0 && deps.machine.state.usage[storage] + growth > limit) return ApiErrors.insufficientResources;
+  return refusalOfGrowth(deps, stream.config, growth);
 }

@@ -1,6 +1,7 @@
 /** Chooses the channel that stores a new stream. Its name is also a folder's name, which has stricter rules than NATS. */
-import { channelOf, STREAM_CHANNEL_PREFIX, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { channelOf, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { foldCase } from "../../protocol/subjects.ts";
+import { streamChannelPrefix, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { State } from "../../streaming/mod.ts";
 
 const FOLDER_NAME_MAX = 255;
@@ -10,14 +11,20 @@ const STORE_FILE = /^(server|clients)\.dat/i;
 const READABLE_PART = 48;
 
 /**
- * Returns the stream's subject where STAN clients can share it as a channel, otherwise `$JS.<name>`, otherwise a name derived
- * from that. A stream's name has no dot, so a derived name is never another stream's plain one.
+ * Returns the stream's subject where STAN clients can share it as a channel, otherwise the account's prefix and the
+ * stream's name, otherwise a name derived from that. A stream's name has no dot, so a derived name is never another stream's
+ * plain one. `state` is the view of the stream's account.
  */
 export function channelNameFor(state: State, config: StreamConfig): string {
-  for (const name of [channelOf(config), STREAM_CHANNEL_PREFIX + config.name]) if (isUsable(state, name)) return name;
+  const prefix = streamChannelPrefix(state.account);
+  const plain = prefix + config.name;
+  // Only the streaming account has STAN channels to take over.
+  if (state.account === STREAMING_ACCOUNT) {
+    for (const name of [channelOf(config), plain]) if (isUsable(state, name)) return name;
+  } else if (!state.channels.has(plain) && isUsable(state, plain)) return plain;
   const readable = config.name.replace(/[^\w-]/g, "_").slice(0, READABLE_PART);
   for (let number = 1;; number++) {
-    const name = `${STREAM_CHANNEL_PREFIX}${readable}.${number}`;
+    const name = `${prefix}${readable}.${number}`;
     if (!state.channelsByFold.has(foldCase(name))) return name;
   }
 }

@@ -22,9 +22,12 @@ import {
 import { isLoading } from "../../protocol/load_operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
+import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
 import { commit, type CommitDependencies } from "../requests/mod.ts";
+import { limitsOf } from "./account_quota.ts";
 import type { Advisories } from "./advisories.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { errorOf, refusalByAge } from "./errors.ts";
@@ -48,6 +51,7 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   /** The name of the NATS cluster; empty when it has none. */
   readonly clusterName: string;
   readonly mirrors: Mirrors;
+  readonly mutations: KeyedQueue;
 }
 
 interface RetentionDependencies {
@@ -60,6 +64,8 @@ const LIST_MAX = 256;
 const NAMES_MAX = 1_024;
 /** The attempts to delete a stream while messages are published to it. */
 const REMOVAL_TRIES = 5;
+/** A key of `mutations` that no stream or consumer has. */
+const ALL_STREAMS = "";
 
 export function streamOperations(deps: StreamDependencies & RetentionDependencies): ApiOperations {
   // Requests that change a stream are decided one after the other, each on the state that the one before has committed. Only the
@@ -179,7 +185,7 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
-  const place = isStrict ? channelNameFor(state, config) : channelOf(config);
+  const place = isStrict || state.account !== STREAMING_ACCOUNT ? channelNameFor(state, config) : channelOf(config);
   const overlapping = refusalToCapture(state, config, place);
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
@@ -234,8 +240,18 @@ async function update(deps: StreamDependencies & RetentionDependencies, request:
   return replyWithInfo(deps, request);
 }
 
-/** Commits the configuration. Returns why it was refused. */
-async function set(
+/** Commits the configuration. Returns why it was refused. Under limits, each request must count its predecessors. */
+function set(
+  deps: StreamDependencies,
+  config: StreamConfig,
+  channel: string,
+  isNew: boolean,
+): Promise<ApiError | undefined> {
+  const propose = () => proposeStream(deps, config, channel, isNew);
+  return limitsOf(deps) === UNLIMITED_ACCOUNT ? propose() : deps.mutations.run(ALL_STREAMS, propose);
+}
+
+async function proposeStream(
   deps: StreamDependencies,
   config: StreamConfig,
   channel: string,

@@ -3,6 +3,7 @@ import { latin1 } from "../../protocol/bytes.ts";
 import { ofStream, Text } from "../../protocol/errors.ts";
 import type { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
+import { isAccountChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { ByteTable } from "./byte_table.ts";
 
@@ -28,7 +29,7 @@ export class KnownNames {
     let channel = this.#channels.get(buffer, start, end);
     if (channel !== undefined) return channel;
     channel = new TextDecoder().decode(buffer.subarray(start, end));
-    if (!isChannelName(channel)) return undefined;
+    if (!isChannelName(channel) || isAccountChannel(channel)) return undefined;
     // STAN clients cannot publish to an indexed stream.
     if (this.#machine.state.channels.get(channel)?.stream?.index !== undefined) return undefined;
     this.#channels.add(buffer, start, end, channel);
@@ -38,7 +39,7 @@ export class KnownNames {
   /** Returns why STAN clients cannot publish to the name in `buffer[start, end)`. */
   refusalAt(buffer: Uint8Array, start: number, end: number): string {
     const { stream } = this.#machine.state.channels.get(new TextDecoder().decode(buffer.subarray(start, end))) ?? {};
-    return stream === undefined ? Text.invalidPublishRequest : ofStream(stream.config.name);
+    return stream?.account === STREAMING_ACCOUNT ? ofStream(stream.config.name) : Text.invalidPublishRequest;
   }
 
   /** Returns the request's client, by its connection id if it has one and otherwise by its client id. */

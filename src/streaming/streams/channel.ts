@@ -16,7 +16,8 @@ import {
 import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts";
 import { foldCase } from "../../protocol/subjects.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
-import { type Channel, type Context, countUsage, type State, timestampsOf } from "../core/mod.ts";
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
+import { type Channel, type Context, countUsage, type State, timestampsOf, unregisterStream } from "../core/mod.ts";
 import { limit, sizeOf, trim, trimTo } from "./retention.ts";
 import { recordOrigins } from "./mirror_positions.ts";
 import { forgetDeleted } from "./message_deletion.ts";
@@ -38,6 +39,7 @@ export function refusalToCreate(state: State, name: string, planned = NOTHING_PL
   if (similar !== undefined) return refused(caseConflict(name, similar));
   const stream = name.startsWith(STREAM_CHANNEL_PREFIX) ? undefined : streamCapturing(state, name);
   if (stream !== undefined) return refused(capturedBy(name, stream));
+  if (isAccountChannel(name)) return undefined;
   const { maxChannels } = state.limits;
   // Streams are only created explicitly, and do not count against this limit.
   const isFull = maxChannels > 0 && state.channels.size - state.streams.size + planned.size >= maxChannels;
@@ -196,9 +198,8 @@ export function deleteChannel(context: Context, operation: DeleteChannel, now: M
   state.channels.delete(channel.name);
   state.channelsByFold.delete(foldCase(channel.name));
   if (channel.stream !== undefined) {
-    state.streams.delete(channel.stream.config.name);
-    for (const subject of channel.stream.config.subjects) state.subjects.delete(subject);
     countUsage(state, channel.stream, 0);
+    unregisterStream(state, channel);
     for (const consumer of channel.consumers.values()) context.emit({ kind: "consumer deleted", consumer });
     context.emit({ kind: "stream changed", channel: channel.name });
   }

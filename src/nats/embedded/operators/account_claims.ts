@@ -4,6 +4,7 @@ import { Fields } from "../../../protocol/unchecked_fields.ts";
 import type { AccountExport, AccountImport, LatencyReports } from "../../../protocol/account_sharing.ts";
 import { mappingFault, type SubjectMapping } from "../../../protocol/subject_mappings.ts";
 import { covers, hasWildcard } from "../../../protocol/subjects.ts";
+import { ALL_TIERS, type TierLimits } from "../../../protocol/jetstream/account_limits.ts";
 import type { AccountOptions, PermissionRules } from "../embedded_nats_options.ts";
 import { ACCOUNT_CLAIMS } from "./claim_types.ts";
 import { rulesOf } from "./user_rules.ts";
@@ -46,12 +47,6 @@ export interface AccountClaims {
   readonly mappings: readonly SubjectMapping[];
 }
 
-/** The JetStream limits that are quotas rather than a switch. */
-const QUOTAS = [
-  ...["mem_storage", "disk_storage", "streams", "consumer", "max_ack_pending"],
-  ...["mem_max_stream_bytes", "disk_max_stream_bytes"],
-];
-
 /** Returns the claims of an authentic JWT, or why they are invalid. `isStrict`: the account's own key signs no users. */
 export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | string {
   const { subject: key, name, nats, expires } = jwt.claims;
@@ -74,7 +69,7 @@ export function accountClaimsOf(jwt: Jwt, isStrict: boolean): AccountClaims | st
     options: {
       ...(maxConnections === Infinity ? {} : { maxConnections }),
       ...(maxLeafNodes === Infinity ? {} : { maxLeafNodes }),
-      jetStream: jetStreamOf(limits),
+      ...jetStreamOf(limits),
     },
     imports: claims.list("imports").map((each) => importOf(new Fields(each))),
     exports: claims.list("exports").map((each) => exportOf(new Fields(each))),
@@ -87,12 +82,27 @@ export function limitOf(claims: Fields, name: string): number {
   return claims.number(name) < 0 ? Infinity : claims.number(name);
 }
 
-function jetStreamOf(limits: Fields): NonNullable<AccountOptions["jetStream"]> {
-  const tiers = limits.entries("tiered_limits").map(([, tier]) => new Fields(tier));
-  const all = tiers.length > 0 ? tiers : [limits];
-  const quotas = QUOTAS.filter((name) => all.some((tier) => tier.number(name) > 0));
-  if (all.some((tier) => tier.isSet("max_bytes_required"))) quotas.push("max_bytes_required");
-  return { enabled: all.some((tier) => tier.number("mem_storage") !== 0 || tier.number("disk_storage") !== 0), quotas };
+/** An account has JetStream if it may store anything. Its own storage limits take precedence over tiers. */
+function jetStreamOf(limits: Fields): Pick<AccountOptions, "jetStream"> {
+  const own = tierOf(limits);
+  const stores = (tier: TierLimits) => tier.max_memory !== 0 || tier.max_storage !== 0;
+  const tiers = limits.entries("tiered_limits").map(([name, tier]) => [name, tierOf(new Fields(tier))] as const);
+  if (stores(own)) return { jetStream: new Map([[ALL_TIERS, own]]) };
+  return tiers.some(([, tier]) => stores(tier)) ? { jetStream: new Map(tiers) } : {};
+}
+
+function tierOf(claims: Fields): TierLimits {
+  const positive = (name: string) => claims.number(name) > 0 ? claims.number(name) : -1;
+  return {
+    max_memory: claims.number("mem_storage"),
+    max_storage: claims.number("disk_storage"),
+    max_streams: claims.number("streams"),
+    max_consumers: claims.number("consumer"),
+    max_ack_pending: positive("max_ack_pending"),
+    memory_max_stream_bytes: positive("mem_max_stream_bytes"),
+    storage_max_stream_bytes: positive("disk_max_stream_bytes"),
+    max_bytes_required: claims.isSet("max_bytes_required"),
+  };
 }
 
 /** An account signs for its own imports and exports, within the limits that the operator has set. */

@@ -68,6 +68,8 @@ export interface OwnLogin {
   readonly homes?: readonly string[];
   /** The account that owns the stored data. A login that would end in another account is refused and changes nothing. */
   readonly owner?: string;
+  /** Whether a login that would end in this account is refused. */
+  isBarred?(account: string): boolean;
 }
 
 /** The account and rights that a connection was admitted with. */

@@ -1,0 +1,160 @@
+/**
+ * An account's limits. The leader checks them before it proposes anything, so they are not part of the replicated state,
+ * and lowering a limit removes nothing. As in nats-server, a limit without tiers counts every replica of a stream, and
+ * a tier's limit counts the stream once.
+ */
+import {
+  type AccountLimits,
+  ALL_TIERS,
+  type TierLimits,
+  tierName,
+  UNLIMITED_ACCOUNT,
+} from "../../protocol/jetstream/account_limits.ts";
+import { consumerPendingAboveLimit } from "../../protocol/jetstream/api_error.ts";
+import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { type Channel, type State, type StorageBytes, streamsOf } from "../../streaming/mod.ts";
+import type { KeyedQueue } from "./keyed_queue.ts";
+
+export interface QuotaDependencies {
+  /** The state as the account sees it. */
+  readonly machine: { readonly state: State };
+  /** Returns the account's current limits. Absent: it has none. */
+  readonly accountLimits?: (() => AccountLimits) | undefined;
+}
+
+type Storage = StreamConfig["storage"];
+
+const refusal = (err_code: number, description: string): ApiError => ({ code: 400, err_code, description });
+const RESOURCES_EXCEEDED = refusal(10002, "resource limits exceeded for account");
+const MAXIMUM_STREAMS = refusal(10027, "maximum number of streams reached");
+const MAX_BYTES_REQUIRED = refusal(10113, "account requires a stream config to have max bytes set");
+const NO_TIER = refusal(10120, "no JetStream default or applicable tiered limit present");
+const MAX_BYTES_EXCEEDED = refusal(10122, "stream max bytes exceeds account limit max stream bytes");
+
+export const INSUFFICIENT: Readonly<Record<Storage, ApiError>> = {
+  file: { code: 500, err_code: 10047, description: "insufficient storage resources available" },
+  memory: { code: 500, err_code: 10028, description: "insufficient memory resources available" },
+};
+
+export function limitsOf({ accountLimits }: QuotaDependencies): AccountLimits {
+  return accountLimits?.() ?? UNLIMITED_ACCOUNT;
+}
+
+/** Returns why the account cannot have a new or updated stream. An update that needs no more than before is allowed. */
+export function refusalOfStream(deps: QuotaDependencies, config: StreamConfig): ApiError | undefined {
+  const limits = limitsOf(deps);
+  if (limits === UNLIMITED_ACCOUNT) return undefined;
+  const { name, storage, max_bytes: maxBytes, num_replicas: replicas } = config;
+  const tier = tierName(limits, replicas);
+  const own = limits.get(tier);
+  if (own === undefined) return NO_TIER;
+  const largest = storage === "file" ? own.storage_max_stream_bytes : own.memory_max_stream_bytes;
+  if (own.max_bytes_required && maxBytes <= 0) return MAX_BYTES_REQUIRED;
+  if (largest > 0 && maxBytes > largest) return MAX_BYTES_EXCEEDED;
+  const inTier = configsIn(deps.machine.state, limits, tier);
+  const present = inTier.find((each) => each.name === name);
+  if (present === undefined && own.max_streams > 0 && inTier.length >= own.max_streams) return MAXIMUM_STREAMS;
+  const reservation = (each: StreamConfig) => Math.max(0, each.max_bytes) * weight(tier, each.num_replicas);
+  const limit = storageLimit(own, storage);
+  if (limit < 0 || (present !== undefined && reservation(config) <= reservation(present))) return undefined;
+  const reserved = inTier.filter((each) => each !== present && each.storage === storage)
+    .reduce((sum, each) => sum + reservation(each), 0);
+  // A stream without a limit needs one byte.
+  return reserved + Math.max(1, reservation(config)) > limit ? INSUFFICIENT[storage] : undefined;
+}
+
+/** Returns why the account cannot store `growth` more bytes in this stream. */
+export function refusalOfGrowth(deps: QuotaDependencies, config: StreamConfig, growth: number): ApiError | undefined {
+  const limits = limitsOf(deps);
+  if (limits === UNLIMITED_ACCOUNT) return undefined;
+  const { storage, num_replicas: replicas } = config;
+  const tier = tierName(limits, replicas);
+  const own = limits.get(tier);
+  if (own === undefined) return NO_TIER;
+  const limit = storageLimit(own, storage);
+  if (limit < 0) return undefined;
+  const { state } = deps.machine;
+  let used = growth * weight(tier, replicas);
+  for (const [each, bytes] of streamsOf(state, state.account).usage) {
+    if (tier === ALL_TIERS || each === replicas) used += bytes[storage] * weight(tier, each);
+  }
+  return used > limit ? RESOURCES_EXCEEDED : undefined;
+}
+
+/**
+ * Applies the account's `max_ack_pending`, which lowers the default and refuses a larger value. `isDefault`: the request
+ * did not set the value.
+ */
+export function withinAckLimit(
+  deps: QuotaDependencies,
+  stream: StreamConfig,
+  config: ConsumerConfig,
+  isDefault: boolean,
+): ConsumerConfig | ApiError {
+  const limits = limitsOf(deps);
+  const limit = limits.get(tierName(limits, config.num_replicas || stream.num_replicas))?.max_ack_pending;
+  if (limit === undefined) return NO_TIER;
+  if (limit <= 0 || (config.max_ack_pending ?? 0) <= limit) return config;
+  return isDefault && stream.consumer_limits?.max_ack_pending === undefined
+    ? { ...config, max_ack_pending: limit }
+    : consumerPendingAboveLimit(limit);
+}
+
+/**
+ * Calls `commit` unless that would exceed the account's consumers per stream. Concurrent requests run one after the
+ * other, so that each counts its predecessors. The consumers of mirrors and sources are exempt.
+ */
+export function withinConsumerLimit(
+  deps: QuotaDependencies & { readonly mutations: KeyedQueue },
+  { stream, consumers }: Channel,
+  config: ConsumerConfig,
+  commit: () => Promise<ApiError | undefined>,
+): Promise<ApiError | undefined> {
+  const limits = limitsOf(deps);
+  const limit = limits.get(tierName(limits, config.num_replicas || stream!.config.num_replicas))?.max_consumers ?? -1;
+  const counts = ({ direct, sourcing }: ConsumerConfig) => direct !== true && sourcing !== true;
+  if (limit <= 0 || consumers.has(config.name!) || !counts(config)) return commit();
+  return deps.mutations.run(stream!.config.name, async () => {
+    const count = [...consumers.values()].filter(({ config }) => counts(config)).length;
+    return count >= limit ? ApiErrors.maximumConsumers : await commit();
+  });
+}
+
+/** What some streams use, in the terms of the account info response. Bytes count every replica. */
+export interface Usage {
+  memory: number;
+  storage: number;
+  reserved_memory: number;
+  reserved_storage: number;
+  streams: number;
+  consumers: number;
+}
+
+export function usageOf(channels: Iterable<Channel>): Usage {
+  const [used, reserved]: [StorageBytes, StorageBytes] = [{ file: 0, memory: 0 }, { file: 0, memory: 0 }];
+  const counts = { streams: 0, consumers: 0 };
+  for (const { stream, consumers } of channels) {
+    const { storage, max_bytes: maxBytes, num_replicas: replicas } = stream!.config;
+    used[storage] += stream!.countedBytes * replicas;
+    reserved[storage] += Math.max(0, maxBytes);
+    counts.streams++;
+    counts.consumers += consumers.size;
+  }
+  return {
+    ...{ memory: used.memory, storage: used.file },
+    ...{ reserved_memory: reserved.memory, reserved_storage: reserved.file, ...counts },
+  };
+}
+
+function configsIn({ streams }: State, limits: AccountLimits, tier: string): StreamConfig[] {
+  return [...streams.values()].map(({ stream }) => stream!.config)
+    .filter(({ num_replicas: replicas }) => tierName(limits, replicas) === tier);
+}
+
+function weight(tier: string, replicas: number): number {
+  return tier === ALL_TIERS ? replicas : 1;
+}
+
+function storageLimit(limits: TierLimits, storage: Storage): number {
+  return storage === "file" ? limits.max_storage : limits.max_memory;
+}

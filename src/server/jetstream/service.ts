@@ -1,0 +1,215 @@
+/**
+ * JetStream for all accounts. Each account has its own {@link AccountJetStream}, which gets a bus in that account and a
+ * view of the state with only that account's streams. It therefore cannot receive, find or send anything of another
+ * account. All of them share the journal, the store and the publisher.
+ *
+ * - An account with streams always has a service, even after it has lost JetStream. Its bus is then disconnected, but
+ *   retention goes on and its streams can be backed up.
+ * - An account without streams has only a subscription to the API, until its first request.
+ */
+import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
+import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
+import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
+import type { StreamEffect } from "../../streaming/mod.ts";
+import { Timers } from "../replica/mod.ts";
+import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
+import { apiPrefixes } from "./api_subjects.ts";
+import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
+import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
+import type { ServerInspector } from "./page_inspector.ts";
+
+export interface JetStreamDependencies extends AccountDependencies {
+  /** Absent: only the streaming account has JetStream, without limits. */
+  readonly accounts?: JetStreamAccounts | undefined;
+  /** Opens a bus in an account other than the streaming account. */
+  readonly busIn: (account: string) => MessageBus;
+}
+
+interface IdleAccount {
+  readonly bus: MessageBus;
+  readonly subscriptions: readonly BusSubscription[];
+}
+
+export class JetStream {
+  readonly #deps: JetStreamDependencies;
+  /** By account, where the streaming account is {@link STREAMING_ACCOUNT}. */
+  readonly #services = new Map<string, AccountJetStream>();
+  readonly #idle = new Map<string, IdleAccount>();
+  /** The timers of the other accounts' services. */
+  readonly #timers: Timers[] = [];
+  readonly #ready = Promise.withResolvers<void>();
+  #isListening = false;
+  #isLeading = false;
+  #skipsPublishes = false;
+  #isStopped = false;
+
+  constructor(deps: JetStreamDependencies) {
+    this.#deps = deps;
+    this.#serviceOf(STREAMING_ACCOUNT);
+    deps.accounts?.onChange(() => this.#followAccounts());
+    deps.publisher.answerPlain({
+      settled: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.settled(batch, outcomes)),
+      failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
+      reply: (channel, subject, outcome) =>
+        this.#services.get(accountOfChannel(channel))?.replies.reply(channel, subject, outcome),
+    });
+  }
+
+  /** Resolves once this server receives client requests, as leader or as follower. */
+  get ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  /** In a cluster, subscribes to publishes, requests and acks. A follower buffers them. */
+  listen(): void {
+    this.#isListening = true;
+    for (const service of this.#services.values()) service.listen();
+    this.#followAccounts();
+    this.#ready.resolve();
+  }
+
+  /** Called after a snapshot has replaced the state. */
+  restored(): void {
+    for (const service of this.#services.values()) service.restored();
+    this.#followAccounts();
+  }
+
+  /** While `true`, this follower does not buffer publishes to streams; the preferred successor does. */
+  spare(skipsPublishes: boolean): void {
+    this.#skipsPublishes = skipsPublishes;
+    for (const service of this.#services.values()) service.spare(skipsPublishes);
+  }
+
+  /** Called when this server becomes leader. */
+  lead(): void {
+    this.#isLeading = true;
+    for (const service of [...this.#services.values()]) service.lead();
+    this.#followAccounts();
+    void Promise.all(this.#services.values().map(({ ready }) => ready)).then(() => this.#ready.resolve());
+  }
+
+  /** Called when this server stops leading. */
+  follow(): void {
+    this.#isLeading = false;
+    for (const service of this.#services.values()) service.follow();
+    for (const timers of this.#timers) timers.clear();
+  }
+
+  /** Must be called before the store is closed. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#isLeading = this.#isListening = false;
+    for (const account of [...this.#idle.keys()]) void this.#takeIdle(account)?.close();
+    for (const service of this.#services.values()) service.stop();
+    for (const timers of this.#timers) timers.clear();
+    this.#ready.resolve();
+  }
+
+  /** Called about once a second. */
+  maintain(): void {
+    for (const service of this.#services.values()) service.maintain();
+  }
+
+  onStreams(effect: StreamEffect): void {
+    const channel = "consumer" in effect ? effect.consumer.sub.channel : effect.channel;
+    this.#serviceOf(accountOfChannel(typeof channel === "string" ? channel : channel.name)).onStreams(effect);
+  }
+
+  /** Returns `/jsz` without its header fields. */
+  page(query: PageQuery): Promise<object> {
+    return jetStreamPage(this.#deps, this.#shownAccounts(), query);
+  }
+
+  /** Whether the account of this name has JetStream. */
+  isEnabled(name: string): boolean {
+    const { accounts } = this.#deps;
+    return accounts === undefined || accounts.limitsOf(name) !== undefined;
+  }
+
+  /** For the status page and the health check. */
+  get inspector(): ServerInspector {
+    const of = (channel: { readonly name: string }) => this.#serviceOf(accountOfChannel(channel.name)).inspector;
+    const named = (account: string) => this.#services.get(this.#keyOf(account))?.inspector;
+    return {
+      contents: (channel) => of(channel).contents(channel),
+      sources: (channel) => of(channel).sources(channel),
+      waitingPulls: (consumer) => of(consumer.sub.channel).waitingPulls(consumer),
+      hasStream: (account, name) => named(account)?.hasStream(name) === true,
+      hasConsumer: (account, stream, name) => named(account)?.hasConsumer(stream, name) === true,
+    };
+  }
+
+  /** Returns the accounts that have JetStream or streams, sorted by name. */
+  #shownAccounts(): ShownAccount[] {
+    const { accounts, machine: { state } } = this.#deps;
+    const stored = [...state.accounts].filter(([, { streams }]) => streams.size > 0).map(([key]) => this.#nameOf(key));
+    return [...new Set([...accounts?.names() ?? [STREAMING_ACCOUNT], ...stored])].sort().map((name) => ({
+      name,
+      limits: accounts === undefined ? UNLIMITED_ACCOUNT : accounts.limitsOf(name),
+      deps: (stored.includes(name) ? this.#serviceOf(this.#keyOf(name)) : this.#services.get(this.#keyOf(name)))
+        ?.pageDeps,
+    }));
+  }
+
+  #keyOf(name: string): string {
+    return name === this.#deps.accounts?.streaming ? STREAMING_ACCOUNT : name;
+  }
+
+  #nameOf(key: string): string {
+    return key === STREAMING_ACCOUNT ? this.#deps.accounts?.streaming ?? key : key;
+  }
+
+  #followAccounts(): void {
+    const { accounts, machine } = this.#deps;
+    if (this.#isStopped || !(this.#isListening || this.#isLeading)) return;
+    for (const account of machine.state.accounts.keys()) this.#serviceOf(account);
+    const enabled = new Set([...accounts?.names() ?? []].map((name) => this.#keyOf(name)));
+    for (const account of [...this.#idle.keys()]) if (!enabled.has(account)) void this.#takeIdle(account)?.close();
+    for (const account of enabled) if (!this.#services.has(account) && !this.#idle.has(account)) this.#await(account);
+  }
+
+  /** Subscribes to the account's first request. */
+  #await(account: string): void {
+    const bus = this.#deps.busIn(account);
+    const subscriptions = apiPrefixes(this.#deps.domain).map((prefix) =>
+      bus.subscribe(`${prefix}>`, (message) => this.#serviceOf(account).receive(message, prefix))
+    );
+    this.#idle.set(account, { bus, subscriptions });
+  }
+
+  /** Ends an idle account's subscriptions, and returns its bus. */
+  #takeIdle(account: string): MessageBus | undefined {
+    const idle = this.#idle.get(account);
+    this.#idle.delete(account);
+    for (const subscription of idle?.subscriptions ?? []) subscription.unsubscribe();
+    return idle?.bus;
+  }
+
+  #serviceOf(account: string): AccountJetStream {
+    const known = this.#services.get(account);
+    if (known !== undefined) return known;
+    const { machine, clock, accounts, busIn } = this.#deps;
+    const own = account === STREAMING_ACCOUNT
+      ? undefined
+      : { bus: this.#idle.get(account)?.bus ?? busIn(account), timers: new Timers(clock) };
+    const service = new AccountJetStream({
+      ...this.#deps,
+      ...own,
+      machine: machine.forAccount(account),
+      accountLimits: accounts && (() => accounts.limitsOf(this.#nameOf(account)) ?? UNLIMITED_ACCOUNT),
+    });
+    this.#services.set(account, service);
+    if (own !== undefined) this.#timers.push(own.timers);
+    if (this.#skipsPublishes) service.spare(true);
+    if (this.#isListening) service.listen();
+    if (this.#isLeading) service.lead();
+    this.#takeIdle(account);
+    return service;
+  }
+
+  /** A batch can hold the publishes of several accounts. Each service replies to its own. */
+  #repliersTo({ channels }: PublishBatch): PlainReplies[] {
+    return [...new Set(channels.map(accountOfChannel))].map((account) => this.#serviceOf(account).replies);
+  }
+}

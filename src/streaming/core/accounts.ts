@@ -1,0 +1,46 @@
+/** The streams of each account. Names and subjects are unique only within an account. */
+import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { SubjectMap } from "../../protocol/subject_map.ts";
+import type { AccountStreams, Channel, State } from "./state.ts";
+
+/** Stands in for an account without streams. It is never changed. */
+const NO_STREAMS = newAccountStreams();
+
+function newAccountStreams(): AccountStreams {
+  return { streams: new Map(), subjects: new SubjectMap(), usage: new Map() };
+}
+
+export function streamsOf({ accounts }: State, account: string): AccountStreams {
+  return accounts.get(account) ?? NO_STREAMS;
+}
+
+/**
+ * Returns a live view of the state for reading, in which `streams` and `subjects` hold only one account's streams, under
+ * their plain names.
+ */
+export function accountState(state: State, account: string): State {
+  return Object.create(state, {
+    account: { value: account },
+    streams: { get: () => streamsOf(state, account).streams },
+    subjects: { get: () => streamsOf(state, account).subjects },
+  });
+}
+
+/** Makes a new or updated stream known by its name and subjects. */
+export function registerStream(state: State, channel: Channel): void {
+  const { account, config: { name, subjects } } = channel.stream!;
+  const own = state.accounts.get(account) ?? newAccountStreams();
+  state.accounts.set(account, own);
+  state.streams.set(qualifiedName(account, name), channel);
+  own.streams.set(name, channel);
+  for (const subject of subjects) own.subjects.set(subject, name);
+}
+
+export function unregisterStream(state: State, channel: Channel): void {
+  const { account, config: { name, subjects } } = channel.stream!;
+  const own = state.accounts.get(account)!;
+  state.streams.delete(qualifiedName(account, name));
+  own.streams.delete(name);
+  for (const subject of subjects) own.subjects.delete(subject);
+  if (own.streams.size === 0 && account !== STREAMING_ACCOUNT) state.accounts.delete(account);
+}
