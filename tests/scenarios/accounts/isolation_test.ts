@@ -1,6 +1,6 @@
 /** Each account has its own streams, and keeps them across restarts and changes of the configuration. */
 import assert from "node:assert/strict";
-import { eventually } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 import { account, accounts, codeOf, Tenant } from "./support.ts";
@@ -14,6 +14,8 @@ async function start(fixture: Scenario, text: string) {
     page: async (path: string, query = "") => JSON.parse((await server.page(path, new URLSearchParams(query)))!.body),
   };
 }
+
+const ONE_INBOX = { noMux: true, timeout: TEST_TIMEOUT };
 
 /** The first is the streaming account. The others' names collide unless they are escaped and compared exactly. */
 const NAMES = ["A", "B", "b", "B.S", "ü/%0042"];
@@ -34,9 +36,9 @@ scenario("accounts use the same names and subjects, and see nothing of each othe
     ),
   );
   for (const [i, { connection }] of tenants.entries()) {
-    const message = await connection.request("$JS.API.CONSUMER.MSG.NEXT.S.c");
+    const message = await connection.request("$JS.API.CONSUMER.MSG.NEXT.S.c", "", ONE_INBOX);
     assert.equal(message.string(), `secret-${i}`);
-    await connection.request(message.reply!, "+ACK");
+    await connection.request(message.reply!, "+ACK", ONE_INBOX);
   }
   for (const [i, lines] of seen.entries()) {
     await tenants[i]!.connection.flush();
