@@ -18,6 +18,7 @@ import { apiPrefixes } from "./api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { ServerInspector } from "./page_inspector.ts";
+import type { StreamLoader } from "./stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
   /** Absent: only the streaming account has JetStream, without limits. */
@@ -119,6 +120,11 @@ export class JetStream {
   /** Returns `/jsz` without its header fields. */
   page(query: PageQuery): Promise<object> {
     return jetStreamPage(this.#deps, this.#shownAccounts(), query);
+  }
+
+  /** Returns the loader for the account of this name; by default, for the streaming account. */
+  loaderOf(name = STREAMING_ACCOUNT): StreamLoader {
+    return this.#serviceOf(this.#keyOf(name)).loader;
   }
 
   /** Whether the account of this name has JetStream. */
