@@ -30,7 +30,7 @@ export function isAccountChannel(channel: string): boolean {
   return accountOfChannel(channel) !== STREAMING_ACCOUNT;
 }
 
-/** Returns a stream's name among the streams of all accounts. */
+/** Returns a stream's name among the streams of all accounts. A stream's own name has no slash. */
 export function qualifiedName(account: string, stream: string): string {
-  return account === STREAMING_ACCOUNT ? stream : `${account}.${stream}`;
+  return account === STREAMING_ACCOUNT ? stream : `${account}/${stream}`;
 }
