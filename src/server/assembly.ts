@@ -112,6 +112,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
   const jetstream = deps.jetstream?.({
     ...common,
     bus: new UserBus(deps.bus, { refusals, isJetStreamClient: true }),
+    busIn: (account) => new UserBus(deps.bus.inAccount!(account), { refusals, isJetStreamClient: true }),
     publisher,
     deliverer,
     timers,

@@ -202,7 +202,7 @@ export class StreamingServer {
   }
 
   /** JetStream, for client admission and monitoring; `undefined` if it is disabled. */
-  get jetstream(): Pick<JetStream, "page" | "inspector" | "ready" | "loader"> | undefined {
+  get jetstream(): Pick<JetStream, "page" | "inspector" | "ready" | "isEnabled" | "loaderOf"> | undefined {
     return this.#jetstream;
   }
 

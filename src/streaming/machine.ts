@@ -33,6 +33,7 @@ import {
   undelivered,
 } from "./stan/mod.ts";
 import {
+  accountState,
   type Channel,
   checkpoint,
   checkpointAckState,
@@ -78,9 +79,17 @@ export class Machine {
   readonly #changing: SnapshotGuard;
 
   /** `state`: what was recovered from a store ({@link recoverState}); empty when absent. */
-  constructor(settings: MachineSettings, state: State = emptyState()) {
+  constructor(settings: MachineSettings, state: State = emptyState(), shared?: SnapshotGuard) {
     this.state = state;
-    this.#changing = new SnapshotGuard(new Context(state, settings));
+    this.#changing = shared ?? new SnapshotGuard(new Context(state, settings));
+  }
+
+  /**
+   * Returns this machine as one account's JetStream service sees it: its `state` is an {@link accountState} view. The view
+   * is for serving clients, not for applying operations or for snapshots.
+   */
+  forAccount(account: string): Machine {
+    return new Machine(this.#changing.unreplicated.settings, accountState(this.state, account), this.#changing);
   }
 
   /** Whether {@link lead} was called last, rather than {@link follow}. */

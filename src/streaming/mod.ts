@@ -49,6 +49,7 @@ export {
   undeliveredTo,
 } from "./stan/mod.ts";
 export {
+  accountState,
   ackFloorOf,
   ackWait,
   type Channel,
@@ -74,6 +75,7 @@ export {
   type Stream,
   type StreamEffect,
   type StreamLimits,
+  streamsOf,
   type Subscription,
   timestampsOf,
   type WakeKey,

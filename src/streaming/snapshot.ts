@@ -348,6 +348,7 @@ export function restoreSnapshot(state: State, snapshot: Uint8Array): StateSnapsh
   replace(state.channels, fresh.channels);
   replace(state.channelsByFold, fresh.channelsByFold);
   replace(state.streams, fresh.streams);
+  replace(state.accounts, fresh.accounts);
   return decoded;
 }
 

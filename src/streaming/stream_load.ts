@@ -1,5 +1,6 @@
 /** Applies the operations that load a stream: see `protocol/load_operations.ts`. */
 import { Text } from "../protocol/errors.ts";
+import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import {
   ApiErrors,
   type ConsumerConfig,
@@ -27,10 +28,13 @@ import {
   checkpoint,
   type Consumer,
   type Context,
+  countUsage,
   recordRedeliveries,
   setDeadline,
   type State,
   storeDelivered,
+  streamsOf,
+  unregisterStream,
 } from "./core/mod.ts";
 import {
   channelLimits,
@@ -69,12 +73,16 @@ function begin(context: Context, { channel: name, config: text, created, indexed
   // An unfinished load is deleted, so it must never take over a channel that a client has created in the meantime.
   if (channel?.incarnation !== index || channel.stream !== undefined) return refused(`channel "${name}" is in use`);
   const config = JSON.parse(text) as StreamConfig;
-  if (state.streams.has(config.name)) return refused(ApiErrors.streamExists.description);
+  if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
   const record = { config, created: String(created), apart: indexed, version, sizing: config.storage };
   const stream = restoreStream(state, channel, JSON.stringify(record));
   context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream) });
   channel.limits = channelLimits(state, channel);
   return DONE;
+}
+
+function isNameTaken(state: State, channel: Channel, { name }: StreamConfig): boolean {
+  return streamsOf(state, accountOfChannel(channel.name)).streams.has(name);
 }
 
 const parts = new MessageParts();
@@ -110,7 +118,7 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   const { state } = context;
   const stream = channel.stream!;
   const config = JSON.parse(operation.config) as StreamConfig;
-  if (state.streams.has(config.name)) return refused(ApiErrors.streamExists.description);
+  if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
   const refusal = refusalToCapture(state, config, channel.name);
   if (refusal !== undefined) return refusal;
   for (const record of JSON.parse(operation.consumers) as ConsumerRecord[]) {
@@ -121,7 +129,8 @@ function finish(context: Context, channel: Channel, operation: FinishLoad, now: 
   recordOrigins(context, channel, stream.origins.keys());
   trim(context, channel, true);
   checkpoint(context, channel);
-  state.streams.delete(stream.config.name);
+  countUsage(state, stream, 0);
+  unregisterStream(state, channel);
   stream.config = config;
   const outcome = setStream(
     context,

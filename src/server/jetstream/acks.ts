@@ -182,7 +182,7 @@ export class Acks {
       if (error instanceof NotCommitted) return;
       throw error;
     }
-    for (const reply of replies) this.#deps.outbound.answer(reply, NONE);
+    for (const reply of this.#deps.outbound.leading ? replies : []) this.#deps.bus.publish(reply, NONE);
   }
 
   #consumerOf(buffer: Uint8Array): Consumer | undefined {

@@ -22,6 +22,7 @@ import { overlap } from "../../protocol/subjects.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerGroup, consumerInUse } from "../../streaming/mod.ts";
 import { commit } from "../requests/mod.ts";
+import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
 import { invalidReset, refusalToReset } from "./consumer_reset.ts";
@@ -162,7 +163,9 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     const outdated = setting === undefined
       ? undefined
       : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, setting);
-    return outdated ?? createOn(deps, channel, { name, action, config });
+    const isDefault = !new JsonFields(given).whole("max_ack_pending");
+    const limited = outdated ?? withinAckLimit(deps, channel.stream.config, config, isDefault);
+    return isApiError(limited) ? limited : createOn(deps, channel, { name, action, config: limited });
   });
 }
 
@@ -231,7 +234,8 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   const shared = sharedGroups(channel).get(name)?.group.name;
   const group = present?.group.name ?? shared ?? consumerGroup(name, config.durable_name !== undefined);
   const start = present === undefined ? await startOf(deps, channel, config) : undefined;
-  const refusal = await commitOn(deps, [settingOf(deps, channel, { name, config, group: { name: group } }, start)]);
+  const setting = settingOf(deps, channel, { name, config, group: { name: group } }, start);
+  const refusal = await withinConsumerLimit(deps, channel, config, () => commitOn(deps, [setting]));
   if (refusal !== undefined) return refusal;
   if (present === undefined) deps.advisories.consumer(channel.stream.config.name, name, "create");
   const consumer = channel.consumers.get(name);

@@ -3,5 +3,5 @@
  * Knows the ports, the protocol, the streaming machine, and the rooms that requests pass.
  * Must not know configuration, nor how NATS brings messages under other subjects.
  */
-export { JetStream, type JetStreamDependencies } from "./jetstream.ts";
+export { JetStream, type JetStreamDependencies } from "./service.ts";
 export type { PageQuery } from "./page.ts";

@@ -18,6 +18,7 @@ import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
+import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
 import { copyOf, isPlain, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
@@ -254,11 +255,12 @@ export class StreamPublishes implements PlainReplies {
   settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
     const { channels } = this.#deps.machine.state;
     const messages = batch.packed();
-    const results = outcomes.map((outcome) => new PublishOutcomes(outcome));
+    const isOwn = this.#ownPlaces(batch);
+    const results = outcomes.map((outcome, place) => isOwn[place] ? new PublishOutcomes(outcome) : undefined);
     for (let i = 0; i < messages.count; i++) {
       const place = batch.placeOf(i);
-      const result = results[place]!.next();
-      if (!isPlain(messages.bounds, i * MARKS)) continue;
+      const result = results[place]?.next();
+      if (result === undefined || !isPlain(messages.bounds, i * MARKS)) continue;
       const channel = batch.channels[place]!;
       this.reply(channel, replySubjectOf(messages, i), result);
       if (!("sequence" in result) || result.isDuplicate) continue;
@@ -269,8 +271,9 @@ export class StreamPublishes implements PlainReplies {
   failed(batch: PublishBatch, text: string): void {
     const messages = batch.packed();
     const error = notStored(text);
+    const isOwn = this.#ownPlaces(batch);
     for (let i = 0; i < messages.count; i++) {
-      if (!isPlain(messages.bounds, i * MARKS)) continue;
+      if (!isOwn[batch.placeOf(i)] || !isPlain(messages.bounds, i * MARKS)) continue;
       const channel = batch.channels[batch.placeOf(i)]!;
       const subject = replySubjectOf(messages, i).slice();
       const key = packedStreamPublishKey(streamSeed(channel), messages, i);
@@ -307,6 +310,11 @@ export class StreamPublishes implements PlainReplies {
       : { duplicate: batch.isDuplicate || undefined, batch: batch.id, count: batch.count };
     const rest = JSON.stringify(fields).slice(1);
     bus.publish(subject, joined([prefix, encoder.encode(`${outcome.sequence}${rest === "}" ? "" : ","}${rest}`)]));
+  }
+
+  /** A batch also holds the publishes of other accounts, whose replies must not be sent in this one. */
+  #ownPlaces({ channels }: PublishBatch): boolean[] {
+    return channels.map((channel) => accountOfChannel(channel) === this.#deps.machine.state.account);
   }
 
   #ackPrefixOf(stream: string): Uint8Array {

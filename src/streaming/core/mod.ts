@@ -68,6 +68,7 @@ export {
   type StreamLimits,
   type Subscription,
 } from "./state.ts";
+export { accountState, registerStream, streamsOf, unregisterStream } from "./accounts.ts";
 export { countUsage, reservedBytes, type StorageBytes } from "./stream_usage.ts";
 export {
   ackWait,

@@ -9,6 +9,7 @@ import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
 import type { DispatchState } from "./dispatch_state.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
+import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { CheckpointLog } from "./checkpoints.ts";
 import type { DeletedSequences, MessageIds, StreamContents, SubjectIndex } from "../contents/mod.ts";
 import type { FastBatch } from "./fast_batch.ts";
@@ -93,6 +94,8 @@ export interface Consumer {
 
 /** What makes a channel a stream. */
 export interface Stream {
+  /** The account that owns it, which its channel's name implies; empty for the streaming account. */
+  readonly account: string;
   config: StreamConfig;
   readonly created: Nanos;
   /** The operations version whose rules every node applies to this stream. It never decreases. */
@@ -166,17 +169,29 @@ export interface Channel {
   givenUp: number;
 }
 
+/** The streams of one account. */
+export interface AccountStreams {
+  readonly streams: Map<string, Channel>;
+  readonly subjects: SubjectMap<string>;
+  /** Local: their bytes, by `num_replicas`. */
+  readonly usage: Map<number, StorageBytes>;
+}
+
 export interface State {
+  /** The account that an `accountState` view shows. Otherwise empty, which stands for the streaming account. */
+  readonly account: string;
   readonly clients: Map<string, Client>;
   /** By connection id (its bytes as Latin-1 text). The latest registration owns it. */
   readonly clientsByConnId: Map<string, Client>;
   readonly channels: Map<string, Channel>;
   /** Lower-cased name → channel: names must differ in more than case. */
   readonly channelsByFold: Map<string, Channel>;
-  /** The channels that are streams, by the streams' names. */
+  /** The streams of all accounts, by `qualifiedName`. */
   readonly streams: Map<string, Channel>;
-  /** The names of the streams, by the subjects that they capture. */
+  /** The names of the streaming account's streams, by the subjects that they capture. */
   subjects: SubjectMap<string>;
+  /** The streaming account, and every other account that has streams. */
+  readonly accounts: Map<string, AccountStreams>;
   /** Local: the bytes of all streams. */
   usage: StorageBytes;
   /** The limits of the last committed `set limits`. */
@@ -187,13 +202,16 @@ export interface State {
 
 /** Returns the state of a new server. */
 export function emptyState(limits: ResolvedLimits = DEFAULT_LIMITS): State {
+  const subjects = new SubjectMap<string>();
   return {
+    account: STREAMING_ACCOUNT,
     clients: new Map(),
     clientsByConnId: new Map(),
     channels: new Map(),
     channelsByFold: new Map(),
     streams: new Map(),
-    subjects: new SubjectMap(),
+    subjects,
+    accounts: new Map([[STREAMING_ACCOUNT, { streams: new Map(), subjects, usage: new Map() }]]),
     usage: { file: 0, memory: 0 },
     limits,
     digest: 1,

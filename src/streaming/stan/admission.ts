@@ -15,6 +15,7 @@ import type { Connect, Disconnect, Subscribe, Unsubscribe } from "../../protocol
 import { type Refusal, refused } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { refusalToCreate } from "../streams/mod.ts";
 import { connIdKey } from "./clients.ts";
 import { refusalOfMoved } from "./moved.ts";
@@ -56,7 +57,9 @@ function fieldProblem(request: SubscriptionRequest | undefined): Refusal | undef
   if (request.ackWaitInSecs < ACK_WAIT_MIN) return refused(Text.invalidAckWait);
   if (request.maxInFlight < 1) return refused(Text.invalidMaxInFlight);
   if (request.startPosition < 0 || request.startPosition > 4) return refused(Text.invalidStartPosition);
-  return isChannelName(request.subject) ? undefined : refused(Text.invalidSubject);
+  return isChannelName(request.subject) && !isAccountChannel(request.subject)
+    ? undefined
+    : refused(Text.invalidSubject);
 }
 
 /**
@@ -103,6 +106,7 @@ export function admitUnsubscribe(
 ): Unsubscribe | Refusal {
   if (request === undefined) return refused(Text.invalidUnsubscribeRequest);
   const { clientId, subject: channel, inbox } = request;
+  if (isAccountChannel(channel)) return refused(Text.unknownChannel);
   const subscription = refusalToEnd(state, { clientId, channel, inbox });
   if ("kind" in subscription) return subscription;
   return { kind: "unsubscribe", clientId, channel, inbox, remove };

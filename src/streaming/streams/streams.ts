@@ -17,9 +17,19 @@ import { type Outcome, type Refusal, refused } from "../../protocol/outcomes.ts"
 import { Text } from "../../protocol/errors.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
+import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { limitChannel } from "./channel.ts";
 import { ChannelContents, DeletedSequences, MessageIds, SubjectIndex } from "../contents/mod.ts";
-import { type Channel, CheckpointLog, type Context, type State, type Stream } from "../core/mod.ts";
+import {
+  type Channel,
+  CheckpointLog,
+  type Context,
+  countUsage,
+  registerStream,
+  type State,
+  type Stream,
+  streamsOf,
+} from "../core/mod.ts";
 import { isStrict, limit, trim } from "./retention.ts";
 
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
@@ -36,11 +46,13 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
   if (channel.stream === undefined) channel.stream = createStream(channel, config, operation.created, version);
   else {
     if (needsIndex(channel, config, version)) addIndex(context, channel, operation);
-    for (const subject of previous!.subjects) state.subjects.delete(subject);
+    for (const subject of previous!.subjects) streamsOf(state, channel.stream.account).subjects.delete(subject);
+    // The bytes are counted again after the operation, under the new configuration.
+    countUsage(state, channel.stream, 0);
     channel.stream.config = config;
     channel.stream.version = version;
   }
-  register(state, channel);
+  registerStream(state, channel);
   limitChannel(context, channel, now);
   context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
   enforceLimits(context, channel);
@@ -85,7 +97,7 @@ function addIndex(context: Context, channel: Channel, { first = 0, size = 0 }: S
 }
 
 function refusalToSet(state: State, channel: Channel, config: StreamConfig, version: number): Refusal | undefined {
-  const owner = state.streams.get(config.name);
+  const owner = streamsOf(state, accountOfChannel(channel.name)).streams.get(config.name);
   if (owner !== undefined && owner !== channel) return refused(ApiErrors.streamExists.description);
   const present = channel.stream?.config;
   if (present !== undefined && present.name !== config.name) return refused(ApiErrors.subjectOverlap.description);
@@ -108,12 +120,13 @@ function refusalToSet(state: State, channel: Channel, config: StreamConfig, vers
  */
 export function refusalToCapture(state: State, config: StreamConfig, own: string): Refusal | undefined {
   const { name, subjects } = config;
+  const taken = streamsOf(state, accountOfChannel(own)).subjects;
   if (
-    subjects.some((subject) => state.subjects.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
+    subjects.some((subject) => taken.findOverlapping(subject, ({ value }) => value !== name) !== undefined)
   ) {
     return refused(ApiErrors.subjectOverlap.description);
   }
-  if (state.channels.size === state.streams.size) return undefined;
+  if (isAccountChannel(own) || state.channels.size === state.streams.size) return undefined;
   const captured = SubjectMap.of(subjects, true);
   for (const { name: channel, stream } of state.channels.values()) {
     if (stream !== undefined || channel === own || channel.startsWith(STREAM_CHANNEL_PREFIX)) continue;
@@ -144,6 +157,7 @@ function newStream(
   const index = hasIndex ? new SubjectIndex(seedOf(recorded.created)) : undefined;
   return {
     ...recorded,
+    account: accountOfChannel(name),
     contents: index ?? new ChannelContents(name, deletions, expiredBefore, last),
     index,
     deletions,
@@ -162,12 +176,6 @@ function newStream(
 /** The hash seed of the subjects and message ids. Only clients that may read the stream's info know its creation time. */
 function seedOf(created: Nanos): number {
   return Number(created % 0xffffffffn);
-}
-
-function register(state: State, channel: Channel): void {
-  const { name, subjects } = channel.stream!.config;
-  state.streams.set(name, channel);
-  for (const subject of subjects) state.subjects.set(subject, name);
 }
 
 /** The stream's metadata record, in a store or a snapshot. */
@@ -198,7 +206,7 @@ export function restoreStream(state: State, channel: Channel, note: string): Str
     note,
   ) as StreamRecord;
   channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, apart);
-  register(state, channel);
+  registerStream(state, channel);
   return channel.stream;
 }
 
