@@ -19,7 +19,7 @@ async function load(
   { harness, clock }: Cluster,
   stream: Pick<LoadedStream, "config" | "messages"> & Partial<LoadedStream>,
 ): Promise<ApiError | undefined> {
-  const { loader } = (await harness.leader()).server!.jetstream!;
+  const loader = (await harness.leader()).server!.jetstream!.loaderOf();
   const loading = loader.load({ created: EPOCH, first: 1, last: 0, lastTimestamp: 0n, consumers: [], ...stream });
   let isOver = false;
   loading.catch(() => {}).finally(() => isOver = true);
@@ -118,7 +118,9 @@ virtualTest("a half-loaded stream is invisible, and the next leader deletes it",
   }
   const leader = await harness.leader();
   const stream = { config: { name: "half" }, created: EPOCH, first: 1, last: 3, lastTimestamp: 0n, consumers: [] };
-  const loading = leader.server!.jetstream!.loader.load({ ...stream, messages: messages() }).catch((error) => error);
+  const loading = leader.server!.jetstream!.loaderOf().load({ ...stream, messages: messages() }).catch((error) =>
+    error
+  );
   await harness.pass(2_000);
   assert.equal(await harness.agreed((node) => node.server!.machine.state.channels.get("half")?.last), 2);
   assert.equal((await client.api("STREAM.NAMES")).total, 0);
