@@ -65,7 +65,9 @@ export function refusalToChangeOptions(present: PublishOptions, wanted: PublishO
 export function extendedPublishOption(config: StreamConfig): string | undefined {
   const names = ["allow_msg_counter", "allow_atomic", "allow_batched", "persist_mode"] as const;
   const name = names.find((each) => config[each] !== undefined);
-  return name && `the stream option "${name}"`;
+  if (name !== undefined) return `the stream option "${name}"`;
+  const origins = [config.mirror ?? [], config.sources ?? []].flat();
+  return origins.some(({ consumer }) => consumer !== undefined) ? 'the option "consumer" of an origin' : undefined;
 }
 
 /** The API level that a server needs to host the stream. */

@@ -21,6 +21,8 @@ export interface StreamSource {
   readonly subject_transforms?: readonly SubjectRule[];
   /** Set if the origin is in another domain or account: the prefixes of its API and of its deliveries. */
   readonly external?: { readonly api: string; readonly deliver?: string };
+  /** The durable push consumer that the origin's operator has created for this copy. It selects the messages. */
+  readonly consumer?: { readonly name: string; readonly deliver_subject: string };
 }
 
 export interface Origins {
@@ -59,6 +61,10 @@ function sourcesProblem(sources: readonly StreamSource[]): ApiError | undefined 
   if (new Set(sources.map(sourceKey)).size < sources.length) {
     return badRequest(10140, "duplicate source configuration detected");
   }
+  const consumers = sources.flatMap(({ name, external, consumer }) =>
+    consumer === undefined ? [] : [`${name} ${external?.api} ${consumer.name}`]
+  );
+  if (new Set(consumers).size < consumers.length) return badRequest(10216, "duplicate stream source consumer detected");
   const invalid = sources.map(invalidFilter).find((filter) => filter !== undefined);
   if (invalid !== undefined) return badRequest(10145, `source transform source: invalid subject ${invalid}`);
   return sources.some((source) => hasPair(source, covers))
@@ -116,12 +122,16 @@ function readOrigin(value: unknown, kind: "mirror" | "source"): StreamSource | A
   const external = given === undefined ? undefined : new JsonFields(given);
   const api = external?.text("api") ?? "";
   const deliver = external?.text("deliver") ?? "";
+  const consumer = readConsumer(fields.value("consumer"));
   const { unknown } = fields;
   if (unknown !== undefined) return invalidStream(`this server does not support "${unknown}" of a stream's origin`);
   if (!isName(name)) {
     return kind === "mirror"
       ? badRequest(10142, "mirrored stream name is invalid")
       : badRequest(10141, "sourced stream name is invalid");
+  }
+  if (consumer !== undefined && (!isUsableConsumer(consumer) || sequence > 0 || time !== "" || filter !== "")) {
+    return badRequest(kind === "mirror" ? 10213 : 10215, `stream ${kind} consumer config is invalid`);
   }
   if (sequence > 0 && time !== "") return ApiErrors.mirrorWithTwoStarts;
   if (filter !== "" && transforms.length > 0) return ApiErrors.originWithFilterAndTransforms;
@@ -135,12 +145,24 @@ function readOrigin(value: unknown, kind: "mirror" | "source"): StreamSource | A
     ...(filter === "" ? {} : { filter_subject: filter }),
     ...(transforms.length === 0 ? {} : { subject_transforms: transforms.map(({ src, dest }) => ({ src, dest })) }),
     ...(api === "" ? {} : { external: { api, ...(deliver === "" ? {} : { deliver }) } }),
+    ...(consumer === undefined ? {} : { consumer }),
   };
 }
 
+function readConsumer(value: unknown): StreamSource["consumer"] {
+  if (value === undefined) return undefined;
+  const fields = new JsonFields(value);
+  return { name: fields.text("name") ?? "", deliver_subject: fields.text("deliver_subject") ?? "" };
+}
+
+function isUsableConsumer({ name, deliver_subject: subject }: NonNullable<StreamSource["consumer"]>): boolean {
+  return isName(name) && isLiteralSubject(subject) && !isReservedDestination(subject);
+}
+
 /** Returns a stored identifier without spaces. A stream may source one name from several domains or with several filters. */
-export function sourceKey({ name, external, filter_subject, subject_transforms: transforms }: StreamSource): string {
-  const place = external?.api ?? "";
+export function sourceKey(origin: StreamSource): string {
+  const { name, external, consumer, filter_subject, subject_transforms: transforms } = origin;
+  const place = (external?.api ?? "") + (consumer === undefined ? "" : ` consumer ${consumer.name}`);
   const filter = filter_subject ?? (transforms === undefined ? "" : JSON.stringify(transforms));
   return place === "" && filter === "" ? name : `${name}:${checksum(`${place} ${filter}`).toString(36)}`;
 }

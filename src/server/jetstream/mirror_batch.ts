@@ -137,8 +137,9 @@ function withHeaders(message: Content, dropped: readonly string[], added: string
  * Returns nats-server's name for an origin in `Nats-Counter-Sources`. Unlike the origin's key it does not depend on
  * filters, so a source whose filter changes is not counted twice.
  */
-function counterStreamName({ name, external }: StreamSource): string {
-  return external === undefined ? name : `${name}:${shortHash(external.api)}`;
+function counterStreamName({ name, external, consumer }: StreamSource): string {
+  const place = external === undefined ? name : `${name}:${shortHash(external.api)}`;
+  return consumer === undefined ? place : `${place}:C=${shortHash(consumer.name)}`;
 }
 
 function shortHash(text: string): string {

@@ -1,6 +1,6 @@
 /** Detects mirrors and sources that would carry a message back into a stream that it came from. */
 import type { StreamConfig, StreamSource, SubjectRule } from "../../protocol/jetstream/mod.ts";
-import { overlap } from "../../protocol/subjects.ts";
+import { covers, overlap } from "../../protocol/subjects.ts";
 import { originFilters } from "./mirror_protocol.ts";
 
 /** After this many steps the search ignores subjects, so that no configuration makes it slow. */
@@ -41,6 +41,8 @@ export function hasCycle(config: StreamConfig, others: readonly StreamConfig[]):
 function copiedSubjects(subjects: string, origin: StreamSource, { subject_transform: own }: StreamConfig): string[] {
   const rules = origin.subject_transforms ?? [{ src: originFilters(origin)[0] ?? ">", dest: "" }];
   const copied = rules.filter(({ src }) => overlap(subjects, src || ">")).map((rule) => transformed(subjects, rule));
+  // A consumer that the user created also delivers the messages that no transform matches.
+  if (origin.consumer !== undefined && !rules.some(({ src }) => covers(src || ">", subjects))) copied.push(subjects);
   if (own === undefined) return copied;
   return copied.flatMap((each) => overlap(each, own.src || ">") ? [each, transformed(each, own)] : [each]);
 }

@@ -19,6 +19,8 @@ import {
 } from "./mirror_protocol.ts";
 
 const TIMEOUT: Millis = 5_000;
+/** For a request whose failure does not stop the copy. */
+const CHECK_TIMEOUT: Millis = 2_000;
 const NO_MESSAGE_FOUND = 10037;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -27,6 +29,9 @@ const decoder = new TextDecoder();
 export function failure(description: string): ApiError {
   return { code: 503, err_code: 0, description };
 }
+
+/** The consumer that a configuration names has another ack policy than `flow_control`. */
+export const NOT_FLOW_CONTROLLED = failure("the consumer's ack policy is not flow_control");
 
 export interface ConsumerIdentity {
   /** Stable across restarts and leader changes, and unique to the mirror or source. */
@@ -47,6 +52,7 @@ export class OriginApi {
 
   /** Creates or resets a consumer whose next delivery has the consumer sequence 1. */
   async createConsumer(position: Sequence, inbox: string): Promise<OriginConsumer | ApiError> {
+    if (this.#origin.consumer !== undefined) return this.#reset(this.#origin.consumer.name, position);
     const request = { ...this.#identity, origin: this.#origin, position, inbox, sourcing: true };
     const named = await this.#create(request);
     if (!("err_code" in named)) {
@@ -76,14 +82,32 @@ export class OriginApi {
     return next;
   }
 
+  /** Restarts the user's consumer after its last ack. It is checked first, so that a worker's consumer is not reset. */
+  async #reset(name: string, position: Sequence): Promise<OriginConsumer | ApiError> {
+    const subjectOf = (operation: string) => `${apiSubject(this.#origin, operation)}.${name}`;
+    // The origin may export only the reset, so the other two requests may fail.
+    const present = consumerIn(await this.#request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
+    if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
+    const reply = await this.#request(subjectOf("CONSUMER.RESET"));
+    const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? failure("the origin's reply names no consumer");
+    if ("err_code" in consumer) return consumer;
+    if (!consumer.isDurable) return NOT_FLOW_CONTROLLED;
+    if (consumer.sequence >= position) return consumer;
+    // Deliveries up to `position` will be acknowledged as duplicates, which they are not if the origin was recreated.
+    const { state } = await this.#request(apiSubject(this.#origin, "STREAM.INFO"), undefined, CHECK_TIMEOUT);
+    const last = state === undefined ? position : countIn(objectIn(state).last_seq);
+    const problem = `the origin ends at sequence ${last}, but ${position} is already stored here`;
+    return last >= position ? consumer : failure(`${problem}: the origin stream was recreated or restored`);
+  }
+
   async #create(request: ConsumerRequest): Promise<OriginConsumer | ApiError> {
     const reply = await this.#request(apiSubject(this.#origin, "CONSUMER.CREATE"), createRequest(request));
     return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? failure("the origin's reply names no consumer");
   }
 
-  async #request(subject: string, body?: object): Promise<Reply> {
+  async #request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
     const payload = encoder.encode(body === undefined ? "" : JSON.stringify(body));
-    const reply = await this.#bus.request(subject, payload, TIMEOUT);
+    const reply = await this.#bus.request(subject, payload, timeout);
     if (reply.kind !== "reply") return { error: failure(`${reply.kind}: ${subject}`) };
     try {
       return objectIn(parseClientJson(decoder.decode(reply.payload), reply.payload.length));

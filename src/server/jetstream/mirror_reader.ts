@@ -110,7 +110,8 @@ export class MirrorReader {
     if (this.#staleConsumer !== undefined) await this.#api.deleteConsumer(this.#staleConsumer);
     this.#staleConsumer = undefined;
     if (epoch !== this.#epoch) return;
-    const inbox = `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
+    const inbox = this.#origin.consumer?.deliver_subject ??
+      `${this.#origin.external?.deliver ?? "_INBOX"}.${nuid.next()}`;
     const consumer = await this.#api.createConsumer(position, inbox);
     if (epoch !== this.#epoch) return;
     if ("err_code" in consumer) return this.reconnect(consumer);
@@ -155,13 +156,13 @@ export class MirrorReader {
   }
 
   /**
-   * Stops permanently and deletes the durable consumer, which would make the origin retain messages. `stop` cancels the
-   * deletion.
+   * Stops permanently and deletes the durable consumer, which would make the origin retain messages, unless the user
+   * created it. `stop` cancels the deletion.
    */
   remove(done: () => void): void {
     const isEphemeral = this.#session?.consumer.isDurable === false;
     this.stop();
-    if (isEphemeral || !this.#isAddressable) return done();
+    if (isEphemeral || this.#origin.consumer !== undefined || !this.#isAddressable) return done();
     const epoch = this.#epoch;
     const { clock } = this.#deps;
     const deadline = clock.now() + REMOVAL_TIMEOUT;

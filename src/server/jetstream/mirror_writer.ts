@@ -24,7 +24,7 @@ import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
 import { isStrict, type Machine, type Stream } from "../../streaming/mod.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
-import type { ConsumerIdentity } from "./mirror_origin.ts";
+import { type ConsumerIdentity, NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
 import { type MessageSink, MirrorReader, type OriginMessage } from "./mirror_reader.ts";
 import { Republishing } from "./republishing.ts";
 import { type CapacityDependencies, refusalToGrow } from "./stream_capacity.ts";
@@ -114,7 +114,9 @@ export class MirrorWriter implements MessageSink {
     const status = { lag: pending + this.#queue.length, active };
     const error = this.#reader.error ?? this.#refusal;
     if (error === undefined) return status;
-    const code = error.err_code || (this.#stream?.config.mirror === undefined ? SOURCE_FAILED : MIRROR_FAILED);
+    const isMirror = this.#stream?.config.mirror !== undefined;
+    if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };
+    const code = error.err_code || (isMirror ? MIRROR_FAILED : SOURCE_FAILED);
     return { ...status, error: { ...error, err_code: code } };
   }
 
@@ -213,9 +215,16 @@ export class MirrorWriter implements MessageSink {
  */
 export function consumerIdentity({ config, created }: Stream, origin: StreamSource, domain: string): ConsumerIdentity {
   const id = `${created.toString(36)}_${checksum(`${domain} ${config.name} ${sourceKey(origin)}`).toString(36)}`;
+  // A consumer that the user created is not renamed, but a new deliver subject needs a new writer.
+  const suffix = origin.consumer === undefined ? "" : ` ${origin.consumer.deliver_subject}`;
   const [prefix, kind] = config.mirror === undefined ? ["JS_SRC", "src"] : ["JS_MIRROR", "mirror"];
   const metadata = { [`_nats.${kind}.stream`]: config.name, ...(domain && { [`_nats.${kind}.domain`]: domain }) };
-  return { name: `${prefix}_${id}`, metadata };
+  return { name: `${prefix}_${id}${suffix}`, metadata };
+}
+
+function withoutFlowControl(isMirror: boolean): ApiError {
+  const description = `stream ${isMirror ? "mirror" : "source"} consumer requires flow control ack policy`;
+  return { code: 400, err_code: isMirror ? 10214 : 10217, description };
 }
 
 function timeStep(stream: Stream): Nanos {

@@ -56,7 +56,7 @@ export class Mirrors {
   shown(channel: string): object {
     const { mirror, sources } = this.#deps.machine.state.channels.get(channel)?.stream?.config ?? {};
     const show = (origin: StreamSource) => {
-      const { opt_start_seq: _sequence, opt_start_time: _time, ...shown } = origin;
+      const { opt_start_seq: _sequence, opt_start_time: _time, consumer: _consumer, ...shown } = origin;
       return { ...shown, ...this.#writers.get(channel)?.get(sourceKey(origin))?.status() ?? { lag: 0, active: -1 } };
     };
     if (mirror !== undefined) return { mirror: show(mirror) };
