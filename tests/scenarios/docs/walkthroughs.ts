@@ -82,6 +82,10 @@ export const walkthroughs: readonly Walkthrough[] = [
   { page: "docs/library.md", sections: ["In a test", "A custom store"], setUp: linkRepository },
   { page: "docs/jetstream.md", sections: ["Enabling JetStream", "Sharing data with STAN clients"] },
   { page: "docs/jetstream.md", sections: ["Clustering"], hosts: THREE_HOSTS, end: assertOneCluster },
+  {
+    page: "docs/publishing.md",
+    sections: ["Batches and counters", "Atomic batches", "Fast batches", "Counters", "A source with your own consumer"],
+  },
   edgeHostWalkthrough(),
   {
     page: "docs/upgrading.md",
