@@ -37,6 +37,8 @@ export const INVARIANTS = [
   "no message blocks a consumer",
   "a restart changes nothing",
   "every reply is final",
+  "batches are whole",
+  "counters are exact",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { rounds } from "../../support/series.ts";
+import { hostileBatch } from "./hostile_publishes.ts";
 import { HostileRequests, STREAMS } from "./hostile_requests.ts";
 import { type Json, type Reply, standalone, threeNodes, type VirtualJetStream } from "./virtual_jetstream.ts";
 
@@ -64,6 +65,9 @@ class Fuzzer {
     const headers = this.#requests.headers();
     this.last = `${subject} ${JSON.stringify(headers)}`;
     this.#servers.client.send(subject, "data", headers);
+    for (const { data, reply, lines } of hostileBatch(this.#random)) {
+      this.#servers.client.publish(subject, data, reply, lines);
+    }
   }
 
   #ack(): void {

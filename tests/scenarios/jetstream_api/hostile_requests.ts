@@ -2,6 +2,7 @@
  * Generates API requests, publish headers and acks: valid ones, and valid ones with some parts replaced by bad values.
  */
 import type { SeededRandom } from "../../support/seeded_random.ts";
+import { PUBLISH_OPTIONS } from "./hostile_publishes.ts";
 
 const SECOND = 1_000_000_000;
 export const STREAMS = ["A", "B", "C"];
@@ -177,6 +178,7 @@ export class HostileRequests {
       }],
       { mirror: { name: other, opt_start_seq: 1, filter_subject: `${other}.1` } },
       { subjects: [`${name}.*`], sources: [{ name: other, opt_start_time: TIME, subject_transforms: [rule] }] },
+      { sources: [{ name: other, consumer: { name: "c", deliver_subject: "pushed" } }] },
       { sources: [{ name: other, external: { api: "$JS.hub.API", deliver: "d" } }] },
     ]);
     const options = this.#some({
@@ -200,7 +202,7 @@ export class HostileRequests {
       subject_transform: { src: `${name}.*`, dest: `${name}.{{wildcard(1)}}` },
       republish: { src: `${name}.>`, dest: `${other}.>`, headers_only: false },
     });
-    return { name, allow_direct: true, ...input, ...options };
+    return { name, allow_direct: true, ...input, ...options, ...this.#random.pick([{}, {}, ...PUBLISH_OPTIONS]) };
   }
 
   #consumerConfig(stream: string, name: string): object {

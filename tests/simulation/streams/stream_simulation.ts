@@ -4,6 +4,7 @@ import { inMacrotask } from "../../support/microtasks.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
 import { VirtualClock } from "../../support/virtual_clock.ts";
 import { type Simulation, type SimulationResult, Violation } from "../simulation.ts";
+import { BatchWorkload } from "./batch_workload.ts";
 import { DispatchWorkload } from "./dispatch_workload.ts";
 import { cutLink, injectFault } from "./faults.ts";
 import { FinalityWorkload } from "./finality_workload.ts";
@@ -18,8 +19,7 @@ import type { Environment, Workload } from "./workload.ts";
 const WORKLOADS = [DispatchWorkload, RemovalWorkload, MirrorWorkload, RestartWorkload, FinalityWorkload];
 /** The digit before the last one can select another workload. The last digit still selects the topology. */
 const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => Workload>> = {
-  // 7: batches and counters
-
+  7: BatchWorkload,
   // 8: ordering by key and dead letters
 
   // 9: schedules
