@@ -1,0 +1,91 @@
+/** Builds the message that a due schedule produces. */
+import { joined } from "../../protocol/bytes.ts";
+import {
+  formatInZone,
+  nextDueTime,
+  parseSchedulePattern,
+  producedHeaders,
+  PURGE,
+  readPublishConditions,
+  readScheduleHeaders,
+  type StreamConfig,
+  UTC,
+} from "../../protocol/jetstream/mod.ts";
+import { type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
+import { type Channel, goneAt } from "../../streaming/mod.ts";
+import { SubjectRewriting } from "./republishing.ts";
+import { type MessageStores, readStored, type StoredCopy } from "./stored_copy.ts";
+
+export interface ScheduledMessage {
+  /** The sequence of its schedule. */
+  readonly schedule: Sequence;
+  readonly subject: Uint8Array;
+  /** The header block, followed by the data. */
+  readonly payload: Uint8Array;
+  readonly headersLength: number;
+  readonly repeats: boolean;
+}
+
+/** Why a schedule produces no message now. */
+export interface NotProduced {
+  readonly retryAfter: Millis;
+  /** For the log, if the operator has to know. */
+  readonly problem?: string;
+}
+
+/** The schedule or its source has just changed. */
+const CHANGED: NotProduced = { retryAfter: 5 };
+/** The removal of the schedule is about to be proposed. */
+const EXPIRED: NotProduced = { retryAfter: 1_000 };
+const UNREADABLE: NotProduced = { retryAfter: 10_000, problem: "its message or its source cannot be read" };
+const UNSUPPORTED: NotProduced = { retryAfter: 60_000, problem: "this server cannot evaluate its headers" };
+const encoder = new TextEncoder();
+
+/** Returns the subject under which a stream stores a message that is published to `subject`. */
+export function transformedSubject({ subject_transform: rule }: StreamConfig, subject: Uint8Array): Uint8Array {
+  return (rule && new SubjectRewriting(rule).apply(subject)) ?? subject;
+}
+
+/** `now` is the wall time of the publish that will store the message. Throws StoreFailed. */
+export async function scheduledMessage(
+  stores: MessageStores,
+  channel: Channel,
+  sequence: Sequence,
+  now: Millis,
+): Promise<ScheduledMessage | NotProduced> {
+  const { config, index, schedules } = channel.stream!;
+  // A schedule that is staged but not applied may be rolled back.
+  const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
+  if ("retryAfter" in own) return own;
+  if (expiryOf(own, config) <= now) return EXPIRED;
+  const headers = readScheduleHeaders(own.headers) ?? {};
+  const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
+  if (pattern === undefined || !headers.target) return UNSUPPORTED;
+  const source = headers.source ? index!.subject(headers.source) : undefined;
+  const content = source === undefined ? own : await read(stores, channel, source.lastUpTo(channel.last));
+  if ("retryAfter" in content) return content;
+  const schedule = schedules!.get(sequence);
+  if (schedule === undefined) return CHANGED;
+  const { bytes, start, end } = index!.subjectAt(sequence)!.bytes;
+  const due = nextDueTime(pattern, schedule.due, now);
+  const next = due === undefined ? PURGE : formatInZone(due, pattern.kind === "cron" ? pattern.zone : UTC);
+  const block = producedHeaders(content.headers, bytes.subarray(start, end), headers, next);
+  return {
+    schedule: sequence,
+    subject: transformedSubject(config, encoder.encode(headers.target)),
+    payload: joined([block, content.data]),
+    headersLength: block.length,
+    repeats: due !== undefined,
+  };
+}
+
+async function read(stores: MessageStores, channel: Channel, sequence: Sequence): Promise<StoredCopy | NotProduced> {
+  return await readStored(stores, channel, sequence) ?? (channel.stream!.index!.has(sequence) ? UNREADABLE : CHANGED);
+}
+
+/** After an outage, a schedule can be due although it has expired and is not removed yet. */
+function expiryOf({ headers, time }: StoredCopy, { allow_msg_ttl: hasTtl, max_age: maxAge }: StreamConfig): Millis {
+  const published = millisFromNanos(time);
+  const ttl = hasTtl === true ? readPublishConditions(headers, 0, headers.length)?.ttl : undefined;
+  return goneAt(ttl, published) ?? (maxAge > 0 ? published + maxAge / 1e6 : Infinity);
+}

@@ -1,0 +1,146 @@
+/**
+ * How stored messages change a stream's schedules. Each occurrence of a schedule fires exactly once, because:
+ *
+ * 1. The produced message is the only record of its firing. Its headers remove the schedule or set its next due time, so
+ *    no crash can separate the two, and a replay of the stored messages has the same result.
+ * 2. The leader marks the message with the schedule's sequence. Every replica drops it if, at that point of the log, the
+ *    schedule is gone or the occurrence has fired.
+ *
+ * The first due time depends on a node's time zone database, so no replicated decision reads it.
+ */
+import {
+  type ApiError,
+  firstDueTime,
+  notStored,
+  parseSchedulePattern,
+  parseScheduleTime,
+  PURGE,
+  readScheduleHeaders,
+  ScheduleErrors,
+  type ScheduleHeaders,
+} from "../../protocol/jetstream/mod.ts";
+import type { MessageParts } from "../../protocol/message_headers.ts";
+import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
+import { MessageSchedules, type Subject } from "../contents/mod.ts";
+import type { Context, Stream } from "../core/mod.ts";
+import type { Arrival, Removed } from "./retention.ts";
+
+/** Per stream. A `Map` holds at most 2^24 entries. */
+const SCHEDULES_MAX = 10_000_000;
+/** `@`. The mark of a mirrored or restored message begins with a digit. */
+const FIRING_MARK = 0x40;
+const NOT_DUE = notStored("the schedule has fired, or was replaced or removed");
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** Encodes the mark that a produced message has in place of a STAN message's guid. */
+export function firingMark(schedule: Sequence): Uint8Array {
+  return encoder.encode(`@${schedule}`);
+}
+
+/** Returns the sequence of the schedule that has produced message `i`, if one has. */
+export function scheduleFiredBy({ bytes, bounds }: PackedMessages, i: number): Sequence | undefined {
+  const [start, end] = [bounds[i * MARKS + 1]!, bounds[i * MARKS + 2]!];
+  const isMarked = start < end && bytes[start] === FIRING_MARK && bounds[i * MARKS + 3] === bounds[i * MARKS + 4];
+  return isMarked ? Number(decoder.decode(bytes.subarray(start + 1, end))) : undefined;
+}
+
+/** Gives a stream its schedules when its configuration first allows them. `last` is its last sequence. */
+export function enableSchedules({ settings }: Context, stream: Stream, last: Sequence): void {
+  if (stream.config.allow_msg_schedules !== true || stream.schedules !== undefined || stream.index === undefined) {
+    return;
+  }
+  stream.schedules = new MessageSchedules(stream.index, last);
+  if (settings.clustered === false) stream.schedules.unrecorded = new Set();
+}
+
+/** Returns the part of an {@link Arrival} that concerns schedules, for the message that `parts` has found in `bytes`. */
+export function scheduleOf(
+  stream: Stream,
+  bytes: Uint8Array,
+  parts: MessageParts,
+  published: Millis,
+): Arrival["schedule"] {
+  const headers = stream.schedules && readScheduleHeaders(bytes, parts.headersStart, parts.headersEnd);
+  return headers && { headers, published };
+}
+
+/** Returns why a message that the schedule `sequence` has produced at `time` is dropped. */
+export function refusalToFire(
+  stream: Stream,
+  sequence: Sequence,
+  arrival: Arrival | undefined,
+  time: Millis,
+): ApiError | undefined {
+  const { state = "stopped", due = 0 } = stream.schedules?.get(sequence) ?? {};
+  if (state === "stopped" || (state === "repeating" && due > time)) return NOT_DUE;
+  // A message whose headers did not advance its schedule would be produced forever.
+  return schedulerOf(stream, arrival?.schedule?.headers)?.first === sequence ? undefined : NOT_DUE;
+}
+
+/** Returns why a client's schedule or cancellation is refused. */
+export function refusalToSchedule(stream: Stream, arrival: Arrival | undefined): ApiError | undefined {
+  if (arrival?.schedule === undefined) return undefined;
+  const { subject, schedule: { headers } } = arrival;
+  const schedules = stream.schedules!;
+  const cancelled = headers.next === PURGE ? schedulerOf(stream, headers) : undefined;
+  if (cancelled !== undefined && schedules.get(cancelled.last) === undefined) return ScheduleErrors.scheduler;
+  if (!headers.pattern || schedules.size < SCHEDULES_MAX) return undefined;
+  const isReplacement = schedules.get(stream.index!.subject(subject)?.first ?? 0) !== undefined;
+  return isReplacement ? undefined : notStored(`the stream has ${SCHEDULES_MAX} schedules, which is the maximum`);
+}
+
+/**
+ * Removes, advances or stops the schedule that an arriving message refers to. A schedule rolls up its subject, so it is
+ * the subject's first message. `removed` collects the removed messages, for a rollback.
+ */
+export function updateSchedules(stream: Stream, { subject, schedule }: Arrival, removed: Removed[] | undefined): void {
+  const { index, schedules } = stream;
+  const { pattern, scheduler, next = "" } = schedule?.headers ?? {};
+  if (!pattern && !scheduler?.length) {
+    const superseded = index!.subject(subject)?.first ?? 0;
+    const state = schedules!.get(superseded)?.state ?? "stopped";
+    if (state !== "stopped") schedules!.set(superseded, { state: "stopped", due: 0 });
+  }
+  const owner = schedulerOf(stream, schedule?.headers);
+  if (owner === undefined) return;
+  if (next === PURGE) {
+    for (const sequence of owner.sequences) {
+      const message = index!.remove(sequence)!;
+      removed?.push({ sequence, ...message });
+    }
+    return;
+  }
+  const due = parseScheduleTime(next);
+  const state = schedules!.get(owner.first)?.state ?? "stopped";
+  if (due !== undefined && due > 0 && state !== "stopped") schedules!.set(owner.first, { state: "repeating", due });
+}
+
+/** Adds the schedule that a message defines, if the stream has retained the message. */
+export function addSchedule({ index, schedules }: Stream, sequence: Sequence, { schedule }: Arrival): void {
+  if (!schedule?.headers.pattern || sequence <= schedules!.enabledAfter || !index!.has(sequence)) return;
+  const pattern = parseSchedulePattern(schedule.headers.pattern, schedule.headers.timeZone);
+  // If this node cannot evaluate the pattern, it reports that when it tries to fire the schedule.
+  const due = (pattern && firstDueTime(pattern, schedule.published)) ?? schedule.published;
+  schedules!.set(sequence, { state: "new", due });
+}
+
+/**
+ * Adds a restored or imported message to a stream with schedules. A load may include messages that were removed at its
+ * origin, so the rollup of a schedule is repeated.
+ */
+export function loadSchedule(stream: Stream, sequence: Sequence, arrival: Arrival): void {
+  const index = stream.index!;
+  updateSchedules(stream, arrival, undefined);
+  if (arrival.schedule?.headers.pattern) {
+    for (const replaced of index.subject(arrival.subject)?.sequences ?? []) index.remove(replaced);
+  }
+  index.add(sequence, arrival.subject, arrival.size);
+  addSchedule(stream, sequence, arrival);
+}
+
+function schedulerOf({ index }: Stream, headers: ScheduleHeaders | undefined): Subject | undefined {
+  const bytes = headers?.scheduler;
+  return bytes?.length ? index!.subject({ bytes, start: 0, end: bytes.length }) : undefined;
+}
