@@ -19,6 +19,7 @@ import {
   isCounted,
   LegacyRemovals,
   readCheckpoints,
+  readScheduleRecords,
   recordOf,
   recordRedeliveries,
   redeliveriesKey,
@@ -110,7 +111,7 @@ function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string
   restoreOrigins(stream, notes);
   const checkpoints = readCheckpoints(stream.checkpoints, notes);
   if (stream.index === undefined) return stream.contents.removeBefore(stream.checkpoints.latest?.first ?? 0);
-  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(notes) };
+  stream.recorded = { ...checkpoints, legacy: new LegacyRemovals(notes), schedules: readScheduleRecords(notes) };
   stream.index.isComplete = false;
 }
 

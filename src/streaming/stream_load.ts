@@ -38,12 +38,15 @@ import {
 } from "./core/mod.ts";
 import {
   channelLimits,
+  enableSchedules,
   goneAt,
   isLeft,
+  loadSchedule,
   recordOrigins,
   refusalToCapture,
   removeAcked,
   restoreStream,
+  scheduleOf,
   setStream,
   sizeOf,
   streamNote,
@@ -76,6 +79,7 @@ function begin(context: Context, { channel: name, config: text, created, indexed
   if (isNameTaken(state, channel, config)) return refused(ApiErrors.streamExists.description);
   const record = { config, created: String(created), apart: indexed, version, sizing: config.storage };
   const stream = restoreStream(state, channel, JSON.stringify(record));
+  enableSchedules(context, stream, channel.last);
   context.emit({ kind: "note", channel: name, key: STREAM_KEY, text: streamNote(stream) });
   channel.limits = channelLimits(state, channel);
   return DONE;
@@ -89,7 +93,7 @@ const parts = new MessageParts();
 
 /** The messages are already in the store. Their rollups took effect where they come from, and are not repeated. */
 function append(channel: Channel, operation: LoadMessages): Outcome {
-  const { contents, index, ids, sizing, config } = channel.stream!;
+  const { contents, index, ids, sizing, config, schedules } = channel.stream!;
   const { records: bytes, idsSince } = operation;
   const hasTtl = config.allow_msg_ttl === true && index !== undefined;
   const subject = { bytes, start: 0, end: 0 };
@@ -102,7 +106,11 @@ function append(channel: Channel, operation: LoadMessages): Outcome {
     subject.start = parts.subjectStart;
     subject.end = parts.subjectEnd;
     if (subject.start === subject.end) continue;
-    contents.add(sequence, subject, sizeOf(parts, sizing));
+    if (schedules === undefined) contents.add(sequence, subject, sizeOf(parts, sizing));
+    else {
+      const schedule = scheduleOf(channel.stream!, bytes, parts, Math.floor(millisFromNanos(timestamp)));
+      loadSchedule(channel.stream!, sequence, { subject, size: sizeOf(parts, sizing), schedule });
+    }
     if (parts.headersStart === parts.headersEnd || (!hasTtl && timestamp < idsSince)) continue;
     const { id, ttl, source } = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
     const time = Math.floor(millisFromNanos(timestamp));

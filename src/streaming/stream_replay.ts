@@ -4,17 +4,20 @@
 import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
 import {
+  applyScheduleRecords,
   type Channel,
   checkpoint,
   type Context,
   countUsage,
   type RecordedRemovals,
+  recordSchedules,
   restateAll,
   type Stream,
   type StreamLimits,
 } from "./core/mod.ts";
 import { resumeConsumers } from "./consumers/mod.ts";
 import {
+  addSchedule,
   type Arrival,
   limit,
   recordOrigins,
@@ -65,6 +68,7 @@ export class Replay {
     while ((legacy.formerLimits[this.#former]?.upTo ?? Infinity) < this.replayAfter) this.#former++;
     this.#limits = legacy.formerLimits[this.#former]?.limits ?? stream.config;
     if (summary !== undefined) this.#resume(summary);
+    if (stream.schedules !== undefined) stream.schedules.unrecorded = new Set();
   }
 
   #resume(summary: StreamSummary): void {
@@ -93,6 +97,7 @@ export class Replay {
       take(index, this.#limits, sequence, arrival);
     }
     if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
+    addSchedule(this.#stream, sequence, arrival);
   }
 
   /** Messages whose TTL had ended must not count against the limits and push out live ones. */
@@ -127,6 +132,8 @@ export class Replay {
     const index = this.#index;
     this.#advanceTo(Infinity);
     index.removeBefore(channel.expiredBefore);
+    applyScheduleRecords(stream, this.#recorded.schedules);
+    recordSchedules(context, channel);
     index.isComplete = true;
     stream.recorded = undefined;
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.

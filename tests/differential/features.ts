@@ -3,9 +3,11 @@ import { consumerResetHistory } from "./consumer_reset_generator.ts";
 import { generateHistory } from "./generator.ts";
 import type { History } from "./history.ts";
 import { generatePublishHistory } from "./publish_generator.ts";
+import { generateScheduleHistory } from "./schedule_generator.ts";
 
 export const FEATURES: ReadonlyMap<string, (seed: number, length: number) => History> = new Map([
   ["core", generateHistory],
   ["reset", consumerResetHistory],
   ["publish", generatePublishHistory],
+  ["schedules", generateScheduleHistory],
 ]);

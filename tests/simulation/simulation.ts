@@ -39,6 +39,7 @@ export const INVARIANTS = [
   "every reply is final",
   "batches are whole",
   "counters are exact",
+  "schedules fire exactly once",
 ] as const;
 
 export type InvariantName = typeof INVARIANTS[number];

@@ -21,14 +21,14 @@ export interface HeaderContext {
 /** Returns the reason to refuse a message with this header block, if there is one. */
 export function headersProblem(headers: string, context: HeaderContext): ApiError | undefined {
   const values = new Map<string, string>();
-  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Rollup|Schedule|Expected-[\w-]+)):([^\r]*)/g)) {
+  for (const [, name, value] of headers.matchAll(/\r\n(Nats-(?:Incr|Rollup|Expected-[\w-]+)):([^\r]*)/g)) {
     if (value!.trim() !== "") values.set(name!, value!.trim());
   }
   const refusal = incrementProblem(values, context);
   if (refusal !== undefined) return refusal;
   // A message for another stream is refused even if its id is a duplicate.
   if ((values.get("Nats-Expected-Stream") ?? context.stream) !== context.stream) return ApiErrors.streamNotMatch;
-  return values.has("Nats-Schedule") ? ApiErrors.schedulesDisabled : conditionProblem(values, context);
+  return conditionProblem(values, context);
 }
 
 function incrementProblem(values: ReadonlyMap<string, string>, context: HeaderContext): ApiError | undefined {

@@ -63,7 +63,7 @@ export function refusalToChangeOptions(present: PublishOptions, wanted: PublishO
 
 /** Names an option that every node of a cluster must know before a stream can have it. */
 export function extendedPublishOption(config: StreamConfig): string | undefined {
-  const names = ["allow_msg_counter", "allow_atomic", "allow_batched", "persist_mode"] as const;
+  const names = ["allow_msg_counter", "allow_atomic", "allow_batched", "persist_mode", "allow_msg_schedules"] as const;
   const name = names.find((each) => config[each] !== undefined);
   if (name !== undefined) return `the stream option "${name}"`;
   const origins = [config.mirror ?? [], config.sources ?? []].flat();

@@ -35,6 +35,8 @@ export interface StreamConfig extends StreamAdditions, Origins, PublishOptions {
   readonly deny_purge: boolean;
   /** Publishers may replace all messages, or those of a subject, by a new one. */
   readonly allow_rollup_hdrs: boolean;
+  /** Messages may be schedules, which make the stream publish other messages later. */
+  readonly allow_msg_schedules?: true;
 }
 
 /**

@@ -6,6 +6,7 @@ import { type ApiError, ApiErrors, invalidJson, invalidStream, pedantic } from "
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, METADATA_MAX, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
 import { publishOptionsProblem, readPublishOptions } from "./publish_options.ts";
+import { readScheduleOption, scheduleOptionProblem } from "./schedule_admission.ts";
 import { type Origins, readOrigins } from "./sources.ts";
 import { isMetadataTooLarge, readAdditions, ruleProblem } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig, takesIn } from "./stream_config.ts";
@@ -42,7 +43,8 @@ export function readStreamConfig(request: unknown, surroundings: StreamSurroundi
     if (config.max_msg_size >= 2 ** 31) throw new WrongField("max_msg_size");
     return identityProblem(config) ?? replicasProblem(config, surroundings) ??
       (isPedantic ? pedanticProblem(new JsonFields(request), config) : undefined) ??
-      retentionProblem(config) ?? publishOptionsProblem(config) ?? mirrorProblem(config) ?? unsupportedOption(fields) ??
+      retentionProblem(config) ?? publishOptionsProblem(config) ?? scheduleOptionProblem(config, fields) ??
+      mirrorProblem(config) ?? unsupportedOption(fields) ??
       subjectsProblem(config, surroundings) ??
       transformProblem(config) ?? republishProblem(config) ?? placementProblem(request, config, surroundings) ?? config;
   } catch (error) {
@@ -104,6 +106,7 @@ function read(fields: JsonFields, origins: Origins): StreamConfig {
     ...origins,
     ...readAdditions(fields),
     ...readPublishOptions(fields),
+    ...readScheduleOption(fields),
   };
 }
 

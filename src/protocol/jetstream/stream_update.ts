@@ -24,6 +24,9 @@ export function refusalToChange(present: StreamConfig, wanted: StreamConfig): Ap
   if (present.allow_msg_ttl === true && wanted.allow_msg_ttl !== true) {
     return invalidStream("message TTL status can not be disabled");
   }
+  if (present.allow_msg_schedules === true && wanted.allow_msg_schedules !== true) {
+    return invalidStream("message schedules can not be disabled");
+  }
   return refusalToChangeOptions(present, wanted);
 }
 

@@ -25,6 +25,7 @@ import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
 import type { CapacityDependencies } from "./stream_capacity.ts";
 import { StreamLoader } from "./stream_loader.ts";
+import { Scheduler } from "./scheduler.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
 import { AckedMessageRemover } from "./interest_retention.ts";
 import { Mirrors } from "./mirrors.ts";
@@ -62,6 +63,7 @@ export class AccountJetStream {
   readonly #acks: Acks;
   readonly #settled: AckedMessageRemover;
   readonly #times: MessageExpirer;
+  readonly #scheduler: Scheduler;
   readonly #api: Api;
   readonly #common: ConsumerDependencies;
   readonly #ready = Promise.withResolvers<void>();
@@ -90,6 +92,7 @@ export class AccountJetStream {
     this.loader = new StreamLoader(common);
     this.#settled = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
+    this.#scheduler = new Scheduler(common);
     this.#api = new Api({ ...deps, account: deps.machine.state.account, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
@@ -149,6 +152,7 @@ export class AccountJetStream {
     this.#publishes.open();
     this.#api.open();
     this.#mirrors.lead();
+    this.#scheduler.lead();
     for (const channel of this.#deps.machine.state.streams.values()) this.#settled.lookAtAll(channel);
     void this.#times.watch();
   }
@@ -179,6 +183,7 @@ export class AccountJetStream {
     this.#flow = undefined;
     this.#services.close();
     this.#mirrors.follow();
+    this.#scheduler.follow();
     this.#settled.close();
   }
 
@@ -216,6 +221,8 @@ export class AccountJetStream {
         this.#acks.streamsChanged(effect.channel);
         this.#retentionChanged(effect.channel);
         return this.#publishes.follow(effect.channel);
+      case "schedules changed":
+        return this.#scheduler.changed(effect.channel);
       case "consumer changed":
         this.#acks.consumersChanged();
         return this.#services.changed(effect.consumer);

@@ -6,11 +6,13 @@ import {
   isInRepublishCycle,
   keywordRanges,
   PublishErrors,
+  scheduleProblem,
   sourceHeaderRanges,
   timesRepublishedBy,
 } from "../../protocol/jetstream/mod.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
 import { copyOf } from "../requests/mod.ts";
+import { transformedSubject } from "./scheduled_message.ts";
 
 const decoder = new TextDecoder();
 /** One character per byte, so that offsets in the text are offsets in the buffer. */
@@ -39,7 +41,8 @@ export function admitPublish(
   const lastOf = (pattern = decoder.decode(buffer.subarray(subjectStart, subjectEnd))) =>
     index?.lastOf(pattern) ?? last;
   const context = { stream: config.name, last, lastOf, allowsCounters, hasPayload };
-  const problem = headersProblem(decoder.decode(block), context);
+  const problem = headersProblem(decoder.decode(block), context) ??
+    scheduleProblem(config, block, () => transformedSubject(config, buffer.subarray(subjectStart, subjectEnd)));
   if (problem !== undefined) return problem;
   const text = byteDecoder.decode(block);
   const keywords = config.sources === undefined

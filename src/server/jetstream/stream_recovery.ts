@@ -9,7 +9,15 @@ import { MessageParts } from "../../protocol/message_headers.ts";
 import { isErased } from "../../protocol/erased_message.ts";
 import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
-import { type Channel, conditionsOfCopy, goneAt, type Machine, type Replay, sizeOf } from "../../streaming/mod.ts";
+import {
+  type Channel,
+  conditionsOfCopy,
+  goneAt,
+  type Machine,
+  type Replay,
+  scheduleOf,
+  sizeOf,
+} from "../../streaming/mod.ts";
 import { loadCounters } from "./counter_recovery.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import type { StreamDependencies } from "./streams.ts";
@@ -88,7 +96,7 @@ function messageVisitor(machine: Machine, channel: Channel, replay: Replay | und
     const conditions = readPublishConditions(buffer, headersStart, headersEnd) ?? {};
     const { id, source } = conditions;
     let published: Nanos = 0n;
-    if (id !== undefined || hasTtl) {
+    if (id !== undefined || hasTtl || stream.schedules !== undefined) {
       time.reset(buffer, found.timeStart, end);
       published = time.readInt64();
     }
@@ -111,6 +119,7 @@ function messageVisitor(machine: Machine, channel: Channel, replay: Replay | und
       size: sizeOf(found, stream.sizing),
       rollup,
       goneAt: hasTtl ? goneAt(ttl, at) : undefined,
+      schedule: scheduleOf(stream, buffer, found, at),
     }, at);
     return true;
   };

@@ -269,6 +269,7 @@ export class Outbound {
       case "dead letter":
         performers.deadLetter(effect);
         break;
+      case "schedules changed":
       case "consumer changed":
       case "consumer deleted":
       case "dispatch":

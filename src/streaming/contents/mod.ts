@@ -11,3 +11,4 @@ export type { RemovedMessage, StreamContents, SubjectMessages } from "./stream_c
 export type { Subject } from "./subject.ts";
 export { type IndexWatcher, SubjectIndex } from "./subject_index.ts";
 export { SubjectPatterns } from "./subject_patterns.ts";
+export { MessageSchedules, type ScheduleChanges } from "./message_schedules.ts";

@@ -20,6 +20,7 @@
  */
 import type { Sequence } from "../../protocol/units.ts";
 import type { Context } from "./context.ts";
+import { recordSchedules } from "./schedule_records.ts";
 import type { Channel, Stream } from "./state.ts";
 
 const PREFIX = "removed/";
@@ -140,6 +141,7 @@ function runsOfRemovals(removals: readonly Sequence[], first: Sequence): Sequenc
 /** Each of `lists` is ascending. */
 function write(context: Context, channel: Channel, lists: readonly (readonly Sequence[])[]): void {
   const log = channel.stream!.checkpoints;
+  recordSchedules(context, channel);
   const bodies: string[] = [];
   for (const runs of lists) {
     for (let i = 0; i < runs.length; i += 2 * RUNS_PER_RECORD) {

@@ -95,6 +95,8 @@ export type Effect =
 export type StreamEffect =
   /** The channel's stream was created, updated or deleted. */
   | { readonly kind: "stream changed"; readonly channel: string }
+  /** The channel's stream has waiting schedules, and the earliest may have changed. */
+  | { readonly kind: "schedules changed"; readonly channel: string }
   /** The consumer was created or updated. */
   | { readonly kind: "consumer changed"; readonly consumer: Consumer }
   /** The consumer may have messages for its receivers: run a dispatch pass. */

@@ -58,4 +58,6 @@ export class LegacyRemovals {
 /** What a stream's metadata records say about removed messages. */
 export interface RecordedRemovals extends RecoveredCheckpoints {
   readonly legacy: LegacyRemovals;
+  /** See `schedule_records.ts`. */
+  readonly schedules: readonly number[];
 }

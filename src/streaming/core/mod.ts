@@ -93,3 +93,4 @@ export {
 export { beginning, subscriptionLine } from "./subscription_line.ts";
 export { FIRST_RETRY } from "./subscription_state.ts";
 export type { FastBatch } from "./fast_batch.ts";
+export { applyScheduleRecords, readScheduleRecords, recordSchedules } from "./schedule_records.ts";

@@ -11,7 +11,7 @@ import type { DispatchState } from "./dispatch_state.ts";
 import { SubjectMap } from "../../protocol/subject_map.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import type { CheckpointLog } from "./checkpoints.ts";
-import type { DeletedSequences, MessageIds, StreamContents, SubjectIndex } from "../contents/mod.ts";
+import type { DeletedSequences, MessageIds, MessageSchedules, StreamContents, SubjectIndex } from "../contents/mod.ts";
 import type { FastBatch } from "./fast_batch.ts";
 import type { Selection } from "./selection.ts";
 import type { RecordedRemovals } from "./legacy_removals.ts";
@@ -113,6 +113,8 @@ export interface Stream {
   readonly exhausted: Set<Sequence>;
   /** The last sequence copied from each mirror or source, by its key. */
   readonly origins: Map<string, Sequence>;
+  /** Set once the configuration allows message schedules. */
+  schedules?: MessageSchedules;
   /** In a counter stream: each subject's counter, by the sequence of its last message. */
   readonly counters: Map<Sequence, Counter>;
   /** The open fast batches, by id. */

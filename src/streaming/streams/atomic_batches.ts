@@ -20,6 +20,7 @@ import type { PackedMessages } from "../../protocol/operations.ts";
 import { NO_ACK } from "../../protocol/outcomes.ts";
 import { decodeText } from "../../protocol/text.ts";
 import { count, type Counted, counterOf } from "./counters.ts";
+import { refusalToSchedule } from "./schedules.ts";
 import { messageAt, rewritten, type StagedMessage } from "./staged_message.ts";
 import type { Staging } from "./staging.ts";
 
@@ -88,7 +89,7 @@ class BatchCheck {
     const { conditions: { id }, arrival } = message;
     const name = arrival?.subject;
     const subject = name === undefined ? channel.name : decodeText(name.bytes, name.start, name.end);
-    const refusal = this.#conditionProblem(message, subject);
+    const refusal = this.#conditionProblem(message, subject) ?? refusalToSchedule(stream, arrival);
     if (refusal !== undefined) return refusal;
     if (id !== undefined) this.#ids.add(id);
     this.#subjects.set(subject, (this.#subjects.get(subject) ?? 0) + 1);

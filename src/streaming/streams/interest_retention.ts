@@ -22,6 +22,7 @@ import {
   type StreamLimits,
 } from "../core/mod.ts";
 import { type Arrival, isStrict, type Removed, take, trim } from "./retention.ts";
+import { addSchedule, updateSchedules } from "./schedules.ts";
 import type { Subject } from "../contents/mod.ts";
 
 /** Whether the stream has work-queue or interest retention. */
@@ -45,8 +46,10 @@ export function retainArrival(channel: Channel, sequence: Sequence, arrival: Arr
   const stream = channel.stream!;
   const index = stream.index!;
   const isWanted = isOfInterest(channel, arrival.subject);
+  if (stream.schedules !== undefined) updateSchedules(stream, arrival, removed);
   take(index, isWanted || !isStrict(stream) ? stream.config : NO_LIMITS, sequence, arrival, removed);
   if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
+  addSchedule(stream, sequence, arrival);
   const gone = isWanted ? undefined : index.remove(sequence);
   if (gone !== undefined) removed?.push({ sequence, ...gone });
 }

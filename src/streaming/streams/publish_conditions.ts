@@ -10,6 +10,7 @@ import { stageAtomicBatch } from "./atomic_batches.ts";
 import { forgetRemovedCounters } from "./counters.ts";
 import { fastBatchReplyAt, stageFastBatchStep } from "./fast_batches.ts";
 import { copiedAt } from "./mirror_positions.ts";
+import { scheduleFiredBy } from "./schedules.ts";
 import { messageAt } from "./staged_message.ts";
 import { Staging } from "./staging.ts";
 
@@ -31,6 +32,11 @@ export function stage(context: Context, publish: Publish, last: Sequence): Packe
 /** Stages message `i`, or the atomic batch that begins with it. Returns the number of messages that it has staged. */
 function stageNext(staging: Staging, messages: PackedMessages, i: number): number {
   const { stream } = staging;
+  const schedule = scheduleFiredBy(messages, i);
+  if (schedule !== undefined) {
+    staging.skip(i, staging.fire(messageAt(staging, messages, i), schedule));
+    return 1;
+  }
   const copied = stream.index === undefined ? undefined : copiedAt(messages, i);
   const message = messageAt(staging, messages, i, copied !== undefined);
   const reply = fastBatchReplyAt(stream, messages, i);

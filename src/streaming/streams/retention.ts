@@ -1,5 +1,5 @@
 /** Retention by limits: which messages a stream keeps when a message arrives or its limits change. */
-import { readTtl } from "../../protocol/jetstream/mod.ts";
+import { readTtl, type ScheduleHeaders } from "../../protocol/jetstream/mod.ts";
 import type { ByteRun } from "../../protocol/bytes.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
 import { STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
@@ -15,6 +15,8 @@ export interface Arrival {
   readonly rollup?: string | undefined;
   /** When its TTL ends (wall time). */
   readonly goneAt?: Millis | undefined;
+  /** Set if it defines, cancels or advances a schedule. `published` is a wall time. */
+  readonly schedule?: { readonly headers: ScheduleHeaders; readonly published: Millis } | undefined;
 }
 
 const NEVER: Millis = Number.MAX_SAFE_INTEGER;

@@ -6,6 +6,7 @@ import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Offset } from "../../protocol/units.ts";
 import type { Stream } from "../core/mod.ts";
 import { type Arrival, goneAt, isStrict, sizeOf } from "./retention.ts";
+import { scheduleOf } from "./schedules.ts";
 
 export interface StagedMessage {
   /** Its index in the publish. */
@@ -30,7 +31,10 @@ export interface Destination {
 const parts = new MessageParts();
 
 export function messageAt(to: Destination, messages: PackedMessages, i: number, isCopy = false): StagedMessage {
-  return describe(to, i, messages.bytes, messages.bounds[i * MARKS]!, messages.bounds[i * MARKS + 1]!, isCopy);
+  const message = describe(to, i, messages.bytes, messages.bounds[i * MARKS]!, messages.bounds[i * MARKS + 1]!, isCopy);
+  // A schedule replaces the earlier messages of its subject.
+  const lacksRollup = message.arrival?.schedule?.headers.pattern && message.conditions.rollup === undefined;
+  return lacksRollup ? rewritten(to, message, [], "Nats-Rollup: sub\r\n") : message;
 }
 
 function describe(
@@ -46,7 +50,8 @@ function describe(
   if (stream.index === undefined) return { place, bytes, start, end, isCopy, conditions, arrival: undefined };
   const { rollup, ttl } = isCopy ? conditionsOfCopy(stream, conditions) : conditions;
   const subject = { bytes, start: parts.subjectStart, end: parts.subjectEnd };
-  const arrival = { subject, size: sizeOf(parts, stream.sizing), rollup, goneAt: goneAt(ttl, time) };
+  const schedule = scheduleOf(stream, bytes, parts, time);
+  const arrival = { subject, size: sizeOf(parts, stream.sizing), rollup, goneAt: goneAt(ttl, time), schedule };
   return { place, bytes, start, end, isCopy, conditions, arrival };
 }
 

@@ -12,11 +12,12 @@ import type { AckDetails, Unstored } from "../../protocol/outcomes.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel, StagedPublish, Stream } from "../core/mod.ts";
-import type { MessageIds } from "../contents/mod.ts";
+import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival } from "./interest_retention.ts";
 import type { Copied } from "./mirror_positions.ts";
 import { type Arrival, isStrict, lackOfRoom, type Removed } from "./retention.ts";
+import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage } from "./staged_message.ts";
 
 export class Staging {
@@ -38,6 +39,7 @@ export class Staging {
   /** The entries of the stream's maps before they were changed, in order. */
   readonly #replaced: [map: Map<unknown, unknown>, key: unknown, value: unknown][] = [];
   readonly #removalsBefore: number;
+  readonly #scheduleChanges: ScheduleChanges = [];
   #last: Sequence;
 
   constructor(channel: Channel, messages: PackedMessages, last: Sequence, time: Millis) {
@@ -48,6 +50,7 @@ export class Staging {
     this.time = time;
     this.#newestBefore = stream.ids.newest;
     this.#removalsBefore = stream.index?.removals?.length ?? 0;
+    if (stream.schedules !== undefined) stream.schedules.changes = this.#scheduleChanges;
     stream.ids.forgetBefore(time - stream.config.duplicate_window / MILLISECOND);
   }
 
@@ -59,9 +62,16 @@ export class Staging {
   /** Stores a published message, or returns why not. */
   take(message: StagedMessage): Unstored["why"] | undefined {
     const { conditions, arrival } = message;
+    const refusal = refusalToSchedule(this.stream, arrival);
     const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
-    return refusalToStore(conditions, this.endFor(message)) ?? this.#lackOfRoom(arrival) ?? this.#count(message);
+    return refusal ?? refusalToStore(conditions, this.endFor(message)) ?? this.#lackOfRoom(arrival) ??
+      this.#count(message);
+  }
+
+  /** Stores a message that the schedule with this sequence has produced, or returns why not. */
+  fire(message: StagedMessage, schedule: Sequence): ApiError | undefined {
+    return refusalToFire(this.stream, schedule, message.arrival, this.time) ?? void this.store(message);
   }
 
   /** Stores a mirrored, sourced or restored message, or returns why not. One without a subject is a placeholder. */
@@ -169,7 +179,8 @@ export class Staging {
   }
 
   end(): StagedPublish {
-    const { index } = this.stream;
+    const { index, schedules } = this.stream;
+    if (schedules !== undefined) schedules.changes = undefined;
     return {
       stream: this.stream,
       stored: packKept(this.#messages, this.#kept),
@@ -197,6 +208,7 @@ export class Staging {
         if (sequence !== added) index!.putBack(sequence, name, size);
       }
     }
+    this.stream.schedules?.undo(this.#scheduleChanges);
     if (index?.removals !== undefined) index.removals.length = this.#removalsBefore;
   }
 }

@@ -58,6 +58,9 @@ export function beforeStreamChange(context: Context, channel: Channel, { kind }:
 
 export function afterStreamChange(context: Context, channel: Channel, kind: Operation["kind"]): void {
   countUsage(context.state, channel.stream!);
+  if (context.leading && channel.stream!.schedules?.size) {
+    context.emit({ kind: "schedules changed", channel: channel.name });
+  }
   if (kind === "publish") checkpointIfDue(context, channel);
   else if (kind === "set stream" || kind === "delete message") checkpoint(context, channel);
   else if (kind === "expire" || kind === "purge" || kind === "settle messages") checkpointRemovals(context, channel);

@@ -1,5 +1,5 @@
 /** A channel's stream state in a snapshot. */
-import { type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
+import { bytes, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
@@ -30,6 +30,7 @@ export const StreamSnapshot = message({
   exhausted: packed(5),
   /** As JSON: pairs of an origin's key and a sequence. */
   origins: string(6),
+  schedules: bytes(7),
   counters: string(12),
   fastBatches: string(13),
 });
@@ -41,6 +42,7 @@ export function writeStream(stream: Stream): Writing {
     deletions: runsOf(stream.deletions.sorted),
     exhausted: [...stream.exhausted],
     origins: stream.origins.size === 0 ? "" : JSON.stringify([...stream.origins]),
+    schedules: stream.schedules?.serialize() ?? new Uint8Array(0),
     ...publishSnapshot(stream),
   });
   return streamSteps(small, writeIds(stream.ids), stream.index && writeIndex(stream.index));
@@ -91,6 +93,7 @@ export function restoreStreamFrom(
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
   restorePublishState(stream, snapshot);
   for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);
+  stream.schedules?.restore(snapshot.schedules);
   if (stream.index === undefined) stream.contents.removeBefore(first);
   countUsage(state, stream);
 }

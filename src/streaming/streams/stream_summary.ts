@@ -11,6 +11,8 @@ import { SubjectIndex } from "../contents/mod.ts";
 
 /** A summary in another format is ignored. The value also detects a different byte order. */
 const FORMAT = 1;
+/** The same format, followed by a piece with the stream's schedules. */
+const FORMAT_WITH_SCHEDULES = 2;
 
 export interface StreamSummary {
   /** The last message that the summary covers, and its timestamp. */
@@ -18,12 +20,16 @@ export interface StreamSummary {
   readonly time: Nanos;
   readonly index: SubjectIndex;
   readonly ids: Uint8Array;
+  readonly schedules?: Uint8Array;
 }
 
 export function* summaryOf({ stream, last, lastTimestamp }: Channel): Iterable<Uint8Array> {
-  yield pieceOf(Float64Array.of(FORMAT, last, Number(lastTimestamp / HALF), Number(lastTimestamp % HALF)));
+  const schedules = stream!.schedules?.size ? stream!.schedules : undefined;
+  const format = schedules === undefined ? FORMAT : FORMAT_WITH_SCHEDULES;
+  yield pieceOf(Float64Array.of(format, last, Number(lastTimestamp / HALF), Number(lastTimestamp % HALF)));
   yield written(writeIds(stream!.ids));
   yield* stream!.index!.pieces();
+  if (schedules !== undefined) yield schedules.serialize();
 }
 
 const HALF = 0x1_0000_0000n;
@@ -33,11 +39,12 @@ export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undef
   const reader = new PieceReader(pieces);
   try {
     const [format, last = 0, high = 0, low = 0] = reader.numbers();
-    if (format !== FORMAT) return undefined;
+    if (format !== FORMAT && format !== FORMAT_WITH_SCHEDULES) return undefined;
     const ids = reader.bytes();
     const index = new SubjectIndex();
     index.restore(reader);
-    return { last, time: BigInt(high) * HALF + BigInt(low), index, ids };
+    const schedules = format === FORMAT ? {} : { schedules: reader.bytes() };
+    return { last, time: BigInt(high) * HALF + BigInt(low), index, ids, ...schedules };
   } catch (error) {
     if (error instanceof PiecesMissing) return undefined;
     throw error;
@@ -46,8 +53,9 @@ export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undef
   }
 }
 
-/** Takes over the summary's index and ids. */
-export function resume({ index, ids }: Stream, summary: StreamSummary): void {
+/** Takes over the summary's index, ids and schedules. */
+export function resume({ index, ids, schedules }: Stream, summary: StreamSummary): void {
   index!.adopt(summary.index);
+  if (summary.schedules !== undefined) schedules?.restore(summary.schedules);
   restoreIds(ids, IdsSnapshot.decode(summary.ids));
 }

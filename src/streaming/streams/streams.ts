@@ -19,7 +19,7 @@ import { SubjectMap } from "../../protocol/subject_map.ts";
 import type { Millis, Nanos } from "../../protocol/units.ts";
 import { accountOfChannel, isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { limitChannel } from "./channel.ts";
-import { ChannelContents, DeletedSequences, MessageIds, SubjectIndex } from "../contents/mod.ts";
+import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
   type Channel,
   CheckpointLog,
@@ -31,6 +31,7 @@ import {
   streamsOf,
 } from "../core/mod.ts";
 import { isStrict, limit, trim } from "./retention.ts";
+import { enableSchedules } from "./schedules.ts";
 
 export function setStream(context: Context, operation: SetStream, now: Millis): Outcome {
   const { state, settings } = context;
@@ -52,6 +53,7 @@ export function setStream(context: Context, operation: SetStream, now: Millis): 
     channel.stream.config = config;
     channel.stream.version = version;
   }
+  enableSchedules(context, channel.stream, channel.last);
   registerStream(state, channel);
   limitChannel(context, channel, now);
   context.emit({ kind: "note", channel: channel.name, key: STREAM_KEY, text: streamNote(channel.stream) });
@@ -186,9 +188,11 @@ interface StreamRecord {
   readonly apart?: boolean;
   readonly version?: number;
   readonly sizing?: Stream["sizing"];
+  /** The last sequence before the stream allowed schedules. */
+  readonly schedulesAfter?: number;
 }
 
-export function streamNote({ config, created, index, version, sizing }: Stream): string {
+export function streamNote({ config, created, index, version, sizing, schedules }: Stream): string {
   const record: StreamRecord = {
     config,
     created: String(created),
@@ -196,16 +200,20 @@ export function streamNote({ config, created, index, version, sizing }: Stream):
     ...(index === undefined && isChannel(config) ? {} : { apart: index !== undefined }),
     ...(version === JETSTREAM_VERSION ? {} : { version }),
     ...(sizing === "file" ? {} : { sizing }),
+    ...(schedules && { schedulesAfter: schedules.enabledAfter }),
   };
   return JSON.stringify(record);
 }
 
 /** Makes a channel, whose sequences are already restored, the stream that a metadata record describes. */
 export function restoreStream(state: State, channel: Channel, note: string): Stream {
-  const { config, created, apart = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = JSON.parse(
-    note,
-  ) as StreamRecord;
+  const record = JSON.parse(note) as StreamRecord;
+  const { config, created, apart = !isChannel(config), version = JETSTREAM_VERSION, sizing = "file" } = record;
+  const { schedulesAfter } = record;
   channel.stream = newStream(channel, { config, created: BigInt(created), version, sizing }, apart);
+  if (schedulesAfter !== undefined) {
+    channel.stream.schedules = new MessageSchedules(channel.stream.index!, schedulesAfter);
+  }
   registerStream(state, channel);
   return channel.stream;
 }

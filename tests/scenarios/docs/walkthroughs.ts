@@ -87,6 +87,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     sections: ["Batches and counters", "Atomic batches", "Fast batches", "Counters", "A source with your own consumer"],
   },
   edgeHostWalkthrough(),
+  { page: "docs/schedules.md", sections: ["A delayed message"] },
   {
     page: "docs/upgrading.md",
     sections: ["Check every mirror and source"],

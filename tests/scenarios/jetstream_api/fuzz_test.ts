@@ -8,6 +8,7 @@ import { SeededRandom } from "../../support/seeded_random.ts";
 import { rounds } from "../../support/series.ts";
 import { hostileBatch } from "./hostile_publishes.ts";
 import { HostileRequests, STREAMS } from "./hostile_requests.ts";
+import { scheduleHeaders } from "./hostile_schedules.ts";
 import { type Json, type Reply, standalone, threeNodes, type VirtualJetStream } from "./virtual_jetstream.ts";
 
 const STEPS = 400;
@@ -62,7 +63,10 @@ class Fuzzer {
 
   #publish(): void {
     const subject = `${this.#random.pick(STREAMS)}.${this.#random.between(1, 2)}`;
-    const headers = this.#requests.headers();
+    const headers = [
+      ...this.#random.chance(0.3) ? scheduleHeaders(this.#random, subject) : [],
+      ...this.#requests.headers(),
+    ];
     this.last = `${subject} ${JSON.stringify(headers)}`;
     this.#servers.client.send(subject, "data", headers);
     for (const { data, reply, lines } of hostileBatch(this.#random)) {

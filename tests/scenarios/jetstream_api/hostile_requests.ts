@@ -6,6 +6,7 @@ import { PUBLISH_OPTIONS } from "./hostile_publishes.ts";
 
 const SECOND = 1_000_000_000;
 export const STREAMS = ["A", "B", "C"];
+const SCHEDULES = { allow_msg_schedules: true };
 const CONSUMERS = ["c", "d"];
 const TIME = "2024-01-01T00:00:00Z";
 
@@ -202,7 +203,13 @@ export class HostileRequests {
       subject_transform: { src: `${name}.*`, dest: `${name}.{{wildcard(1)}}` },
       republish: { src: `${name}.>`, dest: `${other}.>`, headers_only: false },
     });
-    return { name, allow_direct: true, ...input, ...options, ...this.#random.pick([{}, {}, ...PUBLISH_OPTIONS]) };
+    return {
+      name,
+      allow_direct: true,
+      ...input,
+      ...options,
+      ...this.#random.pick([{}, {}, ...PUBLISH_OPTIONS, SCHEDULES, SCHEDULES]),
+    };
   }
 
   #consumerConfig(stream: string, name: string): object {

@@ -11,6 +11,7 @@ import { FinalityWorkload } from "./finality_workload.ts";
 import { MirrorWorkload } from "./mirror_workload.ts";
 import { RemovalWorkload } from "./removal_workload.ts";
 import { RestartWorkload } from "./restart_workload.ts";
+import { ScheduleWorkload } from "./schedule_workload.ts";
 import { Site } from "./site.ts";
 import { processOf, SiteNet, siteOf } from "./site_net.ts";
 import type { Environment, Workload } from "./workload.ts";
@@ -22,7 +23,7 @@ const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => W
   7: BatchWorkload,
   // 8: ordering by key and dead letters
 
-  // 9: schedules
+  9: ScheduleWorkload,
 };
 const FAULTS = 5;
 const TIME_LIMIT: Millis = 600_000;
