@@ -11,7 +11,9 @@ Deno.test("in simulation, schedules fire exactly once", async () => {
   for (let i = 0; i < rounds(0, 2); i++) assertSound(streamSimulation, await simulateStreams(CLUSTERED + i));
 });
 
-Deno.test("a server that does not record which schedules have fired or stopped is caught", async () => {
+Deno.test("a server that does not record which schedules have fired or stopped is caught", {
+  ignore: rounds(0, 1) === 0,
+}, async () => {
   const { set } = MessageSchedules.prototype;
   MessageSchedules.prototype.set = function (sequence, schedule) {
     set.call(this, sequence, schedule);
