@@ -35,6 +35,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/nats_connections_test.ts",
   "tests/scenarios/operators_test.ts",
   "tests/scenarios/partitioning_test.ts",
+  "tests/scenarios/rolling_upgrade_test.ts",
   "tests/scenarios/signals_and_logs_test.ts",
   "tests/scenarios/three_hosts_test.ts",
   "tests/scenarios/whole_numbers_test.ts",
