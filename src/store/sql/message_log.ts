@@ -1,13 +1,21 @@
 /** A channel's messages in the database, the newest ones also in memory. */
 // long: whatever changes which messages there are is in one place
 import { bytesOf, DatabaseFailed } from "../../ports/database.ts";
-import { type ChannelLimits, type MessageLog, type MessageVisitor, StoreFailed } from "../../ports/store.ts";
+import {
+  type ChannelLimits,
+  type CompactionRequest,
+  type MessageLog,
+  type MessageVisitor,
+  StoreFailed,
+} from "../../ports/store.ts";
 import { eraseContent } from "../../protocol/erased_message.ts";
 import { type Awaitable, isLater, type Millis, type Nanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { ReadCursor } from "../memory/mod.ts";
 import { exceeds, limitsReached } from "../retention.ts";
+import { deleteRemoved } from "./compaction.ts";
 import { ask, BACKGROUND_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
+import type { GapRecord } from "./gap_record.ts";
 import { type Page, ReadAhead, visitPage } from "./read_ahead.ts";
 import { RecentMessages } from "./recent_messages.ts";
 import { RowBatch } from "./row_batch.ts";
@@ -39,6 +47,7 @@ export class SqlMessageLog implements MessageLog {
   last: Sequence = 0;
   lastTimestamp: Nanos = 0n;
   readonly #context: SqlContext;
+  readonly #gaps: GapRecord;
   #limits: ChannelLimits;
   #sizes = new StoredSizes();
   readonly #recent = new RecentMessages();
@@ -58,6 +67,9 @@ export class SqlMessageLog implements MessageLog {
   #lost: StoreFailed | undefined;
   #flushing: Promise<void> | undefined;
   #deleting: Promise<void> | undefined;
+  #compaction: { readonly done: Promise<boolean>; isStopped: boolean } | undefined;
+  /** The gap before this sequence is one of removed messages. */
+  #resumesAt: Sequence = 0;
   #isEnding = false;
   /** Rows below are deleted. */
   #deletedBefore: Sequence = 0;
@@ -73,7 +85,14 @@ export class SqlMessageLog implements MessageLog {
   #used = false;
   #warned = false;
 
-  constructor(readonly channel: string, readonly id: number, limits: ChannelLimits, context: SqlContext) {
+  constructor(
+    readonly channel: string,
+    readonly id: number,
+    limits: ChannelLimits,
+    context: SqlContext,
+    gaps: GapRecord,
+  ) {
+    this.#gaps = gaps;
     this.#limits = this.#storedLimits = limits;
     this.#context = context;
     this.#ahead = new ReadAhead(context.pages);
@@ -96,6 +115,7 @@ export class SqlMessageLog implements MessageLog {
     this.#storedLimits = stored.limits;
     this.#storedLast = stored.last;
     this.#setFirst();
+    if (sizes.count > 0) this.#gaps.addLoss(sizes.last + 1, last, this.first);
     while (exceeds(this.count, this.bytes, this.#limits)) this.#evict(this.first + 1);
     this.evictBefore(expired);
     this.#setRollbackPoint(this.#sizes.mark(), this.first);
@@ -104,6 +124,7 @@ export class SqlMessageLog implements MessageLog {
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     if (this.#lost !== undefined) throw this.#lost;
     if (sequence <= this.last) return;
+    if (sequence > this.last + 1 && sequence !== this.#resumesAt) this.skipTo(sequence);
     this.#sizes.add(sequence, this.#recent.append(sequence, timestamp, fields, start, end));
     if (this.count === 1) this.first = sequence;
     this.last = sequence;
@@ -155,6 +176,8 @@ export class SqlMessageLog implements MessageLog {
     if (rows.count > 0) {
       try {
         const doubtfulAfter = this.#written < this.#doubtfulUntil ? this.#written : undefined;
+        const recorded = this.#gaps.flush();
+        if (isLater(recorded)) await recorded;
         await this.#context.writer.write({ channel: this.id, name: this.channel, rows, doubtfulAfter });
       } catch (error) {
         this.#doubtfulUntil = Math.max(this.#doubtfulUntil, last);
@@ -203,6 +226,7 @@ export class SqlMessageLog implements MessageLog {
   /** Like {@link tidy}, for shutdown: no other request is waiting, so one faster statement deletes everything. */
   async finish(): Promise<void> {
     this.#isEnding = true;
+    await this.#stopCompaction();
     await this.#deleting?.catch(() => {});
     await this.tidy();
   }
@@ -226,6 +250,56 @@ export class SqlMessageLog implements MessageLog {
       await this.#apply([["DELETE FROM Messages WHERE id = ? AND seq < ?", this.id, before]], BACKGROUND_TIMEOUT);
       this.#deletedBefore = before;
     }
+  }
+
+  get footprint(): number {
+    return this.bytes;
+  }
+
+  async compact(request: CompactionRequest): Promise<boolean> {
+    await this.#stopCompaction();
+    const compaction = { isStopped: this.#isEnding, done: Promise.resolve(true) };
+    compaction.done = this.#compact(request, () => compaction.isStopped);
+    this.#compaction = compaction;
+    return await compaction.done;
+  }
+
+  async #compact(request: CompactionRequest, isStopped: () => boolean): Promise<boolean> {
+    const sizes = this.#sizes;
+    const remove = async (condition: string, sequences: readonly Sequence[]) => {
+      await this.#gaps.begin(sizes, this.last);
+      await this.#apply([[`DELETE FROM Messages WHERE id = ${this.id} AND ${condition}`]], BACKGROUND_TIMEOUT);
+      sizes.remove(sequences);
+      this.#setFirst();
+    };
+    const last = Math.min(sizes.last, this.#written);
+    try {
+      await deleteRemoved({ sizes, first: this.first, last, isStopped, delete: remove }, request);
+      return true;
+    } catch (error) {
+      if (!(error instanceof StoreFailed)) throw error;
+      this.#context.log.warn(`Channel "${this.channel}" will be compacted later: ${error.message}`);
+      return false;
+    }
+  }
+
+  /** Sequences may be used again after a truncation, so no deletion may outlive it. */
+  async #stopCompaction(): Promise<void> {
+    const compaction = this.#compaction;
+    if (compaction === undefined) return;
+    compaction.isStopped = true;
+    await compaction.done;
+  }
+
+  wasCompacted(sequence: Sequence): boolean {
+    return this.#gaps.wasCompacted(sequence);
+  }
+
+  async skipRemoved(sequence: Sequence): Promise<boolean> {
+    if (this.count === 0) return false;
+    await this.#gaps.begin(this.#sizes, this.last);
+    this.#resumesAt = sequence;
+    return true;
   }
 
   read(from: Sequence, to: Sequence, maxBytes: number, visit: MessageVisitor): Awaitable<Sequence> {
@@ -364,10 +438,12 @@ export class SqlMessageLog implements MessageLog {
     this.#sizes.forgetAfter(sequence);
     const last = this.#sizes.last;
     this.#recent.forgetAfter(last);
+    if (this.wasCompacted(sequence)) this.#resumesAt = sequence + 1;
     this.#restart(last, BigInt(String(row?.[0] ?? 0)), 0);
   }
 
   skipTo(sequence: Sequence): void {
+    this.#gaps.addLoss(this.last + 1, sequence - 1, this.first);
     this.last = sequence - 1;
     this.#setFirst();
   }
@@ -390,6 +466,7 @@ export class SqlMessageLog implements MessageLog {
     this.last = this.#written = last;
     this.lastTimestamp = this.#writtenTimestamp = time;
     this.#storedLast = storedLast;
+    this.#gaps.forgetAfter(this.count === 0 ? 0 : last);
     this.#lost = undefined;
     this.#epoch++;
     this.#ahead.clear();
@@ -409,6 +486,7 @@ export class SqlMessageLog implements MessageLog {
 
   /** Waits for the flushes and deletions in flight. Their own callers receive their errors. */
   async #quiet(): Promise<void> {
+    await this.#stopCompaction();
     while (this.#flushing !== undefined || this.#deleting !== undefined) {
       await this.#flushing?.catch(() => {});
       await this.#deleting?.catch(() => {});
@@ -417,6 +495,7 @@ export class SqlMessageLog implements MessageLog {
 
   /** Called when the channel is deleted. Waits for the statements in flight and drops the cache. */
   async close(): Promise<void> {
+    this.#isEnding = true;
     await this.#quiet();
     this.#ahead.clear();
   }

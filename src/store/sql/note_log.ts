@@ -5,7 +5,7 @@ import type { Awaitable } from "../../protocol/units.ts";
 import { REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 
 /** Records by key. `place` is the record's row number within its channel. */
-type Notes = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
+export type Notes = ReadonlyMap<string, { readonly place: number; readonly text: string }>;
 
 const encoder = new TextEncoder();
 
@@ -53,10 +53,12 @@ export class NoteTable {
     }
   }
 
-  /** Deletes the records of a deleted channel. Rejects with StoreFailed. */
+  /** Deletes the records of a deleted channel, the store's own included. Rejects with StoreFailed. */
   async remove(channel: number): Promise<void> {
     if (!this.#isMade) return;
-    await this.apply([this.#context.dialect.statement("DELETE FROM ChannelNotes WHERE id = ?", channel)]);
+    await this.apply([
+      this.#context.dialect.statement("DELETE FROM ChannelNotes WHERE id IN (?, ?)", channel, -channel),
+    ]);
   }
 }
 

@@ -5,6 +5,7 @@ import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/stored
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
 import { askPatiently, type SqlContext } from "./context.ts";
+import type { GapRecord } from "./gap_record.ts";
 import { SqlMessageLog } from "./message_log.ts";
 import { type FoundRow, PendingRows } from "./pending_rows.ts";
 import { StoredSizes } from "./stored_sizes.ts";
@@ -74,6 +75,7 @@ export async function recoverChannels(
   context: SqlContext,
   writer: SubscriptionWriter,
   limitsOf: (channel: string, id: number) => ChannelLimits,
+  gapsOf: (id: number) => GapRecord,
 ): Promise<FoundChannels> {
   const rows = await askPatiently(context, "SELECT id, name, maxseq, maxmsgs, maxbytes, maxage, deleted FROM Channels");
   const [highest] = await askPatiently(context, "SELECT MAX(subid) FROM Subscriptions");
@@ -83,7 +85,10 @@ export async function recoverChannels(
   for (const row of rows) {
     const [id, name, , , , , isDeleted] = row;
     if (isDeleted === true || Number(isDeleted) === 1) deleted.push(Number(id));
-    else channels.set(String(name), await recoverChannel(context, writer, row, limitsOf(String(name), Number(id))));
+    else {channels.set(
+        String(name),
+        await recoverChannel(context, writer, row, limitsOf(String(name), Number(id)), gapsOf(Number(id))),
+      );}
   }
   return { channels, deleted, newest: rows.reduce((newest, [id]) => Math.max(newest, Number(id)), 0) };
 }
@@ -93,6 +98,7 @@ async function recoverChannel(
   writer: SubscriptionWriter,
   [number, channel, maxSequence, maxMessages, maxBytes, maxAge]: DatabaseRow,
   limits: ChannelLimits,
+  gaps: GapRecord,
 ): Promise<FoundChannel> {
   const [id, name, storedLast] = [Number(number), String(channel), Number(maxSequence ?? 0)];
   const subscriptions = new SqlSubscriptionLog(id, writer);
@@ -100,7 +106,7 @@ async function recoverChannel(
   subscriptions.adopt(found.subscriptions, found.highest);
   const { sizes, lastTimestamp } = await readSizes(context, id);
   const last = Math.max(sizes.last, storedLast, found.lastSent);
-  const messages = new SqlMessageLog(name, id, limits, context);
+  const messages = new SqlMessageLog(name, id, limits, context, gaps);
   const expired = limits.maxAge > 0n && sizes.count > 0
     ? await firstAfter(context, id, context.clock.wall() - limits.maxAge) ?? last + 1
     : 0;

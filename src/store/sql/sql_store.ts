@@ -18,12 +18,13 @@ import { nameObstacle } from "./column_limits.ts";
 import { ask, REPLY_TIMEOUT, type SqlContext, storeFailure } from "./context.ts";
 import type { Dialect } from "./dialect.ts";
 import { fenced } from "./fenced_database.ts";
+import { GapRecord, GAPS_KEY } from "./gap_record.ts";
 import { limitColumns, SqlMessageLog } from "./message_log.ts";
 import { MessageWriter } from "./message_writer.ts";
 import { PageBudget } from "./read_ahead.ts";
 import { recoverChannels, recoverClients, recoverServer } from "./recovery.ts";
 import { StoreLock } from "./store_lock.ts";
-import { NoteTable, SqlNoteLog } from "./note_log.ts";
+import { type Notes, NoteTable, SqlNoteLog } from "./note_log.ts";
 import { SqlSubscriptionLog } from "./subscription_log.ts";
 import { SubscriptionWriter } from "./subscription_writer.ts";
 
@@ -104,7 +105,8 @@ class SqlStore implements Store {
     const allNotes = await this.#notes.read();
     const textsOf = (id: number) => new Map([...allNotes.get(id) ?? []].map(([key, { text }]) => [key, text]));
     const limitsOf = (name: string, id: number) => this.#limits.of(name, textsOf(id));
-    const found = await recoverChannels(this.#context, this.#subscriptions, limitsOf);
+    const gapsOf = (id: number) => this.#gapsOf(id, allNotes.get(-id));
+    const found = await recoverChannels(this.#context, this.#subscriptions, limitsOf, gapsOf);
     this.#newest = found.newest;
     for (const id of found.deleted) this.#remove(id);
     const channels = new Map([...found.channels].map(([name, { messages, subscriptions, highestSubscriptionId }]) => {
@@ -159,14 +161,19 @@ class SqlStore implements Store {
     const id = this.#newest + 1;
     await this.#guard(() => database.query(dialect.putChannel(id, name, limitColumns(limits)), REPLY_TIMEOUT));
     this.#newest = id;
-    const messages = new SqlMessageLog(name, id, limits, this.#context);
+    const messages = new SqlMessageLog(name, id, limits, this.#context, this.#gapsOf(id));
     const subscriptions = new SqlSubscriptionLog(id, this.#subscriptions);
     const channel = { name, messages, subscriptions, notes: this.#notesOf(id) };
     this.#channels.set(name, channel);
     return channel;
   }
 
-  #notesOf(id: number, found?: ConstructorParameters<typeof SqlNoteLog>[3]): SqlNoteLog {
+  /** The store's own records are kept under the channel's negated id, apart from the server's. */
+  #gapsOf(id: number, found?: Notes): GapRecord {
+    return new GapRecord(this.#notesOf(-id, found), found?.get(GAPS_KEY)?.text);
+  }
+
+  #notesOf(id: number, found?: Notes): SqlNoteLog {
     return new SqlNoteLog(id, this.#notes, this.#context, found);
   }
 

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { rounds } from "../../../tests/support/series.ts";
 import { StoredSizes } from "./stored_sizes.ts";
 
 /** Messages 1 to `count` except those in a gap. Each one's size equals its sequence. */
@@ -57,4 +59,40 @@ Deno.test("a read reaches as far as bytes and messages allow, and one message at
   assert.equal(sizes.reach(11, 27, 100), 14);
   assert.equal(sizes.reach(18, 1000, 100), 20);
   assert.equal(sizes.reach(21, 1000, 100), 20);
+});
+
+Deno.test("sizes follow random appends, evictions, removals and rollbacks like a list", () => {
+  for (let seed = 1; seed <= rounds(3, 300); seed++) {
+    const random = new SeededRandom(seed);
+    const sizes = new StoredSizes();
+    let [list, marked]: [number[], number[]] = [[], []];
+    let [mark, last] = [sizes.mark(), 0];
+    for (let step = 0; step < 60; step++) {
+      const kind = random.below(6);
+      if (kind < 2) {
+        for (let left = random.below(kind === 0 ? 10 : 20_000); left > 0; left--) {
+          list.push(last += random.below(9_000) === 0 ? 2 ** (2 + random.below(32)) : 1);
+          sizes.add(last, last % 100);
+        }
+      } else if (kind === 2) {
+        const before = list[random.below(list.length + 1)] ?? last + 1;
+        sizes.evictBefore(before);
+        list = list.filter((each) => each >= before);
+      } else if (kind === 3) {
+        const removed = new Set(marked.slice(random.below(marked.length + 1), -1).filter(() => random.below(8) > 0));
+        if (removed.size > 0) sizes.remove([...removed]);
+        [list, marked] = [list.filter((each) => !removed.has(each)), marked.filter((each) => !removed.has(each))];
+      } else if (kind === 4) [mark, marked] = [sizes.release(sizes.mark()), [...list]];
+      else {
+        sizes.restore(mark);
+        list = [...marked];
+      }
+      const bytes = list.reduce((sum, each) => sum + each % 100, 0);
+      assert.deepEqual(
+        shown(sizes),
+        [list[0] ?? 0, list.at(-1) ?? 0, list.length, bytes],
+        `seed ${seed}, step ${step}`,
+      );
+    }
+  }
 });
