@@ -15,8 +15,10 @@ import { SubjectTable } from "./subject_table.ts";
 
 export interface IndexWatcher {
   added(sequence: Sequence, subject: ByteRun): void;
-  /** The message is about to be removed. */
-  removing(sequence: Sequence, subject: Subject): void;
+  /** The number of consumers that it tells. */
+  readonly size?: number;
+  /** The message is about to be removed. Returns the number of consumers that this concerns. */
+  removing(sequence: Sequence, subject: Subject): number | void;
   /** The index changed in a way that was not reported message by message. */
   restored(): void;
 }
@@ -32,6 +34,8 @@ const ROWS = 512;
  */
 const FIRST_SCAN = 1_024;
 const CHAIN_COST = 16;
+/** A consumer counts its messages again in the time of this many reported removals. */
+const RECOUNT_COST = 256;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
@@ -42,6 +46,8 @@ export class SubjectIndex implements StreamContents {
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new MessageExpiries();
+  /** How many more removals may be reported to consumers one by one. */
+  #reportsLeft = Infinity;
   isComplete = true;
   size = 0;
   bytes = 0;
@@ -262,7 +268,11 @@ export class SubjectIndex implements StreamContents {
     if (!rows.find(sequence)) return undefined;
     const { subject: id, size, next } = rows;
     const name = table.name(id);
-    for (const watcher of this.watchers) watcher.removing(sequence, new Subject(this, id));
+    if (this.#reportsLeft > 0) {
+      for (const watcher of this.watchers) {
+        this.#reportsLeft -= Math.max(0, (watcher.removing(sequence, new Subject(this, id)) ?? 0) - 1);
+      }
+    }
     if (sequence !== rows.first) this.removals?.push(sequence);
     const count = table.count(id) - 1;
     if (count === 0) table.delete(id);
@@ -286,7 +296,30 @@ export class SubjectIndex implements StreamContents {
 
   removeBefore(sequence: Sequence): void {
     if (sequence > this.last && this.size >= CLEARED_FROM) return this.#clear();
+    if (this.size > 0 && sequence - this.first > RECOUNT_COST) this.#inBulk(() => this.#removeEachBefore(sequence));
+    else this.#removeEachBefore(sequence);
+  }
+
+  #removeEachBefore(sequence: Sequence): void {
     for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
+  }
+
+  removeAll(sequences: Iterable<Sequence>): void {
+    this.#inBulk(() => {
+      for (const sequence of sequences) this.remove(sequence);
+    });
+  }
+
+  /**
+   * Reporting each removal to each consumer costs the product of the two counts. Once that has cost as much as letting
+   * all consumers count again, they do that instead.
+   */
+  #inBulk(remove: () => void): void {
+    this.#reportsLeft = RECOUNT_COST * this.watchers.values().reduce((sum, { size = 1 }) => sum + size, 0) + 1;
+    remove();
+    const isReported = this.#reportsLeft > 0;
+    this.#reportsLeft = Infinity;
+    if (!isReported) { for (const watcher of this.watchers) watcher.restored(); }
   }
 
   #clear(): void {

@@ -18,7 +18,7 @@ export function purge(context: Context, { channel: name, incarnation, filter, be
   if (filter === ">" && keep === 0) index.removeBefore(end);
   else {
     const matching = matchingBefore(index, filter, end);
-    for (const sequence of matching.subarray(0, Math.max(0, matching.length - keep))) index.remove(sequence);
+    index.removeAll(matching.subarray(0, Math.max(0, matching.length - keep)));
   }
   const count = size - index.size;
   if (count > 0) trim(context, channel!, true);
