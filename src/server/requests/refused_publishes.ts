@@ -4,7 +4,7 @@ import type { Millis } from "../../protocol/units.ts";
 export interface RefusalCounts {
   /** The store's disk is full or its database is unreachable. */
   store: number;
-  /** The channel limit is reached, or another channel has a conflicting name. */
+  /** The channel limit or a storage limit is reached, or another channel has a conflicting name. */
   limit: number;
   /** The delivered message would exceed NATS's `max_payload`. */
   too_large: number;
