@@ -13,6 +13,7 @@ import { Delivery } from "./delivery/mod.ts";
 import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats_options.ts";
 import { newServerId } from "./identity.ts";
 import { Slabs, Turn } from "./output/mod.ts";
+import { CloseQueue } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
 
 export interface NatsServerPorts {
@@ -51,6 +52,7 @@ export abstract class ServerComponent {
   readonly turn: Turn;
   readonly delivery: Delivery;
   readonly slabs: Slabs;
+  readonly closes: CloseQueue;
   readonly totals: Totals;
   protected readonly shared: SharedState;
 
@@ -71,6 +73,7 @@ export abstract class ServerComponent {
     this.turn = other?.turn ?? new Turn(clock);
     this.delivery = other?.delivery ?? new Delivery(random);
     this.slabs = other?.slabs ?? new Slabs();
+    this.closes = other?.closes ?? new CloseQueue(clock);
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },

@@ -18,6 +18,7 @@ import { apiPrefixes } from "./api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
 import type { ServerInspector } from "./page_inspector.ts";
+import { refusalToGrow } from "./stream_capacity.ts";
 import type { StreamLoader } from "./stream_loader.ts";
 
 export interface JetStreamDependencies extends AccountDependencies {
@@ -49,6 +50,8 @@ export class JetStream {
     this.#deps = deps;
     this.#serviceOf(STREAMING_ACCOUNT);
     deps.accounts?.onChange(() => this.#followAccounts());
+    const capacity = { ...deps, ...this.#scopeOf(STREAMING_ACCOUNT) };
+    deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacity, stream, size);
     deps.publisher.answerPlain({
       settled: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.settled(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
@@ -195,15 +198,14 @@ export class JetStream {
   #serviceOf(account: string): AccountJetStream {
     const known = this.#services.get(account);
     if (known !== undefined) return known;
-    const { machine, clock, accounts, busIn } = this.#deps;
+    const { clock, busIn } = this.#deps;
     const own = account === STREAMING_ACCOUNT
       ? undefined
       : { bus: this.#idle.get(account)?.bus ?? busIn(account), timers: new Timers(clock) };
     const service = new AccountJetStream({
       ...this.#deps,
       ...own,
-      machine: machine.forAccount(account),
-      accountLimits: accounts && (() => accounts.limitsOf(this.#nameOf(account)) ?? UNLIMITED_ACCOUNT),
+      ...this.#scopeOf(account),
     });
     this.#services.set(account, service);
     if (own !== undefined) this.#timers.push(own.timers);
@@ -212,6 +214,14 @@ export class JetStream {
     if (this.#isLeading) service.lead();
     this.#takeIdle(account);
     return service;
+  }
+
+  #scopeOf(account: string): Pick<AccountDependencies, "machine" | "accountLimits"> {
+    const { machine, accounts } = this.#deps;
+    return {
+      machine: machine.forAccount(account),
+      accountLimits: accounts && (() => accounts.limitsOf(this.#nameOf(account)) ?? UNLIMITED_ACCOUNT),
+    };
   }
 
   /** A batch can hold the publishes of several accounts. Each service replies to its own. */

@@ -18,7 +18,7 @@ import type { Outcome } from "../../protocol/outcomes.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { PubMsgOffsets } from "../../protocol/publish_request.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../protocol/units.ts";
-import { isAhead, type KnownPublishes, type Machine } from "../../streaming/mod.ts";
+import { isAhead, type KnownPublishes, type Machine, type Stream } from "../../streaming/mod.ts";
 import { earlyRequestKey, type EarlyRequests } from "./early_requests.ts";
 import { type KnownClient, KnownNames } from "./known_names.ts";
 import {
@@ -62,6 +62,8 @@ export class Publisher {
   /** The number of publishes accepted since the start. */
   inMessages = 0;
   inBytes = 0;
+  /** Applies JetStream's storage limits to STAN publishes to a channel that is a stream. */
+  refusalToGrow: ((stream: Stream, size: number) => ApiError | undefined) | undefined;
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
   readonly latency = new Histogram();
   /** The recently stored STAN publishes, while publishers may retry them after a leader change. */
@@ -147,9 +149,12 @@ export class Publisher {
       return this.#refuse(message, "stan: too many publishes are waiting", "busy");
     }
     // A channel that the store cannot create would stop every node once it was committed.
-    const isNew = !this.#machine.state.channels.has(channel);
+    const known = this.#machine.state.channels.get(channel);
+    const isNew = known === undefined;
     const obstacle = isNew ? this.#recorder.obstacleTo(channel) : undefined;
     if (obstacle !== undefined) return this.#refuse(message, obstacle);
+    const overLimit = known?.stream && this.refusalToGrow?.(known.stream, size);
+    if (overLimit !== undefined) return this.#refuse(message, `stan: ${overLimit.description}`, "limit");
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.payloadStart;
     const batch = this.#queue.batchFor(channel, isNew);

@@ -75,14 +75,17 @@ export class ConsumerIndex implements IndexWatcher {
     }
   }
 
-  removing(sequence: Sequence, subject: Subject): void {
-    if (this.size === 0) return;
+  removing(sequence: Sequence, subject: Subject): number {
+    if (this.size === 0) return 0;
+    let count = 0;
     const name = subject.bytes;
     for (const { consumer, selection } of this.#candidates(name)) {
       if (!selection.wants(name)) continue;
+      count++;
       selection.removing(sequence, subject);
       if (consumer.sub.pending.has(sequence)) this.#removals.push([consumer, sequence]);
     }
+    return count;
   }
 
   restored(): void {

@@ -82,6 +82,8 @@ export function firstUndelivered(
 const CHAINS_MAX = 32;
 /** The messages in a longer range of sequences are counted by the index instead of one by one. */
 const WALKED_MAX = 100_000;
+/** The same for a range that reaches the end of the stream. */
+const WALKED_TAIL_MAX = 256;
 
 /** A view of a subject index. Its owner reports every change of a matching subject. */
 export class Selection {
@@ -169,7 +171,10 @@ export class Selection {
   /** The number of selected messages in `(after, to]`. */
   #count(after: Sequence, to: Sequence): number {
     const index = this.#index;
-    if (Math.min(to, index.last) - after > WALKED_MAX && this.#areAllCurrent(after)) {
+    if (
+      (to >= index.last || to - after > WALKED_MAX) && index.last - after > WALKED_TAIL_MAX &&
+      this.#areAllCurrent(after)
+    ) {
       return index.countMatching(this.#filters, after + 1) - index.countMatching(this.#filters, to + 1);
     }
     let count = 0;

@@ -29,7 +29,7 @@ Deno.test("a selection finds and counts a consumer's messages under random addit
       const selection = new Selection(index, filters, upTo);
       index.watchers.add({
         added: (sequence, subject) => selection.wants(subject) && selection.added(sequence),
-        removing: (sequence, subject) => selection.wants(subject.bytes) && selection.removing(sequence, subject),
+        removing: (sequence, subject) => void (selection.wants(subject.bytes) && selection.removing(sequence, subject)),
         restored: () => selection.recount(),
       });
       let last = begun.length;

@@ -94,8 +94,8 @@ export function removeAcked(context: Context, operation: RemoveAcknowledged): Ou
   const channel = context.state.channels.get(operation.channel);
   const { index, exhausted } = channel?.stream ?? {};
   if (index === undefined || channel!.incarnation !== operation.incarnation) return refused(Text.unknownChannel);
+  index.removeAll(sequencesIn(operation.removed));
   for (const sequence of sequencesIn(operation.removed)) {
-    index.remove(sequence);
     index.ending.delete(sequence);
     exhausted!.delete(sequence);
   }

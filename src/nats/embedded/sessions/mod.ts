@@ -5,4 +5,5 @@
  * Must not know what a line means, or who the peer is.
  */
 export { CLIENT_BUFFERS, PEER_BUFFERS } from "./read_buffer.ts";
+export { CloseQueue } from "./close_queue.ts";
 export { Session, type SessionHost } from "./session.ts";

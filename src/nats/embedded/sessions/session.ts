@@ -9,6 +9,7 @@ import { Failure, type FrameLimits, FrameParser, type FrameSink } from "../../wi
 import type { VerbRule } from "../../wire/verbs.ts";
 import type { Limits } from "../embedded_nats_options.ts";
 import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
+import type { CloseQueue } from "./close_queue.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
 
@@ -32,6 +33,7 @@ export interface SessionHost {
   readonly log: Log;
   readonly turn: Turn;
   readonly slabs: Slabs;
+  readonly closes: CloseQueue;
   /** Returns a random delay of at most `upTo`, for the first ping. */
   spread(upTo: Millis): Millis;
 }
@@ -167,7 +169,8 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       if (error.code === "EPROTO") return this.closeForViolation(error.message);
-      this.close(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
+      const reason = error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error";
+      this.server.closes.add(() => this.close(reason));
     }
   }
 
@@ -301,7 +304,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
     while (!this.#closed) {
       const count = await this.connection.read(buffer.free);
       if (this.#closed) return;
-      if (count === 0) return this.close("Client Closed");
+      if (count === 0) return this.server.closes.add(() => this.close("Client Closed"));
       const begun = clock.now();
       buffer.filled += count;
       let used = this.#push(buffer, 0, buffer.isFull);
