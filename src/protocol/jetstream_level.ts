@@ -1,5 +1,5 @@
-/** The JetStream API level, as NATS 2.11 and later define it. */
-export const API_LEVEL = 1;
+/** The JetStream API level, as nats-server defines it: 4 is that of its release 2.14. */
+export const API_LEVEL = 4;
 
 /** Whether a `Nats-Required-Api-Level` header with this value asks for more than this server offers. */
 export function exceedsApiLevel(required: string): boolean {

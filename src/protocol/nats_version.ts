@@ -3,7 +3,7 @@
 /** The release in the Go streaming server that this one replaces. */
 export const CORE_NATS_VERSION = "2.9.24";
 /** Reported with JetStream on, because JetStream clients choose features by version. */
-export const JETSTREAM_NATS_VERSION = "2.11.0";
+export const JETSTREAM_NATS_VERSION = "2.14.0";
 
 /** Whether `version` precedes `other`. A text without three numbers precedes every release. */
 export function isOlderVersion(version: string, other: string): boolean {

@@ -35,7 +35,7 @@ function counterProblem(config: StreamConfig): ApiError | undefined {
   if (config.allow_msg_counter !== true) return undefined;
   if (config.discard === "new") return invalidStream("counter stream cannot use discard new");
   if (config.allow_msg_ttl === true) return invalidStream("counter stream cannot use message TTLs");
-  if ("allow_msg_schedules" in config) return invalidStream("counter stream cannot use message schedules");
+  if (config.allow_msg_schedules === true) return invalidStream("counter stream cannot use message schedules");
   return config.retention === "limits" ? undefined : invalidStream("counter stream can only use limits retention");
 }
 
@@ -73,7 +73,8 @@ export function extendedPublishOption(config: StreamConfig): string | undefined 
 /** The API level that a server needs to host the stream. */
 export function requiredLevel(config: StreamConfig): number {
   if (config.allow_batched === true) return 4;
-  const needsLevel2 = config.allow_msg_counter ?? config.allow_atomic ?? config.persist_mode;
-  if (needsLevel2 !== undefined || "allow_msg_schedules" in config) return 2;
+  const needsLevel2 = config.allow_msg_counter ?? config.allow_atomic ?? config.persist_mode ??
+    config.allow_msg_schedules;
+  if (needsLevel2 !== undefined) return 2;
   return config.allow_msg_ttl === true ? 1 : 0;
 }

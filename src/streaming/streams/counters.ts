@@ -17,9 +17,11 @@ import {
   MAX_HEADER_BYTES,
   PublishErrors,
   readCounter,
+  readPublishConditions,
   withSourceValue,
   ZERO_COUNTER,
 } from "../../protocol/jetstream/mod.ts";
+import type { MessageParts } from "../../protocol/message_headers.ts";
 import type { DeleteMessage } from "../../protocol/operations.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { Stream } from "../core/mod.ts";
@@ -89,6 +91,15 @@ export function counterBefore({ index, config }: Stream, sequence: Sequence): Se
 /** Sets the counter of a subject's last message, as it was read from the store. */
 export function restoreCounter({ counters }: Stream, sequence: Sequence, counter: Counter | undefined): void {
   if (counter !== undefined) counters.set(sequence, counter);
+}
+
+/** Takes the counter of a loaded message, whose parts are in `bytes`, before the message is added to the index. */
+export function loadCounter(stream: Stream, sequence: Sequence, bytes: Uint8Array, parts: MessageParts): void {
+  if (stream.config.allow_msg_counter !== true) return;
+  const { subjectStart: start, subjectEnd: end, headersStart, headersEnd, dataStart, dataEnd } = parts;
+  stream.counters.delete(stream.index!.subject({ bytes, start, end })?.last ?? 0);
+  const sources = readPublishConditions(bytes, headersStart, headersEnd)?.counterSources;
+  restoreCounter(stream, sequence, readCounter(bytes.subarray(dataStart, dataEnd), sources));
 }
 
 /** Prepares a deletion. Returns false if it lacks the counter that its subject would go back to. */

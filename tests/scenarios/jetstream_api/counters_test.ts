@@ -103,3 +103,18 @@ Deno.test("counters are recovered with an index summary, and after a full disk",
   assert.equal((await server.wait([increment("hits.often")]))[0].val, String(value + 1));
   await server.stop();
 });
+
+virtualTest("a loaded counter continues on every node", threeNodes, async ({ client, clock, harness }) => {
+  const bytes = (text: string) => new TextEncoder().encode(text);
+  const messages = [5, 7].map((value, i) => ({
+    ...{ sequence: i + 1, timestamp: clock.wall(), subject: bytes("hits.a"), payload: bytes(`{"val":"${value}"}`) },
+    headers: bytes('NATS/1.0\r\nNats-Counter-Sources: {"es":{"a":"7"}}\r\n\r\n'),
+  }));
+  const stream = { config: HITS, messages, created: clock.wall(), first: 1, last: 2, lastTimestamp: 0n, consumers: [] };
+  const loading = (await harness.leader()).server!.jetstream!.loaderOf().load(stream);
+  await harness.pass(2_000);
+  assert.equal(await loading, undefined);
+  await harness.failOver();
+  assert.equal(await add(client, "hits.a", 1), "8");
+  assert.match(atob((await client.api("STREAM.MSG.GET.hits", { seq: 3 })).message.hdrs), /Sources: {"es":{"a":"7"}}/);
+});
