@@ -41,6 +41,7 @@ import {
   enableSchedules,
   goneAt,
   isLeft,
+  loadCounter,
   loadSchedule,
   recordOrigins,
   refusalToCapture,
@@ -106,6 +107,7 @@ function append(channel: Channel, operation: LoadMessages): Outcome {
     subject.start = parts.subjectStart;
     subject.end = parts.subjectEnd;
     if (subject.start === subject.end) continue;
+    loadCounter(channel.stream!, sequence, bytes, parts);
     if (schedules === undefined) contents.add(sequence, subject, sizeOf(parts, sizing));
     else {
       const schedule = scheduleOf(channel.stream!, bytes, parts, Math.floor(millisFromNanos(timestamp)));

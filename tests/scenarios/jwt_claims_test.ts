@@ -87,5 +87,5 @@ Deno.test("an operator that asserts a newer server version is refused", () => {
   const asserting = (version: string) =>
     optionsFrom(`operator: ${token(key, key, "operator", { assert_server_version: version })}\nresolver: MEMORY\n`);
   assert.equal(asserting("2.10.4").operators!.keys.length, 1);
-  assert.throws(() => asserting("2.12.0"), /the file is refused/);
+  assert.throws(() => asserting("2.15.0"), /the file is refused/);
 });

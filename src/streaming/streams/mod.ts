@@ -31,7 +31,7 @@ export {
 export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";
-export { counterBefore, restoreCounter } from "./counters.ts";
+export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";
 export { stage, unstage } from "./publish_conditions.ts";
 export { conditionsOfCopy } from "./staged_message.ts";
 export { purge } from "./purge.ts";

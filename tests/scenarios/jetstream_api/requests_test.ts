@@ -135,7 +135,7 @@ virtualTest("requests above the limits are refused with the limit", standalone, 
     (await client.request("$JS.API.DIRECT.GET.S", { multi_last: patterns }))?.status,
     "413 Too Many Results",
   );
-  const { error } = await client.json("$JS.API.STREAM.INFO.S", "", ["Nats-Required-Api-Level: 2"]);
+  const { error } = await client.json("$JS.API.STREAM.INFO.S", "", ["Nats-Required-Api-Level: 5"]);
   assert.equal(error.err_code, 10185);
 });
 

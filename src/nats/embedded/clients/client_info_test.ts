@@ -41,5 +41,5 @@ Deno.test("INFO in lame duck mode omits the server's own URLs and has no duplica
 Deno.test("INFO has the API level if JetStream is on", () => {
   const levelOf = (jetstream: boolean) =>
     (clientInfo({ ...source, options: { ...source.options, jetstream } }, client) as { api_lvl?: number }).api_lvl;
-  assert.deepEqual([levelOf(true), levelOf(false)], [1, undefined]);
+  assert.deepEqual([levelOf(true), levelOf(false)], [4, undefined]);
 });
