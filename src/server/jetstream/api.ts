@@ -40,6 +40,13 @@ const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+/** The result fields that nats-server also sends with an error, by reply type. */
+const ZERO_RESULTS: ReadonlyMap<string, object> = new Map([
+  ["stream_purge_response", { purged: 0 }],
+  ["consumer_pause_response", { paused: false, pause_until: "0001-01-01T00:00:00Z" }],
+  ["consumer_reset_response", { reset_seq: 0 }],
+]);
+
 export interface ApiRequest {
   /** The tokens after the operation: usually a stream's name and a consumer's. */
   readonly names: readonly string[];
@@ -80,7 +87,7 @@ export function isApiError(value: object): value is ApiError {
 
 export interface ApiDependencies {
   readonly bus: MessageBus;
-  readonly publisher: Pick<Publisher, "flush" | "replies">;
+  readonly publisher: Pick<Publisher, "flush" | "drain" | "replies">;
   readonly outbound: Pick<Outbound, "leading">;
   readonly journal: Pick<Journal, "confirm" | "nodeId">;
   readonly domain: string;
@@ -207,8 +214,9 @@ export class Api {
     }
     this.#inFlight++;
     try {
-      // A client that publishes and then sends a request finds its message stored.
-      await publisher.flush();
+      // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
+      // for publishes in flight, which would add a commit to their latency under load.
+      await (operation.answer === "" ? publisher.flush() : publisher.drain());
       await settle();
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
@@ -262,7 +270,10 @@ export class Api {
   #jsonOf(type: string, answer: object): string {
     const isRefused = isApiError(answer);
     if (isRefused) this.errors++;
-    return JSON.stringify({ type: `io.nats.jetstream.api.v1.${type}`, ...(isRefused ? { error: answer } : answer) });
+    return JSON.stringify({
+      type: `io.nats.jetstream.api.v1.${type}`,
+      ...(isRefused ? { error: answer, ...ZERO_RESULTS.get(type) } : answer),
+    });
   }
 }
 

@@ -70,6 +70,8 @@ export class Publisher {
   #known: KnownPublishes | undefined;
   /** The batches in flight, in order. */
   readonly #inFlight = new Set<PublishBatch>();
+  /** Resolves when the newest batch in flight has its replies. */
+  #newestReplies: Promise<void> | undefined;
   /** Whether the oldest batch had waited longer than {@link MAX_REPLY_DELAY} at the end of the last input. */
   #isLate = false;
   /** Prevents recursion when a commit completes synchronously. */
@@ -257,6 +259,12 @@ export class Publisher {
     return answered;
   }
 
+  /** As {@link flush}, but also waits for the batches that were already in flight. */
+  drain(): Awaitable<void> {
+    this.flush();
+    return this.#inFlight.size === 0 ? undefined : this.#newestReplies;
+  }
+
   /** As {@link flush}, if there are messages for this channel. */
   flushChannel(channel: string): void {
     if (this.#queue.some((batch) => batch.holds(channel))) this.flush();
@@ -293,7 +301,10 @@ export class Publisher {
       const operations = batch.operations(wall, (name) => this.#preparing(name, wall));
       const outcomes = this.#journal.commit(operations);
       if (isLater(outcomes)) {
-        return outcomes.then((done) => this.#settled(batch, done), (error: unknown) => this.#failed(batch, error));
+        return this.#newestReplies = outcomes.then(
+          (done) => this.#settled(batch, done),
+          (error: unknown) => this.#failed(batch, error),
+        );
       }
       this.#settled(batch, outcomes);
     } catch (error) {

@@ -220,3 +220,13 @@ virtualTest(
     assert.deepEqual(out.map(({ text }) => text), ["wanted"]);
   },
 );
+
+virtualTest("stream info counts a publish that was in flight when the request arrived", threeNodes, async (servers) => {
+  const { client, clock, harness } = servers;
+  await client.createStream({ name: "F", subjects: ["F.*"] });
+  for (const { files } of harness.nodes.values()) files.onSync = (done) => void clock.wakeAt(clock.now() + 40, done);
+  await client.json("F.a", "x");
+  client.publish("F.a", "x");
+  await clock.advance(10);
+  assert.equal(await client.countIn("F"), 2);
+});
