@@ -11,6 +11,8 @@ git -C "$1" archive HEAD core transport-deno jetstream kv obj nst | tar -x -C "$
 git -C "$2" archive HEAD assert bytes fmt internal io | tar -x -C "$folder/std"
 # These files would map the imports to JSR again.
 rm -f "$folder"/{nats.js,std}/*/{deno,package}.json
+# Two tests connect to hosts on the internet.
+perl -pi -e 's/^Deno\.test(?=\("(jsmsg - acks|objectstore - hashtests)")/Deno.test.ignore/' "$folder"/nats.js/*/tests/*_test.ts
 
 {
   echo '{ "imports": {'
