@@ -59,3 +59,50 @@ export function hasMessageBetween({ oracle, published }: Sighting, info: Fields,
     filters.some((filter) => matches(filter, subject))
   );
 }
+
+/** Whether nats-server's number is the greater one. */
+export function isGreater({ expected, actual }: Sighting): boolean {
+  return Number(expected) > Number(actual);
+}
+
+/** Returns both servers' replies to a published message if the difference is in those. */
+export function publishReplies({ step, path, oracle, ours }: Sighting): (Json | undefined)[] {
+  const [reply] = /^received\.reply\.\d+/.exec(path) ?? [];
+  return step.kind === "publish" && reply !== undefined ? [at(oracle, reply), at(ours, reply)] : [];
+}
+
+/** Returns the number of messages in nats-server's stream that match the filters of the consumer that differs. */
+export function storedFor(sighting: Sighting): number {
+  const { oracle } = consumerField(sighting)!;
+  return [...sighting.published.keys()].filter((each) => hasMessageBetween(sighting, oracle, each - 1, each)).length;
+}
+
+export function isLastDeleted(observation: Json): boolean {
+  const deleted = at(observation, "stream.state.deleted") as number[] | undefined;
+  return deleted?.at(-1) === at(observation, "stream.state.last_seq");
+}
+
+export function isPendingCount(sighting: Sighting): boolean {
+  return sighting.path.endsWith(".ack.pending") || consumerField(sighting)?.field === "num_pending";
+}
+
+export function mayHaveExhausted(sighting: Sighting): boolean {
+  return happened(sighting, naks) &&
+    happened(sighting, (step) => "fields" in step && Number(step.fields.max_deliver) > 0);
+}
+
+/** Whether nats-server has delivered fewer messages, or has fewer left to deliver. */
+export function isUnderserved(sighting: Sighting): boolean {
+  return ["num_pending", "delivered.consumer_seq"].includes(consumerField(sighting)?.field ?? "") &&
+    !isGreater(sighting);
+}
+
+export function switchesToInterest(step: Step): boolean {
+  return step.kind === "update stream" && step.fields.retention === "interest";
+}
+
+export function changesFilter(consumer: string | undefined): (step: Step) => boolean {
+  return (step) =>
+    step.kind === "update consumer" && step.consumer === consumer &&
+    ("filter_subject" in step.fields || "filter_subjects" in step.fields);
+}

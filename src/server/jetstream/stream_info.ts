@@ -74,7 +74,9 @@ async function listSubjects(clock: Clock, { stream }: StreamChannel, details: In
     if (total >= offset && entries.length < limit) entries.push([subject.name, subject.count]);
     if (++total % SUBJECTS_PER_SLICE === 0) await pauses.pause();
   }
-  return { paging: { total, offset, limit }, entries: entries.slice(0, limit) };
+  // A list that fits into one page shows nats-server's page size.
+  const shown = total === 0 ? 0 : total <= limit ? SUBJECTS_MAX : limit;
+  return { paging: { total, offset, limit: shown }, entries: entries.slice(0, limit) };
 }
 
 /** The maximum number of deleted sequences in one reply. */
