@@ -10,7 +10,7 @@ import { connect, headers } from "@nats-io/transport-node";
 import { Scenario } from "../support/scenario.ts";
 import { anonymousMemory, cpuTime, sleep } from "./growth/usage.ts";
 
-const [count = 1_000_000, seconds = 90] = Deno.args.map(Number);
+const [count = 1_000_000, seconds = 120] = Deno.args.map(Number);
 const BATCH = 2_000;
 const IDLE = 10_000;
 const TIMEOUT = 60_000;
@@ -36,13 +36,14 @@ try {
   const block = headers();
   block.set("Nats-Schedule", `@at ${new Date(due).toISOString()}`);
   block.set("Nats-Schedule-Target", "due");
-  const began = performance.now();
+  const [began, cpuAtStart] = [performance.now(), cpuTime(server.pid)];
   for (let i = 1; i <= count; i++) {
     if (i % BATCH > 0 && i < count) nc.publish(`later.${i}`, "payload", { headers: block });
     else await nc.request(`later.${i}`, "payload", { headers: block, timeout: TIMEOUT });
   }
-  console.log(`stored ${count} schedules in ${Math.round(performance.now() - began)} ms`);
-  await sleep(due - Date.now() - IDLE - 1_000);
+  const [took, used] = [performance.now() - began, cpuTime(server.pid) - cpuAtStart].map(Math.round);
+  console.log(`stored ${count} schedules in ${took} ms, with ${used} ms of CPU time`);
+  await sleep(Math.max(0, due - Date.now() - IDLE - 1_000));
   await report("waiting", server.pid);
   assert.ok(Date.now() < due, "the schedules were due too soon: allow more seconds");
 

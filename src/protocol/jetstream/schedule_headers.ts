@@ -30,6 +30,7 @@ const NAMES = new Map<string, Exclude<keyof ScheduleHeaders, "scheduler">>([
   ["-Next", "next"],
 ]);
 const PREFIX = "Nats-Schedule";
+const NOT_ASCII = /[\x80-\xff]/;
 /** A produced message is stored unconditionally, and has only the TTL and rollup that its schedule asks for. */
 const NOT_INHERITED = /^Nats-(?:Schedule|Expected-|Batch-|(?:Msg-Id|TTL|Rollup):)/;
 
@@ -47,10 +48,10 @@ export function readScheduleHeaders(
     const colon = line.startsWith(PREFIX) ? line.indexOf(":") : -1;
     if (colon < 0) continue;
     const suffix = line.slice(PREFIX.length, colon);
-    const value = Buffer.from(withoutPadding(line, colon + 1), "latin1");
+    const value = withoutPadding(line, colon + 1);
     const name = NAMES.get(suffix);
-    if (name !== undefined) headers[name] ??= value.toString();
-    else if (suffix === "r") headers.scheduler ??= value;
+    if (name !== undefined) headers[name] ??= NOT_ASCII.test(value) ? Buffer.from(value, "latin1").toString() : value;
+    else if (suffix === "r") headers.scheduler ??= Buffer.from(value, "latin1");
   }
   return headers;
 }
