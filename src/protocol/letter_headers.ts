@@ -17,20 +17,32 @@ export interface Letter extends Provenance {
   readonly clientId: string;
   readonly durableName: string;
   readonly queueGroup: string;
+  /** Set for the dead letter of a JetStream consumer. */
+  readonly stream?: string;
+  readonly consumer?: string;
+  readonly subject?: string;
 }
 
 const VERSION = "NATS/1.0";
 const REASON = "max_deliver";
 /** The headers of dead letters and of requeued messages. */
 const OWN = /^(Dead-Letter|Requeued)-/i;
+/** These described the original publish. They would make a stream refuse the copy, or take it for part of a batch. */
+const OF_PUBLISH = /^Nats-(Batch|Expected)-/i;
+/** A stream acts on these: it would deduplicate, expire, schedule or roll up by them. */
+const OF_STREAM = /^Nats-/i;
+const MESSAGE_ID = /^(Dead-Letter-|Requeued-)Msg-Id:/i;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Returns the headers of a dead letter. The message's own headers, `before`, are kept. */
-export function letterHeaders(letter: Letter, before: Uint8Array): Uint8Array {
+/**
+ * Returns the headers of a dead letter. The message's own headers, `before`, are kept. If `isForStream`, those with the
+ * prefix `Nats-` are not, and `Dead-Letter-Msg-Id` has the message id.
+ */
+export function letterHeaders(letter: Letter, before: Uint8Array, isForStream = false): Uint8Array {
   const { channel, sequence, deliveries, clientId, durableName, queueGroup } = letter;
-  return withLines(before, [
+  return withLines(before, isForStream, [
     ["Dead-Letter-Channel", channel],
     ["Dead-Letter-Sequence", sequence],
     ["Dead-Letter-Reason", REASON],
@@ -38,16 +50,41 @@ export function letterHeaders(letter: Letter, before: Uint8Array): Uint8Array {
     ["Dead-Letter-Client", clientId],
     ["Dead-Letter-Durable", durableName],
     ["Dead-Letter-Group", queueGroup],
+    ["Dead-Letter-Stream", letter.stream ?? ""],
+    ["Dead-Letter-Consumer", letter.consumer ?? ""],
+    ["Dead-Letter-Subject", letter.subject ?? ""],
+    ["Dead-Letter-Msg-Id", isForStream ? messageIdIn(before) : ""],
   ]);
 }
 
-/** Returns the headers of a requeued dead letter, which name its position in the dead-letter channel. */
-export function requeuedHeaders({ channel, sequence }: Provenance, before: Uint8Array): Uint8Array {
-  return withLines(before, [["Requeued-Channel", channel], ["Requeued-Sequence", sequence]]);
+/**
+ * Returns the headers of a requeued dead letter, which name its position in the dead-letter channel. `id` replaces the
+ * message id, which a stream would take for a duplicate, and the other `Nats-` headers.
+ */
+export function requeuedHeaders({ channel, sequence }: Provenance, before: Uint8Array, id = ""): Uint8Array {
+  const keepsId = id === "" && !linesOf(before).some((line) => MESSAGE_ID.test(line));
+  return withLines(before, id !== "", [
+    ["Requeued-Channel", channel],
+    ["Requeued-Sequence", sequence],
+    ["Requeued-Msg-Id", keepsId ? "" : messageIdIn(before)],
+    ["Nats-Msg-Id", id],
+  ]);
 }
 
-function withLines(before: Uint8Array, own: readonly (readonly [string, string | number])[]): Uint8Array {
-  const kept = linesOf(before).filter((line) => !OWN.test(line));
+/** Returns the id that the publisher gave the message; empty if it has none. */
+function messageIdIn(headers: Uint8Array): string {
+  const lines = linesOf(headers);
+  const valueOf = (line = "") => line.slice(line.indexOf(":") + 1).trim();
+  return read(valueOf(lines.find((line) => MESSAGE_ID.test(line)))) ||
+    valueOf(lines.find((line) => line.startsWith("Nats-Msg-Id:")));
+}
+
+function withLines(
+  before: Uint8Array,
+  isForStream: boolean,
+  own: readonly (readonly [string, string | number])[],
+): Uint8Array {
+  const kept = linesOf(before).filter((line) => !OWN.test(line) && !(isForStream ? OF_STREAM : OF_PUBLISH).test(line));
   const lines = own.filter(([, value]) => value !== "").map(([name, value]) => `${name}: ${written(value)}`);
   return encoder.encode([VERSION, ...lines, ...kept, "", ""].join("\r\n"));
 }
@@ -57,6 +94,9 @@ export function readLetter(headers: Uint8Array): Letter | undefined {
   const values = valuesOf(headers);
   const { channel, sequence } = provenanceIn(values, "Dead-Letter") ?? {};
   if (channel === undefined || sequence === undefined) return undefined;
+  const [stream, consumer, subject] = ["Stream", "Consumer", "Subject"].map((name) =>
+    values.get(`Dead-Letter-${name}`)
+  );
   return {
     channel,
     sequence,
@@ -64,6 +104,7 @@ export function readLetter(headers: Uint8Array): Letter | undefined {
     clientId: values.get("Dead-Letter-Client") ?? "",
     durableName: values.get("Dead-Letter-Durable") ?? "",
     queueGroup: values.get("Dead-Letter-Group") ?? "",
+    ...(stream === undefined ? {} : { stream, consumer: consumer ?? "", subject: subject ?? "" }),
   };
 }
 

@@ -30,6 +30,7 @@ export const INVARIANTS = [
   "no false alarm",
   "recovery",
   "ordered dispatch",
+  "order per key",
   "only sent messages are pending",
   "removed messages are not pending",
   "copies are complete",

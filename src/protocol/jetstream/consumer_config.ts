@@ -2,6 +2,7 @@
 import type { Nanos } from "../units.ts";
 import { type ApiError, invalidConsumer } from "./api_error.ts";
 import { parseApiTime } from "./api_time.ts";
+import { DEAD_LETTER, type MetadataOptions, ORDER_BY, refusalToChangeOrder } from "./consumer_metadata.ts";
 import type { Priorities } from "./priority_groups.ts";
 
 export type DeliverPolicy = "all" | "last" | "new" | "by_start_sequence" | "by_start_time" | "last_per_subject";
@@ -51,13 +52,13 @@ export interface ConsumerConfig extends Priorities, InternalFields {
 }
 
 /** What the server stores with a configuration. Clients neither set nor see these fields. */
-interface InternalFields {
+interface InternalFields extends MetadataOptions {
   /** The start sequence of the last reset request. */
   readonly reset_seq?: number;
 }
 
 export function withoutInternalFields(config: ConsumerConfig): ConsumerConfig {
-  const { reset_seq: _reset, ...shown } = config;
+  const { reset_seq: _reset, order_by: _order, dead_letter: _deadLetter, ...shown } = config;
   return shown;
 }
 
@@ -69,6 +70,8 @@ export function requiredApiLevel(config: ConsumerConfig): number {
 
 /** Names a setting that nodes without {@link EXTENDED_STREAMS_VERSION} would not honour. */
 export function extendedSettingOf(config: ConsumerConfig): string | undefined {
+  if (config.order_by !== undefined) return `consumer metadata "${ORDER_BY}"`;
+  if (config.dead_letter !== undefined) return `consumer metadata "${DEAD_LETTER}"`;
   return config.ack_policy === "flow_control" ? "the ack policy flow_control" : undefined;
 }
 
@@ -112,5 +115,6 @@ export function refusalToChangeConsumer(present: ConsumerConfig, wanted: Consume
   if (isPush !== (wanted.deliver_subject !== undefined)) {
     return invalidConsumer(`can not update ${isPush ? "push consumer to pull" : "pull consumer to push"} based`);
   }
-  return present.max_waiting === wanted.max_waiting ? undefined : invalidConsumer("max waiting can not be updated");
+  if (present.max_waiting !== wanted.max_waiting) return invalidConsumer("max waiting can not be updated");
+  return refusalToChangeOrder(present, wanted);
 }

@@ -18,6 +18,7 @@ import {
 } from "./api_error.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
 import { FLOW_ACK_SETTINGS, flowAcksProblem, missingFlowAckSetting } from "./consumer_flow_acks.ts";
+import { withMetadataOptions } from "./consumer_metadata.ts";
 import { JsonFields, WrongField } from "./json_fields.ts";
 import { DESCRIPTION_MAX, isName, isSubject, MILLISECOND, NAME_MAX, SECOND, SUBJECTS_MAX } from "./names.ts";
 import { prioritiesProblem, readPriorities } from "./priority_groups.ts";
@@ -61,7 +62,8 @@ export function readConsumerConfig(
       redeliveryProblem(config) ??
       (config.deliver_subject === undefined ? pullProblem(config, stream) : pushProblem(config, stream)) ??
       limitsProblem(config, stream) ?? filtersProblem(config) ?? startProblem(config) ?? optionsProblem(config) ??
-      prioritiesProblem(config) ?? workQueueProblem(config, stream) ?? unsupportedOption(fields) ?? config;
+      prioritiesProblem(config) ?? workQueueProblem(config, stream) ?? unsupportedOption(fields) ??
+      withMetadataOptions(config, stream);
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
     throw error;
@@ -79,8 +81,10 @@ export function readStoredConsumerConfig(stored: unknown): ConsumerConfig | ApiE
     const isTime = (time: unknown) =>
       time === undefined || (typeof time === "string" && !Number.isNaN(Date.parse(time)));
     if (!isTime(start) || !isTime(until)) throw new WrongField(isTime(start) ? "pause_until" : "opt_start_time");
-    return filtersProblem(config) ??
-      { ...config, ...Object.fromEntries(Object.entries(stored ?? {}).filter(([, value]) => value !== null)) };
+    const { order_by: order, dead_letter: deadLetter, ...rest } = (stored ?? {}) as Partial<ConsumerConfig>;
+    const restored = { ...config, ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== null)) };
+    // The options in the metadata apply only if they applied where the backup was made.
+    return filtersProblem(config) ?? ((order ?? deadLetter) === undefined ? restored : withMetadataOptions(restored));
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
     throw error;

@@ -1,16 +1,19 @@
 /** The admin command that requeues dead letters to their original channels, oldest first and in batches. */
+import { isLiteralSubject, STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
 import { readLetter, requeuedHeaders } from "../../protocol/letter_headers.ts";
 import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Refusal, refused } from "../../protocol/outcomes.ts";
+import { isChannelName } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import type { Channel } from "../../streaming/mod.ts";
+import { type Channel, isLeft } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import { commit } from "../requests/mod.ts";
 import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
+import { requeueInTwoSteps, type Returning } from "./stream_letters.ts";
 
 /** The limits of one batch. */
 const AT_ONCE = 64;
@@ -28,13 +31,6 @@ export function deadLetterCommands(deps: AdminDependencies): AdminHandlers {
   };
 }
 
-/** A dead letter in the form in which it is published to its original channel. */
-interface Returning {
-  readonly to: string;
-  readonly sequence: Sequence;
-  readonly fields: Uint8Array;
-}
-
 /** Returns the number of requeued messages and the next sequence, which exceeds `up_to` when none are left. */
 async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
@@ -50,11 +46,10 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
-  const outcomes = await commit(deps, [
-    ...creation(deps, first.to),
-    ...letters.map((each) => publish(deps, channel, each)),
-  ]);
-  const refusal = outcomes.find(isRefusal);
+  const refusal = hasIndex(deps, channel.name, first.to)
+    ? await requeueInTwoSteps(deps, channel, letters)
+    : (await commit(deps, [...creation(deps, first.to), ...letters.map((each) => publish(deps, channel, each))]))
+      .find(isRefusal);
   return refusal ??
     { kind: "done", what: { requeued: letters.length, next: letters.at(-1)!.sequence + 1, to: first.to } };
 }
@@ -68,34 +63,54 @@ async function lettersOf(
   channel: Channel,
   upTo: Sequence,
 ): Promise<readonly Returning[] | Refusal> {
-  const first = Math.max(deps.recorder.channels.get(channel.name)?.messages.first ?? 0, channel.expiredBefore, 1);
+  const first = Math.max(
+    deps.recorder.channels.get(channel.name)?.messages.first ?? 0,
+    channel.expiredBefore,
+    channel.stream?.contents.first ?? 0,
+    1,
+  );
   const letters: Returning[] = [];
-  let odd: Sequence | undefined;
+  let problem: string | undefined;
   if (first > upTo) return letters;
   await deps.reader.read(channel.name, first, upTo, BYTES_AT_ONCE, (sequence, buffer, start, end) => {
-    if (channel.stream?.deletions.has(sequence) === true) return true;
-    const letter = returning(channel.name, sequence, buffer.subarray(start, end));
-    if (letter === undefined) odd = sequence;
-    else if (letter.to === (letters[0]?.to ?? letter.to)) letters.push(letter);
-    else return false;
-    return letter !== undefined && letters.length < AT_ONCE;
+    if (channel.stream !== undefined && !isLeft(channel.stream, sequence)) return true;
+    const letter = returning(deps, channel, sequence, buffer.subarray(start, end));
+    if (typeof letter === "string") {
+      problem = `message ${sequence} of channel ${JSON.stringify(channel.name)} ${letter}`;
+    }
+    return typeof letter !== "string" && letter.to === (letters[0] ?? letter).to && letters.push(letter) < AT_ONCE;
   });
-  if (letters.length > 0 || odd === undefined) return letters;
-  const name = JSON.stringify(channel.name);
-  return refused(
-    `message ${odd} of channel ${name} is no dead letter, and letters go back in their order: remove it first, if nobody needs it`,
-  );
+  if (letters.length > 0 || problem === undefined) return letters;
+  return refused(`${problem}, and letters go back in their order: remove it first, if nobody needs it`);
 }
 
-function returning(channel: string, sequence: Sequence, stored: Uint8Array): Returning | undefined {
+/** Returns the message as it is requeued, or what is wrong with it. */
+function returning(deps: AdminDependencies, from: Channel, sequence: Sequence, stored: Uint8Array): Returning | string {
   const parts = new MessageParts();
   parts.find(stored, 0, stored.length);
   const headers = stored.subarray(parts.headersStart, parts.headersEnd);
   const letter = readLetter(headers);
-  if (letter === undefined) return undefined;
-  const { fieldsStart, fieldsEnd } = splitStored(stored, 0, stored.length);
-  const fields = fieldsUnder(new TextEncoder().encode(letter.channel), stored.slice(fieldsStart, fieldsEnd));
-  return { to: letter.channel, sequence, fields: withHeaders(fields, requeuedHeaders({ channel, sequence }, headers)) };
+  if (letter === undefined) return "is no dead letter";
+  const { channel: to } = letter;
+  const target = deps.machine.state.channels.get(to);
+  const isTwoSteps = hasIndex(deps, from.name, to);
+  // Any publisher can write these headers.
+  const isReachable = target === undefined
+    ? !isTwoSteps && isChannelName(to) && !to.startsWith(STREAM_CHANNEL_PREFIX)
+    : target.stream?.config.mirror === undefined;
+  if (!isReachable) return `is from ${JSON.stringify(to)}, which is gone or takes no publishes`;
+  const index = target?.stream?.index;
+  // Earlier releases did not record the subject.
+  const subject = index === undefined ? to : letter.subject ?? index.subjectAt(letter.sequence)?.name ?? "";
+  if (index !== undefined && !isLiteralSubject(subject)) return "does not name its original subject";
+  const { fieldsStart, fieldsEnd, timestamp } = splitStored(stored, 0, stored.length);
+  const fields = fieldsUnder(new TextEncoder().encode(subject), stored.slice(fieldsStart, fieldsEnd));
+  const id = isTwoSteps ? `requeued ${from.name} ${sequence} ${timestamp}` : "";
+  return { to, sequence, fields: withHeaders(fields, requeuedHeaders({ channel: from.name, sequence }, headers, id)) };
+}
+
+function hasIndex({ machine: { state } }: AdminDependencies, ...channels: readonly string[]): boolean {
+  return channels.some((name) => state.channels.get(name)?.stream?.index !== undefined);
 }
 
 function creation({ machine: { state } }: AdminDependencies, channel: string): readonly Operation[] {

@@ -6,14 +6,15 @@ import { MILLISECOND, pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isLater, type Millis, millisFromNanos, type Offset, type Sequence } from "../../protocol/units.ts";
 import { ackRoom, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../streaming/mod.ts";
 import type { Recorder, Timers } from "../replica/mod.ts";
-import type { Deliverer } from "../requests/mod.ts";
+import type { CommitDependencies, Deliverer } from "../requests/mod.ts";
 import { DispatchPass, type PassDependencies, type PassEnd } from "./dispatch_pass.ts";
+import { KeyCommits } from "./key_commits.ts";
 import { type Envelope, envelopeOf, type OutgoingMessage } from "./outgoing_message.ts";
 import { isPaced, Pacer } from "./pacer.ts";
 import type { Receivers } from "./receivers.ts";
 import { SentTimestamps } from "./sent_timestamps.ts";
 
-export interface ServiceDependencies extends PassDependencies {
+export interface ServiceDependencies extends PassDependencies, CommitDependencies {
   readonly recorder: Recorder;
   readonly deliverer: Deliverer;
   readonly timers: Timers;
@@ -48,6 +49,7 @@ export class ConsumerService {
   readonly #deps: ServiceDependencies;
   readonly #envelope: Envelope;
   readonly #pacer: Pacer;
+  readonly #keyCommits: KeyCommits;
   /** A pass waits for the store or for a slow receiver. Invariant: at most one pass runs at a time. */
   #isBusy = false;
   /** No pass runs before this time: the next message is paced, or could not be read. */
@@ -65,6 +67,7 @@ export class ConsumerService {
     this.timestamps = deps.domain === "" ? undefined : new SentTimestamps();
     this.activeAt = deps.clock.now();
     this.#envelope = envelopeOf(consumer);
+    this.#keyCommits = new KeyCommits(deps, consumer, () => deps.schedule(this));
     this.#pacer = new Pacer(channel.last, largest > 0 ? largest : deps.bus.maxPayload);
   }
 
@@ -125,6 +128,7 @@ export class ConsumerService {
     const demand = this.#demand(now);
     machine.endDispatch(this.consumer, demand, now);
     outbound.perform(machine.takeEffects());
+    this.#keyCommits.start();
     const isWaiting = hasDeliveries(this.consumer);
     // As on nats-server, a pause ends no-wait requests, and `max_ack_pending` keeps them waiting.
     this.receivers.passEnded(this.#pauseLeft() > 0 || (!isWaiting && ackRoom(this.consumer) > 0), now);

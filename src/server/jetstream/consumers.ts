@@ -10,6 +10,7 @@ import {
   invalidConsumer,
   isSameConsumer,
   JsonFields,
+  ORDER_NEEDS_INDEX,
   parseApiTime,
   pauseLeft,
   readConsumerConfig,
@@ -159,6 +160,7 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     if (changed !== undefined) return changed;
     const config = readConsumerConfig(given, channel.stream.config, deps.journal.describe !== undefined);
     if (isApiError(config)) return config;
+    if (config.order_by !== undefined && channel.stream.index === undefined) return ORDER_NEEDS_INDEX;
     const setting = extendedSettingOf(config);
     const outdated = setting === undefined
       ? undefined
@@ -259,7 +261,7 @@ function refusalOfOverlap({ stream, consumers }: StreamChannel, config: Consumer
 }
 
 /** A mirror takes its start position from the reply, so the reply must not reflect deliveries that have begun since. */
-function asBegun({ begunAt: lastSent, ...consumer }: Consumer): ShownConsumer {
+function asBegun({ begunAt: lastSent, dispatch: _dispatch, ...consumer }: Consumer): ShownConsumer {
   const group = { ...consumer.group, lastSent, members: [], placeholder: undefined, redeliveries: new Map() };
   return { ...consumer, group, delivered: 0, numbers: new Map() };
 }

@@ -24,9 +24,10 @@ export function contentsOf({ stream, last }: Channel, log: MessageLog): Contents
   return { first, count, bytes: contents.bytes, gone, subjects: contents.subjectCount };
 }
 
-/** Returns how many messages after `sequence` are for the consumer. */
+/** Returns how many messages after `sequence` are for the consumer, plus the earlier ones that wait for their key. */
 export function pendingAfter(consumer: Consumer, log: MessageLog, sequence: Sequence): number {
-  return selectionOf(consumer)?.countAfter(sequence) ?? messagesAfter(consumer.sub.channel, log, sequence);
+  const after = selectionOf(consumer)?.countAfter(sequence) ?? messagesAfter(consumer.sub.channel, log, sequence);
+  return after + (consumer.dispatch.keys?.undelivered ?? 0);
 }
 
 /** Returns how many messages follow `sequence` in a channel-backed stream. */

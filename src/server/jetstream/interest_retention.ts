@@ -72,14 +72,17 @@ export class AckedMessageRemover {
   }
 
   #operationsOf(channel: Channel, settled: Settled): Operation[] {
-    const { exhausted } = settled;
+    // A message that was acknowledged meanwhile, or that a dead letter has replaced, need not stay.
+    const exhausted = [...settled.exhausted].filter((sequence) =>
+      channel.consumers.values().some(({ dispatch }) => dispatch.exhausted.get(sequence) === true)
+    );
     const { name, incarnation, stream } = channel;
     if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];
     const gone = removable(channel, settled);
     const operations: Operation[] = [];
     const base = { kind: "settle messages", channel: name, incarnation } as const;
-    if (exhausted.size > 0) {
-      operations.push({ ...base, removed: [], exhausted: runsOf([...exhausted].sort((a, b) => a - b)) });
+    if (exhausted.length > 0) {
+      operations.push({ ...base, removed: [], exhausted: runsOf(exhausted.sort((a, b) => a - b)) });
     }
     for (let i = 0; i < gone.length; i += AT_ONCE) {
       operations.push(this.#removal(channel, gone.slice(i, i + AT_ONCE)));

@@ -68,7 +68,8 @@ export class OutgoingMessage {
     const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
     const isIndexed = consumer.sub.channel.stream?.index !== undefined;
     this.#subject = isIndexed ? stored.subarray(parts.subjectStart, parts.subjectEnd) : envelope.subject;
-    const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent));
+    const itself = consumer.dispatch.keys?.unsent.has(sequence) === true ? 1 : 0;
+    const pending = pendingAfter(consumer, log, Math.max(sequence, consumer.group.lastSent)) - itself;
     const numbers = { deliveries: prior + 1, sequence, number: consumer.delivered + 1, timestamp, pending };
     this.#ackSubject = this.#reply.write(envelope.ackPrefix, numbers);
     if (consumer.config.headers_only === true) this.#takeHeaders(stored);

@@ -10,8 +10,9 @@ import { letterHeaders } from "../../protocol/letter_headers.ts";
 import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
 import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
+import { decodeText } from "../../protocol/text.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { type Effect, type Machine, namesOf } from "../../streaming/mod.ts";
+import { type Effect, type Machine, namesOf, type Subscription } from "../../streaming/mod.ts";
 import {
   fieldsUnder,
   type MessageReader,
@@ -90,13 +91,24 @@ export class DeadLetters {
     }
     // The messages may have been acknowledged meanwhile, or another leader may have taken over.
     if (this.#deps.outbound.leaderEpoch !== leaderEpoch) return;
-    const publishes = copies.flatMap(([letter, copy]) => isPending(letter) ? this.#publish(letter, copy) ?? [] : []);
+    const earlierProblem = this.#problem;
+    const proposed: Letter[] = [];
+    const publishes: Publish[] = [];
+    for (const [letter, copy] of copies) {
+      const publish = isPending(letter) ? this.#publish(letter, copy) : undefined;
+      if (publish === undefined) continue;
+      proposed.push(letter);
+      publishes.push(publish);
+    }
     if (publishes.length === 0) return;
     const { channels } = this.#deps.machine.state;
     const missing = new Set(publishes.map(({ channel }) => channel).filter((channel) => !channels.has(channel)));
     const creations = [...missing].map((channel): Operation => ({ kind: "create channel", channel }));
     const outcomes = await commit(this.#deps, [...creations, ...publishes]);
-    this.#report(publishes, outcomes.slice(creations.length), letters);
+    if (this.#problem === earlierProblem && outcomes.every((each) => reasonOfFailure(each) === undefined)) {
+      this.#problem = undefined;
+    }
+    this.#report(publishes, outcomes.slice(creations.length), proposed);
   }
 
   /**
@@ -104,16 +116,26 @@ export class DeadLetters {
    */
   async #copyOf({ subscription, sequence, deliveries }: Letter): Promise<Uint8Array | undefined> {
     const { machine, reader, outbound } = this.#deps;
-    const { name: channel, limits: { deadLetter } } = subscription.channel;
-    if (deadLetter === undefined) return undefined;
+    const { name: channel, stream } = subscription.channel;
+    const subject = subjectOf(subscription);
+    if (subject === undefined) return undefined;
+    const consumer = subscription.group?.consumer;
     let copy: Uint8Array | undefined;
     await reader.read(channel, sequence, sequence, 1, (_sequence, buffer, start, end) => {
       const { fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
-      const fields = fieldsUnder(new TextEncoder().encode(deadLetter), buffer.slice(fieldsStart, fieldsEnd));
+      const original = buffer.slice(fieldsStart, fieldsEnd);
       const parts = new MessageParts();
+      parts.find(buffer, start, end);
+      const names = consumer && {
+        stream: stream!.config.name,
+        consumer: consumer.name,
+        subject: stream!.index === undefined ? channel : decodeText(buffer, parts.subjectStart, parts.subjectEnd),
+      };
+      const fields = fieldsUnder(new TextEncoder().encode(subject), original);
       parts.find(fields, 0, fields.length);
-      const letter = { channel, sequence, deliveries, ...namesOf(subscription) };
-      copy = withHeaders(fields, letterHeaders(letter, fields.subarray(parts.headersStart, parts.headersEnd)));
+      const letter = { channel, sequence, deliveries, ...namesOf(subscription), ...names };
+      const before = fields.subarray(parts.headersStart, parts.headersEnd);
+      copy = withHeaders(fields, letterHeaders(letter, before, consumer?.config.dead_letter !== undefined));
       return false;
     });
     if (copy === undefined) {
@@ -126,7 +148,7 @@ export class DeadLetters {
   #publish(letter: Letter, copy: Uint8Array): Publish | undefined {
     const { recorder, machine, clock } = this.#deps;
     const { subscription: { id: subscriptionId, channel: source }, sequence } = letter;
-    const channel = source.limits.deadLetter;
+    const channel = this.#channelFor(letter);
     if (channel === undefined) return undefined;
     const obstacle = machine.state.channels.has(channel) ? undefined : recorder.obstacleTo(channel);
     if (obstacle !== undefined) {
@@ -137,11 +159,23 @@ export class DeadLetters {
     return { kind: "publish", channel, time: clock.wall(), messages: packStored([copy]), original };
   }
 
+  /** A consumer's own dead letters go to the stream that captures their subject. */
+  #channelFor(letter: Letter): string | undefined {
+    const { channel: source, group } = letter.subscription;
+    const subject = group?.consumer?.config.dead_letter;
+    if (subject === undefined) return source.limits.deadLetter;
+    const { streams, subjects } = this.#deps.machine.state;
+    const target = streams.get(subjects.findCovering(subject)?.value ?? "");
+    if (target !== undefined && target !== source) return target.name;
+    this.#failed(letter, "no other stream captures that subject");
+    return undefined;
+  }
+
   #report(publishes: readonly Publish[], outcomes: readonly Outcome[], letters: readonly Letter[]): void {
-    const refusal = outcomes.find(isRefusal);
-    if (refusal !== undefined) this.#failed(letters[0]!, refusal.text);
-    else this.#problem = undefined;
-    const done = publishes.filter((_, i) => outcomes[i]!.kind === "published");
+    const reasons = outcomes.map(reasonOfFailure);
+    const failed = reasons.findIndex((reason) => reason !== undefined);
+    if (failed >= 0) this.#failed(letters[failed]!, reasons[failed]!);
+    const done = publishes.filter((_, i) => reasons[i] === undefined);
     for (const [to, copies] of Map.groupBy(done, ({ channel }) => channel)) {
       const originals = copies.map(({ original }) => `${JSON.stringify(original!.channel)} ${original!.sequence}`);
       this.#deps.log.notice(`Dead letters in channel ${JSON.stringify(to)} now: ${originals.join(", ")}`);
@@ -154,13 +188,24 @@ export class DeadLetters {
     return this.#deps.clock.now() - at > PROBLEM_MEMORY ? "" : text;
   }
 
-  #failed({ subscription: { channel }, sequence }: Letter, reason: string): void {
+  #failed({ subscription, sequence }: Letter, reason: string): void {
     const { clock, log } = this.#deps;
-    const [from, to] = [channel.name, channel.limits.deadLetter ?? ""].map((name) => JSON.stringify(name));
+    const [from, to] = [subscription.channel.name, subjectOf(subscription) ?? ""].map((name) => JSON.stringify(name));
     const text = `message ${sequence} of channel ${from} cannot become a dead letter in channel ${to} yet: ${reason}`;
     if (text !== this.problem) log.error(`${text}. It is tried again`);
     this.#problem = { at: clock.now(), text };
   }
+}
+
+/** Returns the subject of the subscription's dead letters, which for STAN is a channel's name. */
+function subjectOf({ group, channel }: Subscription): string | undefined {
+  return group?.consumer?.config.dead_letter ?? channel.limits.deadLetter;
+}
+
+function reasonOfFailure(outcome: Outcome): string | undefined {
+  if (isRefusal(outcome)) return outcome.text;
+  const why = outcome.kind === "published" ? outcome.unstored?.[0]?.why : undefined;
+  return why && ("description" in why ? why.description : "the stream takes it for a duplicate");
 }
 
 function keyOf({ subscription: { id, channel }, sequence }: Letter): string {

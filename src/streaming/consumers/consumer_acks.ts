@@ -6,6 +6,7 @@ import {
   type Consumer,
   type Context,
   DELIVERY_BATCH,
+  ordersByKey,
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
@@ -34,6 +35,7 @@ const UNREPORTED_MAX = 64 * DELIVERY_BATCH;
 export function learnDelivered(context: Context, consumer: Consumer, acked: AckedDelivery, now: Millis): boolean {
   const { sub, group, dispatch: { takeover } } = consumer;
   const { sequence, number } = acked;
+  if (ordersByKey(consumer)) return learnDeliveredByKey(consumer, acked);
   if (sequence <= group.lastSent) return true;
   if (takeover === undefined || sequence > takeover.last || number <= takeover.delivered) return false;
   if (number - takeover.delivered > UNREPORTED_MAX) return false;
@@ -46,6 +48,18 @@ export function learnDelivered(context: Context, consumer: Consumer, acked: Acke
     awaitAck(context, consumer, each, now);
   });
   if (sequences.length > 0) context.emit({ kind: "sent", subscription: sub, sequences });
+  return true;
+}
+
+/** First deliveries are not in stream order, so an ack proves nothing about other messages. */
+function learnDeliveredByKey(consumer: Consumer, { sequence, number }: AckedDelivery): boolean {
+  const { sub, group, numbers, dispatch: { keys } } = consumer;
+  if (keys === undefined || sequence > group.lastSent || keys.unsent.has(sequence)) return false;
+  if (!sub.pending.has(sequence)) {
+    const subject = sub.channel.stream!.index!.subjectAt(sequence);
+    return subject === undefined || !keys.isHeld(sequence, subject.bytes);
+  }
+  if (!numbers.has(sequence)) numbers.set(sequence, number);
   return true;
 }
 

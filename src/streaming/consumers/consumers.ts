@@ -10,6 +10,7 @@ import { type Outcome, refused } from "../../protocol/outcomes.ts";
 import { overlap } from "../../protocol/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
+  ackFloorOf,
   type AckState,
   ackStateKey,
   ackWait,
@@ -24,6 +25,7 @@ import {
   dropSelection,
   filtersOf,
   forgetCounts,
+  ordersByKey,
   pendingInOrder,
   type QueueGroup,
   queueRedelivery,
@@ -35,6 +37,7 @@ import {
   subscriptionOf,
 } from "../core/mod.ts";
 import { newGroup, positionBefore, shareDurable, storeRecord } from "../stan/mod.ts";
+import { resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";
 
 const DONE: Outcome = { kind: "done" };
@@ -99,7 +102,8 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   if (!context.leading || shift === 0) return;
   // The new ack wait also applies to the messages that are pending already.
   for (const [sequence, deadline] of [...sub.pending]) {
-    if (!dispatch.redeliveryQueue.has(sequence)) setDeadline(sub, sequence, deadline + shift);
+    const isWaiting = dispatch.redeliveryQueue.has(sequence) || dispatch.keys?.unsent.has(sequence) === true;
+    if (!isWaiting) setDeadline(sub, sequence, deadline + shift);
   }
   armAtMost(context, sub, dispatch.deadlines.next);
 }
@@ -111,7 +115,8 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
 export function releaseInterest(context: Context, consumer: Consumer, last: Sequence = Infinity): void {
   const { channel, pending } = consumer.sub;
   if (!context.leading || channel.stream!.config.retention !== "interest") return;
-  const { lastSent } = consumer.group;
+  // The messages that wait for an earlier one of their key lie between the ack floor and the cursor.
+  const lastSent = ordersByKey(consumer) ? ackFloorOf(consumer).sequence : consumer.group.lastSent;
   const undelivered = selectionOf(consumer)?.after(lastSent, last - lastSent) ?? [];
   for (const sequence of [...pending.keys(), ...consumer.dispatch.exhausted.keys(), ...undelivered]) {
     if (sequence <= last) context.emit({ kind: "done with", channel, sequence });
@@ -223,6 +228,8 @@ export function numberPending(consumer: Consumer): void {
   const { sub, group, delivered, numbers } = consumer;
   numbers.clear();
   if (sub.pending.size === 0) return;
+  // Such a consumer's pending messages may not have been sent.
+  if (ordersByKey(consumer)) return applyStoredNumbers(consumer);
   const selection = selectionOf(consumer);
   const countTo = (sequence: Sequence) => selection === undefined ? sequence : -selection.countAfter(sequence);
   const last = countTo(group.lastSent);
@@ -239,6 +246,7 @@ export function resumeConsumers(context: Context, channel: Channel): void {
     releaseAllRemoved(context, consumer);
     numberPending(consumer);
     consumer.storedAckState = undefined;
+    resumeKeyOrder(context, consumer);
     context.askDispatch(consumer);
   }
 }

@@ -8,11 +8,14 @@
  *   message was sent or has left the stream.
  * - Consumer sequences have no gaps: `delivered` grows by one per message sent.
  * - Only a message that was sent is ack-pending.
+ *
+ * A consumer that orders by key keeps only the second of these: see `key_order.ts`.
  */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   ackWait,
   armAtMost,
+  awaitsFirstDelivery,
   type Consumer,
   type Context,
   cursorOf,
@@ -26,6 +29,7 @@ import {
 } from "../core/mod.ts";
 import { isLeft } from "../streams/mod.ts";
 import { countUp, offerQueued, reportDone } from "../stan/mod.ts";
+import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 
 /**
@@ -37,19 +41,24 @@ export function nextDeliveries(context: Context, consumer: Consumer, limit: numb
   const { channel } = sub;
   if (!sub.initialised || channel.stream!.index?.isComplete === false) return [];
   channel.first = Math.max(first, channel.expiredBefore);
+  resumeKeyOrder(context, consumer);
   releaseBefore(context, consumer, channel.first);
+  if (dispatch.keys?.awaitsFirstCommit === true) return [];
+  if (dispatch.keys !== undefined) queueByKey(context, consumer, dispatch.keys, limit);
   const sequences: Sequence[] = [];
   for (const sequence of dispatch.redeliveryQueue) {
     if (sequences.length >= limit) break;
     sequences.push(sequence);
   }
+  if (dispatch.keys !== undefined) return sequences;
   const quota = isShared(consumer) ? dispatch.quota : Infinity;
   return sequences.concat(newMessages(consumer, Math.min(limit - sequences.length, ackRoom(consumer), quota)));
 }
 
 /** Whether a message waits for a receiver, whatever `max_ack_pending` allows. */
 export function hasDeliveries(consumer: Consumer): boolean {
-  return consumer.dispatch.redeliveryQueue.size > 0 || newMessages(consumer, 1).length > 0;
+  const { redeliveryQueue, keys } = consumer.dispatch;
+  return redeliveryQueue.size > 0 || keys?.hasUpcoming === true || newMessages(consumer, 1).length > 0;
 }
 
 /** How many more messages may become ack-pending. */
@@ -74,10 +83,12 @@ function newMessages(consumer: Consumer, limit: number): Sequence[] {
  * How often a message from {@link nextDeliveries} was delivered before. Returns `undefined` if it must not be sent any
  * more: while it was read it was acknowledged, removed, or given to a STAN member.
  */
-export function priorDeliveries({ group, sub, dispatch }: Consumer, sequence: Sequence): number | undefined {
+export function priorDeliveries(consumer: Consumer, sequence: Sequence): number | undefined {
+  const { group, sub, dispatch } = consumer;
   if (!isLeft(sub.channel.stream!, sequence) || sequence < sub.channel.expiredBefore) return undefined;
   if (sequence > group.lastSent) return 0;
-  return dispatch.redeliveryQueue.has(sequence) ? (group.redeliveries.get(sequence) ?? 0) + 1 : undefined;
+  if (!dispatch.redeliveryQueue.has(sequence)) return undefined;
+  return awaitsFirstDelivery(consumer, sequence) ? 0 : (group.redeliveries.get(sequence) ?? 0) + 1;
 }
 
 /** Records that a message went to a receiver under the consumer sequence `delivered + 1`. */
@@ -85,6 +96,7 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
   const { group, sub, dispatch } = consumer;
   const cursor = cursorOf(consumer);
   consumer.delivered++;
+  if (awaitsFirstDelivery(consumer, sequence)) return markFirstByKey(context, consumer, sequence, now);
   if (sequence <= group.lastSent) {
     sub.redelivered++;
     context.emit({ kind: "repeated", subscription: sub, counts: [sequence, countUp(group.redeliveries, sequence)] });
@@ -106,6 +118,16 @@ export function markSent(context: Context, consumer: Consumer, sequence: Sequenc
   consumer.numbers.set(sequence, consumer.delivered);
   awaitAck(context, consumer, sequence, now);
   context.sent(sub, sequence);
+}
+
+/** The message is recorded as pending already. */
+function markFirstByKey(context: Context, consumer: Consumer, sequence: Sequence, now: Millis): void {
+  consumer.dispatch.keys!.unsent.delete(sequence);
+  consumer.numbers.set(sequence, consumer.delivered);
+  awaitAck(context, consumer, sequence, now);
+  // A report of its redelivery count makes the followers start its ack wait again.
+  if (context.settings.clustered === false) return;
+  context.emit({ kind: "repeated", subscription: consumer.sub, counts: [sequence, 0] });
 }
 
 /** Starts the ack wait of a message that was sent. */

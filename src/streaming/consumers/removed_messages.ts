@@ -6,6 +6,7 @@ import type { Operation } from "../../protocol/operations.ts";
 import { covers, overlap } from "../../protocol/subjects.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
+  awaitsKeys,
   type Channel,
   type Consumer,
   consumerIndexOf,
@@ -81,7 +82,8 @@ export function releaseAllRemoved(context: Context, consumer: Consumer): void {
 }
 
 function evict(context: Context, consumer: Consumer, sequence: Sequence): void {
-  if (!context.leading) return;
+  if (!context.leading || awaitsKeys(consumer)) return;
+  if (consumer.dispatch.keys?.unsent.has(sequence) === true) return void releaseMessage(context, consumer, sequence);
   const number = consumer.numbers.get(sequence) ?? 0;
   const deliveries = (consumer.group.redeliveries.get(sequence) ?? 0) + 1;
   if (!releaseMessage(context, consumer, sequence)) return;

@@ -83,6 +83,7 @@ export class ConsumerIndex implements IndexWatcher {
       if (!selection.wants(name)) continue;
       count++;
       selection.removing(sequence, subject);
+      consumer.dispatch.keys?.removing(sequence, name);
       if (consumer.sub.pending.has(sequence)) this.#removals.push([consumer, sequence]);
     }
     return count;
@@ -91,6 +92,7 @@ export class ConsumerIndex implements IndexWatcher {
   restored(): void {
     for (const { consumer, selection } of this.#entries.values()) {
       selection.recount();
+      consumer.dispatch.keys?.invalidate();
       this.#arrivals.set(consumer, this.#arrivals.get(consumer) ?? 0);
       for (const sequence of consumer.sub.pending.keys()) this.#removals.push([consumer, sequence]);
     }

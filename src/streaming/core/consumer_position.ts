@@ -21,6 +21,7 @@ export type ConsumerPosition = Pick<Consumer, "config" | "delivered" | "numbers"
   readonly group: Pick<QueueGroup, "lastSent" | "members" | "placeholder">;
   readonly ackFloor?: PinnedAckFloor | undefined;
   readonly wasReset?: boolean;
+  readonly dispatch?: Pick<Consumer["dispatch"], "keys">;
 };
 
 /**
@@ -38,9 +39,10 @@ export function startOf({ reset_seq: reset, opt_start_seq: start = 0 }: Consumer
   return reset ?? start;
 }
 
-/** The number of pending messages of all members of the group. */
-export function countPending({ group: { members, placeholder } }: ConsumerPosition): number {
-  return members.reduce((sum, { pending }) => sum + pending.size, placeholder?.pending.size ?? 0);
+/** The number of messages that the members of the group have received and not acknowledged. */
+export function countPending({ group: { members, placeholder }, dispatch }: ConsumerPosition): number {
+  const unsent = dispatch?.keys?.unsent.size ?? 0;
+  return members.reduce((sum, { pending }) => sum + pending.size, placeholder?.pending.size ?? 0) - unsent;
 }
 
 export function ackFloorOf(consumer: ConsumerPosition): AckFloor {
@@ -50,6 +52,14 @@ export function ackFloorOf(consumer: ConsumerPosition): AckFloor {
     for (const sequence of pending.keys()) if (sequence < lowest) lowest = sequence;
   }
   if (lowest === Infinity) return { number: delivered, sequence: cursorOf(consumer) };
+  if (consumer.config.order_by !== undefined) {
+    // First deliveries are not in stream order, so any pending message can have the lowest consumer sequence.
+    const number = numbers.values().reduce(
+      (least, each) => Math.min(least, each - 1),
+      delivered - countPending(consumer),
+    );
+    return { number: Math.max(0, number), sequence: lowest - 1 };
+  }
   if (ackFloor?.lowestPending === lowest) return ackFloor;
   const number = numbers.get(lowest) ?? Math.max(1, delivered - countPending(consumer) + 1);
   return { number: number - 1, sequence: lowest - 1 };

@@ -1,6 +1,7 @@
 /** The leader-only state of a consumer. It is replaced whenever leadership changes or the consumer is reset. */
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { DeadlineHeap } from "./deadline_heap.ts";
+import type { KeyOrder } from "./key_order.ts";
 
 export class DispatchState {
   /** How many messages the receivers could take when they were last asked. A hint: no message is reserved for them. */
@@ -16,6 +17,8 @@ export class DispatchState {
   readonly deadlines: DeadlineHeap;
   /** No message below this sequence is pending. */
   pendingFloor: Sequence = 0;
+  /** Set if the consumer orders by key, once the leader has found the keys of its pending messages. */
+  keys: KeyOrder | undefined;
   /** See `consumer_exhaustion.ts`. The value is `false` once this consumer has acknowledged the message. */
   readonly exhausted = new Map<Sequence, boolean>();
   /** With ack policy `none`: the cursor has moved since it was last recorded. */

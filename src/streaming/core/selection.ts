@@ -58,7 +58,7 @@ export function countUndelivered(
   consumer: Consumer | undefined,
 ): number {
   const selection = consumer && selectionOf(consumer);
-  if (selection !== undefined) return selection.countAfter(lastSent);
+  if (selection !== undefined) return selection.countAfter(lastSent) + (consumer!.dispatch.keys?.undelivered ?? 0);
   return Math.max(0, channel.last - Math.max(lastSent + 1, first) + 1);
 }
 

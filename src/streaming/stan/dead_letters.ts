@@ -1,21 +1,23 @@
 /**
- * Messages that reached their delivery limit. If their channel has a dead-letter channel, they stay pending until a
- * copy is stored there. One operation stores the copy and releases the original, so neither a crash nor a leader change
+ * Messages that reached their delivery limit. If their consumer or channel has dead letters, they stay pending until
+ * a copy is stored. One operation stores the copy and releases the original, so neither a crash nor a leader change
  * loses or duplicates a message.
  */
 import type { Original } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
+  awaitsFirstDelivery,
   type Channel,
   type Context,
   isExhausted,
   markExhausted,
   repeatsOf,
+  reserve,
   selectionOf,
   setDeadline,
   type Subscription,
 } from "../core/mod.ts";
-import { forgetRedeliveries, release } from "./pending.ts";
+import { forgetRedeliveries, release, reportDone } from "./pending.ts";
 import { forgetDeleted } from "../streams/mod.ts";
 import { holderOf, learnSent } from "./queue_group.ts";
 
@@ -25,9 +27,13 @@ const RETRY = 5_000;
 /** Dead-letters or drops a message that reached its delivery limit. Returns `false` if it may be delivered again. */
 export function endExhausted(context: Context, owner: Subscription, sequence: Sequence, now: Millis): boolean {
   if (owner.unsent.has(sequence) || !isExhausted(owner, sequence)) return false;
-  const { channel } = owner;
+  const { channel, consumer } = owner;
+  if (consumer !== undefined && awaitsFirstDelivery(consumer, sequence)) return false;
   const deliveries = deliveriesOf(owner, sequence);
-  if (channel.limits.deadLetter !== undefined && channel.limits.deadLetter !== channel.name) {
+  if (hasOwnDeadLetters(owner) || (channel.limits.deadLetter ?? channel.name) !== channel.name) {
+    if (consumer?.dispatch.keys !== undefined) {
+      reserve(context, consumer, consumer.dispatch.keys.beginDeadLetter(sequence));
+    }
     setDeadline(owner, sequence, now + RETRY);
     context.emit({ kind: "dead letter", subscription: owner, sequence, deliveries });
     return true;
@@ -43,6 +49,11 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
   return true;
 }
 
+/** Whether the subscription's consumer names a dead-letter subject. Its dead letters count as acknowledged. */
+function hasOwnDeadLetters({ group }: Subscription): boolean {
+  return group?.consumer?.config.dead_letter !== undefined;
+}
+
 function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
   return (repeatsOf(subscription).get(sequence) ?? 0) + 1;
 }
@@ -50,7 +61,7 @@ function deliveriesOf(subscription: Subscription, sequence: Sequence): number {
 function emitExhausted(context: Context, owner: Subscription, sequence: Sequence): void {
   const consumer = owner.group?.consumer;
   if (consumer === undefined) return;
-  markExhausted(consumer, sequence);
+  if (!hasOwnDeadLetters(owner)) markExhausted(consumer, sequence);
   context.emit({ kind: "exhausted", consumer, sequence, deliveries: deliveriesOf(owner, sequence) });
 }
 
@@ -86,7 +97,9 @@ function releaseDelivery(context: Context, channel: Channel, subscriptionId: num
   if (owner === undefined) return;
   if (context.leading && holder !== undefined) emitExhausted(context, holder, sequence);
   forgetRedeliveries(context, owner, sequence);
-  if (holder !== undefined) release(context, holder, sequence);
+  if (holder === undefined) return;
+  release(context, holder, sequence);
+  if (context.leading && hasOwnDeadLetters(holder)) reportDone(context, holder, sequence);
 }
 
 /**

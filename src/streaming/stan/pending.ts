@@ -1,6 +1,6 @@
 /** Takes messages out of a subscription's pending set, and asks for the deliveries that the freed room allows. */
 import type { Sequence } from "../../protocol/units.ts";
-import { type Context, isCounted, isFull, isShared, repeatsOf, type Subscription } from "../core/mod.ts";
+import { type Context, isCounted, isFull, isShared, releaseKey, repeatsOf, type Subscription } from "../core/mod.ts";
 import { removesAcked } from "../streams/mod.ts";
 
 /** Drops the redelivery count of a message. */
@@ -17,6 +17,7 @@ export function release(context: Context, subscription: Subscription, sequence: 
   if (!pending.delete(sequence)) return askIfRoom(context, subscription);
   if (subscription.unsent.size > 0) subscription.unsent.delete(sequence);
   if (consumer !== undefined) {
+    if (consumer.dispatch.keys !== undefined) releaseKey(context, consumer, sequence);
     consumer.numbers.delete(sequence);
     consumer.dispatch.redeliveryQueue.delete(sequence);
   }

@@ -7,6 +7,7 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   ackWait,
   armAtMost,
+  awaitsKeys,
   type Consumer,
   type Context,
   DELIVERY_BATCH,
@@ -64,7 +65,9 @@ export function overdue(context: Context, subscription: Subscription, now: Milli
   if (pending.size > 0) armAtMost(context, subscription, Math.max(at, now));
 }
 
-function expireAckWaits(context: Context, { group, sub, dispatch }: Consumer, now: Millis): void {
+function expireAckWaits(context: Context, consumer: Consumer, now: Millis): void {
+  if (awaitsKeys(consumer)) return;
+  const { group, sub, dispatch } = consumer;
   const expired = dispatch.deadlines.takeExpired(now, DELIVERY_BATCH);
   redeliverInGroup(context, group, sub, expired.filter((sequence) => !dispatch.redeliveryQueue.has(sequence)), now);
   armAtMost(context, sub, Math.max(dispatch.deadlines.next, now));

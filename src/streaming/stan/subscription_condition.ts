@@ -58,6 +58,7 @@ const OLDEST_MAX = 5;
 /** The condition of a subscription whose channel's first message is `first`. */
 export function conditionOf(subscription: Subscription, first: Sequence, leader: Leader): Condition {
   const { pending } = subscription;
+  const unsent = subscription.consumer?.dispatch.keys?.unsent;
   const undelivered = undeliveredTo(subscription, first);
   const name = nameOf(subscription, undelivered, leader);
   const nextAttempt = leader === "here" ? nextAttemptOf(subscription, name) : undefined;
@@ -65,9 +66,9 @@ export function conditionOf(subscription: Subscription, first: Sequence, leader:
   return {
     name,
     undelivered,
-    unacknowledged: pending.size,
+    unacknowledged: pending.size - (unsent?.size ?? 0),
     missed: leader === "here" ? missedBy(subscription, first) : 0,
-    oldest: oldestOf(pending.keys()),
+    oldest: oldestOf(pending.keys().filter((sequence) => unsent?.has(sequence) !== true)),
     ...(nextAttempt === undefined ? {} : { nextAttempt }),
     ...(moved === undefined ? {} : { moved }),
   };
@@ -87,8 +88,9 @@ const STALLED: ReadonlySet<ConditionName> = new Set(
  * batch, so `unasked` counts only after an ack wait has expired.
  */
 export function isStalled({ consumer }: Subscription, name: ConditionName): boolean {
-  return STALLED.has(name) ||
-    (name === "unasked" && consumer !== undefined && consumer.dispatch.redeliveryQueue.size > 0);
+  if (name !== "unasked" || consumer === undefined) return STALLED.has(name);
+  const { redeliveryQueue, keys } = consumer.dispatch;
+  return redeliveryQueue.values().some((sequence) => keys?.unsent.has(sequence) !== true);
 }
 
 /** With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer. */
@@ -128,8 +130,10 @@ function nameOf(subscription: Subscription, undelivered: number, leader: Leader)
   }
   if (pending.size >= maxInFlight) return "full";
   const hasOverdue = (subscription.consumer?.dispatch.redeliveryQueue.size ?? 0) > 0;
-  if (leader === "here" && isUnwanted(subscription) && (undelivered > 0 || hasOverdue)) return "unasked";
-  if (undelivered > 0) return "delivering";
+  // Messages that wait for an earlier one of their key need an ack, not a receiver.
+  const available = undelivered - (subscription.consumer?.dispatch.keys?.undelivered ?? 0);
+  if (leader === "here" && isUnwanted(subscription) && (available > 0 || hasOverdue)) return "unasked";
+  if (available > 0) return "delivering";
   if (pending.size === 0) return "idle";
   return wasRepeated(subscription) ? "redelivery_due" : "waiting_for_acks";
 }
@@ -209,9 +213,9 @@ function reasonText(condition: Condition, now: Millis): string {
     case "delivering":
       return `delivering ${messages(undelivered)}`;
     case "waiting_for_acks":
-      return ackPendingText(condition, now);
+      return ackPendingText(condition, now) + undeliveredText(undelivered);
     case "redelivery_due":
-      return `${ackPendingText(condition, now)}; some were redelivered`;
+      return `${ackPendingText(condition, now)}; some were redelivered${undeliveredText(undelivered)}`;
     case "full":
       return `the in-flight limit is reached: ${ackPendingText(condition, now)}${undeliveredText(undelivered)}`;
     case "send_failed":

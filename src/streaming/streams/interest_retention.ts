@@ -15,7 +15,9 @@ import {
   consumersMatching,
   type Context,
   cursorOf,
+  mayBeHeld,
   mayHaveExhausted,
+  ordersByKey,
   selectionOf,
   startOf,
   type Stream,
@@ -80,13 +82,14 @@ function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boole
   if (stream!.config.retention === "workqueue") {
     if (stream!.exhausted.has(sequence)) return true;
     // A consumer has not processed the messages before its start.
-    return !takers.some((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence));
+    return !takers.some((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence, subject));
   }
-  return !takers.every((each) => isDoneBy(each, sequence));
+  return !takers.every((each) => isDoneBy(each, sequence, subject));
 }
 
-function isDoneBy(consumer: Consumer, sequence: Sequence): boolean {
-  return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence) && !mayHaveExhausted(consumer, sequence);
+function isDoneBy(consumer: Consumer, sequence: Sequence, subject: Subject): boolean {
+  return sequence <= cursorOf(consumer) && !consumer.sub.pending.has(sequence) &&
+    !mayHaveExhausted(consumer, sequence) && !(ordersByKey(consumer) && mayBeHeld(consumer, sequence, subject.bytes));
 }
 
 /** Removes acknowledged or expired messages, and marks those that reached `max_deliver` as retained. */

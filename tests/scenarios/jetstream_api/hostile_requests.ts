@@ -235,10 +235,14 @@ export class HostileRequests {
         headers_only: true,
         inactive_threshold: 5 * SECOND,
         pause_until: TIME,
-        metadata: { a: "b" },
       },
     });
+    const extensions = random.pick([
+      ...[{}, {}, { metadata: { a: "b" } }, { metadata: { "nss.order_by": random.pick(["subject", "1,2"]) } }],
+      { max_deliver: 1, ack_wait: SECOND, metadata: { "nss.dead_letter": `${random.pick(STREAMS)}.1` } },
+    ]);
     return {
+      ...extensions,
       durable_name: name,
       ack_policy: random.pick(["explicit", "explicit", "all", "none", "flow_control"]),
       ...start,

@@ -8,6 +8,7 @@ import { BatchWorkload } from "./batch_workload.ts";
 import { DispatchWorkload } from "./dispatch_workload.ts";
 import { cutLink, injectFault } from "./faults.ts";
 import { FinalityWorkload } from "./finality_workload.ts";
+import { KeyOrderWorkload } from "./key_order_workload.ts";
 import { MirrorWorkload } from "./mirror_workload.ts";
 import { RemovalWorkload } from "./removal_workload.ts";
 import { RestartWorkload } from "./restart_workload.ts";
@@ -21,8 +22,7 @@ const WORKLOADS = [DispatchWorkload, RemovalWorkload, MirrorWorkload, RestartWor
 /** The digit before the last one can select another workload. The last digit still selects the topology. */
 const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => Workload>> = {
   7: BatchWorkload,
-  // 8: ordering by key and dead letters
-
+  8: KeyOrderWorkload,
   9: ScheduleWorkload,
 };
 const FAULTS = 5;

@@ -18,6 +18,12 @@ for (const { name, quick } of WORKLOADS) {
   });
 }
 
+Deno.test("in simulation, each key keeps its order, and dead letters are stored once", async () => {
+  for (const seed of [80, 85, 81, 86].slice(0, rounds(1, 4))) {
+    assertSound(streamSimulation, await simulateStreams(seed));
+  }
+});
+
 Deno.test("a seed of the streams simulation repeats its events", async () => {
   assert.equal((await simulateStreams(13)).digest, (await simulateStreams(13)).digest);
 });

@@ -1,4 +1,4 @@
-/** Sign-in and admin commands: purge, reset, evict. Data from the server is only ever set as text. */
+/** Sign-in and admin commands: purge, requeue, reset, evict. Data from the server is only ever set as text. */
 
 import { COLUMNS, link } from "./status_columns.js";
 import { showMessages } from "./status_messages.js";
@@ -129,17 +129,32 @@ function confirmPurge(channel, title) {
   );
 }
 
+function confirmRequeue(channel, title, last) {
+  ask(
+    `Send the dead letters in ${title} back to where they came from`,
+    [["Up to sequence", { type: "number", min: 1, max: last, value: last }]],
+    "Requeue",
+    async (sequence) => {
+      // Each command requeues one batch.
+      const request = { channel, up_to: Number(sequence) };
+      while ((await command("channel.requeue", request)).requeued > 0);
+    },
+  );
+}
+
 /** Describes the stream or channel whose details are shown, if any. */
 function browserTarget({ stream, about }) {
   const shown = stream ?? about;
   if (shown === undefined) return undefined;
   const channel = stream?.channel ?? about.name;
+  const title = `${stream === undefined ? "channel" : "stream"} ${shown.name}`;
   return {
     channel,
     kind: stream?.indexed ? stream.kind : "channels",
     version: `${shown.last} ${shown.msgs}`,
     command,
-    purge: () => confirmPurge(channel, `${stream === undefined ? "channel" : "stream"} ${shown.name}`),
+    purge: () => confirmPurge(channel, title),
+    requeue: () => confirmRequeue(channel, title, shown.last),
   };
 }
 

@@ -12,7 +12,7 @@ const VIEWS = {
 };
 const TITLES = { messages: "Messages", subjects: "Subjects", keys: "Keys", objects: "Objects" };
 
-/** `{ channel, kind, last, command, purge }`: what is browsed, and how to send commands. */
+/** `{ channel, kind, last, command, purge, requeue }`: what is browsed, and how to send commands. */
 let target;
 /** `cursors` has the start of each page up to the current one. `subject` selects one subject's history. */
 let state;
@@ -137,7 +137,10 @@ function results({ messages, sizes = [], counts = [], older, total, has_next: ha
     turn("Next", next !== undefined, () => [...cursors, next]),
   );
   const body = view === "messages" ? rows.map(messageArticle) : rows.length === 0 ? [] : [table(view, rows)];
-  return [make("p", summary, { role: "status" }), ...body, pager];
+  // A requeue would look as if it applied to the selected subject only.
+  const hasLetters = view === "messages" && !(state.subject ?? state.filter) && rows.some((row) => row.dead_letter);
+  const actions = hasLetters ? [button("Requeue dead letters …", () => target.requeue())] : [];
+  return [make("p", summary, { role: "status" }), ...actions, ...body, pager];
 }
 
 const bytesOf = (base64) => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
