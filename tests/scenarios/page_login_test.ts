@@ -213,3 +213,34 @@ scenario("a page without users offers no sign-in", async (fixture) => {
     await page.close();
   }
 }, { ignore: !hasBrowser });
+
+scenario("a user sends the dead letters of a stream back", async (fixture) => {
+  const port = freePort();
+  const { url } = await fixture.server(["-c", usersFile(fixture), "-js", "-m", String(port)]);
+  const nats = await connect({ servers: url, user: "op", pass: "secret" });
+  fixture.finally(() => nats.close());
+  const { streams, consumers } = await jetstreamManager(nats);
+  for (const name of ["JOBS", "DEAD"]) await streams.add({ name, subjects: [`${name}.>`] });
+  const metadata = { "nss.dead_letter": "DEAD.jobs" };
+  await consumers.add("JOBS", { durable_name: "c", ack_policy: "explicit", max_deliver: 1, metadata });
+  await jetstream(nats).publish("JOBS.mail", "hello");
+  const consumer = await jetstream(nats).consumers.get("JOBS", "c");
+  (await consumer.next())!.nak();
+
+  const page = await BrowserPage.open(`http://127.0.0.1:${port}/#consumers?stream=DEAD`, { width: 1100, height: 900 });
+  const { shows, press, type } = handsOn(page);
+  try {
+    await press("Sign in");
+    await type("op", "secret");
+    await press("Sign in");
+    await shows("Dead-Letter-Subject: JOBS.mail");
+    await press("Requeue dead letters …");
+    await press("Requeue");
+    const again = await consumer.next();
+    assert.deepEqual([again?.seq, again?.subject, again?.string()], [2, "JOBS.mail", "hello"]);
+    await shows("0 messages");
+    assert.deepEqual(page.complaints, []);
+  } finally {
+    await page.close();
+  }
+}, { ignore: !hasBrowser });

@@ -1,4 +1,5 @@
 /** The admin command that requeues dead letters to their original channels, oldest first and in batches. */
+import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { isLiteralSubject, STREAM_CHANNEL_PREFIX } from "../../protocol/jetstream/mod.ts";
 import { readLetter, requeuedHeaders } from "../../protocol/letter_headers.ts";
 import { MessageParts, withHeaders } from "../../protocol/message_headers.ts";
@@ -98,7 +99,9 @@ function returning(deps: AdminDependencies, from: Channel, sequence: Sequence, s
   const isReachable = target === undefined
     ? !isTwoSteps && isChannelName(to) && !to.startsWith(STREAM_CHANNEL_PREFIX)
     : target.stream?.config.mirror === undefined;
-  if (!isReachable) return `is from ${JSON.stringify(to)}, which is gone or takes no publishes`;
+  if (!isReachable || accountOfChannel(to) !== accountOfChannel(from.name)) {
+    return `is from ${JSON.stringify(to)}, which is gone, takes no publishes or belongs to another account`;
+  }
   const index = target?.stream?.index;
   // Earlier releases did not record the subject.
   const subject = index === undefined ? to : letter.subject ?? index.subjectAt(letter.sequence)?.name ?? "";

@@ -12,7 +12,14 @@ import type { Operation, Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { decodeText } from "../../protocol/text.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { type Effect, type Machine, namesOf, type Subscription } from "../../streaming/mod.ts";
+import {
+  accountState,
+  deadLetterChannelOf,
+  type Effect,
+  type Machine,
+  namesOf,
+  type Subscription,
+} from "../../streaming/mod.ts";
 import {
   fieldsUnder,
   type MessageReader,
@@ -163,8 +170,8 @@ export class DeadLetters {
   #channelFor(letter: Letter): string | undefined {
     const { channel: source, group } = letter.subscription;
     const subject = group?.consumer?.config.dead_letter;
-    if (subject === undefined) return source.limits.deadLetter;
-    const { streams, subjects } = this.#deps.machine.state;
+    if (subject === undefined) return deadLetterChannelOf(source);
+    const { streams, subjects } = accountState(this.#deps.machine.state, source.stream!.account);
     const target = streams.get(subjects.findCovering(subject)?.value ?? "");
     if (target !== undefined && target !== source) return target.name;
     this.#failed(letter, "no other stream captures that subject");
@@ -199,7 +206,7 @@ export class DeadLetters {
 
 /** Returns the subject of the subscription's dead letters, which for STAN is a channel's name. */
 function subjectOf({ group, channel }: Subscription): string | undefined {
-  return group?.consumer?.config.dead_letter ?? channel.limits.deadLetter;
+  return group?.consumer?.config.dead_letter ?? deadLetterChannelOf(channel);
 }
 
 function reasonOfFailure(outcome: Outcome): string | undefined {

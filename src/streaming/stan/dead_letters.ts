@@ -3,6 +3,7 @@
  * a copy is stored. One operation stores the copy and releases the original, so neither a crash nor a leader change
  * loses or duplicates a message.
  */
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import type { Original } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
@@ -30,7 +31,7 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
   const { channel, consumer } = owner;
   if (consumer !== undefined && awaitsFirstDelivery(consumer, sequence)) return false;
   const deliveries = deliveriesOf(owner, sequence);
-  if (hasOwnDeadLetters(owner) || (channel.limits.deadLetter ?? channel.name) !== channel.name) {
+  if (hasOwnDeadLetters(owner) || deadLetterChannelOf(channel) !== undefined) {
     if (consumer?.dispatch.keys !== undefined) {
       reserve(context, consumer, consumer.dispatch.keys.beginDeadLetter(sequence));
     }
@@ -47,6 +48,11 @@ export function endExhausted(context: Context, owner: Subscription, sequence: Se
   forgetRedeliveries(context, owner, sequence);
   release(context, owner, sequence);
   return true;
+}
+
+/** The server's dead-letter channel belongs to the streaming account, so it gets no messages of other accounts. */
+export function deadLetterChannelOf({ name, limits: { deadLetter } }: Channel): string | undefined {
+  return deadLetter === name || isAccountChannel(name) ? undefined : deadLetter;
 }
 
 /** Whether the subscription's consumer names a dead-letter subject. Its dead letters count as acknowledged. */

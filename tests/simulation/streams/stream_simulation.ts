@@ -11,6 +11,7 @@ import { FinalityWorkload } from "./finality_workload.ts";
 import { KeyOrderWorkload } from "./key_order_workload.ts";
 import { MirrorWorkload } from "./mirror_workload.ts";
 import { RemovalWorkload } from "./removal_workload.ts";
+import { ResetWorkload } from "./reset_workload.ts";
 import { RestartWorkload } from "./restart_workload.ts";
 import { ScheduleWorkload } from "./schedule_workload.ts";
 import { Site } from "./site.ts";
@@ -21,6 +22,7 @@ import type { Environment, Workload } from "./workload.ts";
 const WORKLOADS = [DispatchWorkload, RemovalWorkload, MirrorWorkload, RestartWorkload, FinalityWorkload];
 /** The digit before the last one can select another workload. The last digit still selects the topology. */
 const BY_TENS_DIGIT: Readonly<Record<number, new (environment: Environment) => Workload>> = {
+  6: ResetWorkload,
   7: BatchWorkload,
   8: KeyOrderWorkload,
   9: ScheduleWorkload,

@@ -24,6 +24,10 @@ Deno.test("in simulation, each key keeps its order, and dead letters are stored 
   }
 });
 
+Deno.test("in simulation, a reader that resets its consumer after each gap misses nothing", async () => {
+  for (const seed of [60, 65].slice(0, rounds(1, 2))) assertSound(streamSimulation, await simulateStreams(seed));
+});
+
 Deno.test("a seed of the streams simulation repeats its events", async () => {
   assert.equal((await simulateStreams(13)).digest, (await simulateStreams(13)).digest);
 });
