@@ -74,9 +74,9 @@ export function requeuedHeaders({ channel, sequence }: Provenance, before: Uint8
 /** Returns the id that the publisher gave the message; empty if it has none. */
 function messageIdIn(headers: Uint8Array): string {
   const lines = linesOf(headers);
-  const valueOf = (line = "") => line.slice(line.indexOf(":") + 1).trim();
-  return read(valueOf(lines.find((line) => MESSAGE_ID.test(line)))) ||
-    valueOf(lines.find((line) => line.startsWith("Nats-Msg-Id:")));
+  const fieldOf = (line = "") => line.slice(line.indexOf(":") + 1).trim();
+  return read(fieldOf(lines.find((line) => MESSAGE_ID.test(line)))) ||
+    fieldOf(lines.find((line) => line.startsWith("Nats-Msg-Id:")));
 }
 
 function withLines(
