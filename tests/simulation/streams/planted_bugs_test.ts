@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { DecisionTracker } from "../../../src/server/failover/decision_tracker.ts";
 import { MirrorWriter } from "../../../src/server/jetstream/mirror_writer.ts";
 import { Recorder } from "../../../src/server/replica/recorder.ts";
+import { KeyOrder } from "../../../src/streaming/core/key_order.ts";
 import { Machine } from "../../../src/streaming/machine.ts";
 import { rounds } from "../../support/series.ts";
 import { failureText, type InvariantName, Violation } from "../simulation.ts";
@@ -43,6 +44,17 @@ const BUGS: readonly PlantedBug[] = [
     digit: 2,
     caughtBy: ["copies are complete"],
     plant: () => replace(MirrorWriter.prototype, "whenStored", () => (callback) => callback()),
+  },
+  {
+    bug: "sends a key's next message before the ack of the previous one is committed",
+    digit: 81,
+    caughtBy: ["order per key"],
+    plant: () =>
+      replace(KeyOrder.prototype, "takeReady", (original) =>
+        function (this: KeyOrder) {
+          this.endCommit(Infinity);
+          return original.call(this);
+        }),
   },
   {
     bug: "does not persist acks",
