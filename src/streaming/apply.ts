@@ -25,6 +25,8 @@ export function applyOperation(context: Context, operation: Operation, index: nu
     case "publish": {
       const outcome = publish(context, operation, now);
       if (operation.original === undefined || isRefusal(outcome)) return outcome;
+      // A full stream has not stored the dead letter, so the original stays pending.
+      if (outcome.kind === "published" && outcome.count === 0 && operation.original.subscriptionId > 0) return outcome;
       acknowledgeOriginal(context, operation.original);
       const from = context.state.channels.get(operation.original.channel);
       if (from?.stream !== undefined) afterStreamChange(context, from, "expire");

@@ -13,6 +13,7 @@ import {
   isCounted,
   isExhausted,
   keepDelivered,
+  ordersByKey,
   pendingInOrder,
   type QueueGroup,
   recordRedeliveries,
@@ -34,7 +35,7 @@ import {
   redeliver,
   storeRecord,
 } from "./stan/mod.ts";
-import { numberPending, releaseAllRemoved } from "./consumers/mod.ts";
+import { numberPending, releaseAllRemoved, resumeKeyOrder } from "./consumers/mod.ts";
 
 /** Returns a message's timestamp, or 0n if the message was removed. */
 export type TimestampOf = (channel: string, sequence: Sequence) => Nanos;
@@ -132,7 +133,8 @@ function resumeAckWaits(
   const sequences = pendingInOrder(sub);
   pending.clear();
   for (const sequence of sequences) {
-    const stored = storedAt(sequence);
+    // With ordering by key, a message is released only together with its key.
+    const stored = storedAt(sequence) ?? (ordersByKey(consumer) ? now : undefined);
     if (stored === undefined) {
       context.acked(sub, sequence);
       continue;
@@ -143,6 +145,7 @@ function resumeAckWaits(
     setDeadline(sub, sequence, deadlines.get(sequence) ?? estimate);
   }
   if (sub.channel.stream!.index?.isComplete !== false) consumer.storedAckState = undefined;
+  resumeKeyOrder(context, consumer);
   expire(context, sub, now);
 }
 

@@ -25,6 +25,7 @@ export {
   conditionText,
   COPY_PREFIX,
   copyKey,
+  deadLetterChannelOf,
   type Destination,
   durableOf,
   durableRestoration,

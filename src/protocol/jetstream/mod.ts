@@ -13,6 +13,7 @@ export {
   refusalToChangeConsumer,
   samplePercent,
 } from "./consumer_config.ts";
+export { ORDER_NEEDS_INDEX } from "./consumer_metadata.ts";
 export {
   changedByLimits,
   consumerNamesProblem,

@@ -141,12 +141,15 @@ export class OperationApplier {
     const steps: Step[] = [];
     let hasCopies = false;
     for (const operation of run) {
+      const to = operation.kind === "publish" ? operation.channel : "";
+      const lastBefore = (ends.get(to) ?? this.#machine.state.channels.get(to))?.last;
       const act = this.#recording(operation, ends);
       if (act === undefined) continue;
       const { channel } = operation as Publish | CreateChannel;
       steps.push({ channel, act });
       if (operation.kind !== "publish" || operation.original === undefined) continue;
-      if (this.#machine.refusalOf(operation) !== undefined) continue;
+      // A sealed or full stream does not store the copy.
+      if (ends.get(channel)!.last === lastBefore) continue;
       hasCopies = true;
       this.#recorder.announceCopy(operation.original, { channel, sequence: ends.get(channel)!.last });
     }

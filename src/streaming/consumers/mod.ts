@@ -25,4 +25,5 @@ export {
   priorDeliveries,
   skipMissing,
 } from "./dispatch.ts";
+export { resumeKeyOrder } from "./key_dispatch.ts";
 export { releaseAllRemoved, releaseRemoved } from "./removed_messages.ts";

@@ -44,6 +44,8 @@ export {
 } from "./delivery_limits.ts";
 export { DispatchState } from "./dispatch_state.ts";
 export type { Effect, StreamEffect, WakeKey } from "./effects.ts";
+export { awaitsFirstDelivery, awaitsKeys, mayBeHeld, ordersByKey, releaseKey, reserve } from "./key_delivery.ts";
+export { KeyOrder } from "./key_order.ts";
 export { LegacyRemovals, type RecordedRemovals } from "./legacy_removals.ts";
 export type { KnownPublishes } from "./recent_publishes.ts";
 export {

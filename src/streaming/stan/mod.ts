@@ -27,7 +27,7 @@ export {
 } from "./admission.ts";
 export { type Backlog, backlogsOf, namesOf } from "./backlog.ts";
 export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
-export { acknowledgeOriginal, COPY_PREFIX, copyKey } from "./dead_letters.ts";
+export { acknowledgeOriginal, COPY_PREFIX, copyKey, deadLetterChannelOf } from "./dead_letters.ts";
 export { acknowledge, deliver } from "./delivery.ts";
 export { type Destination, inboxOf, movedTo } from "./moved.ts";
 export { forgetRedeliveries, release, reportDone } from "./pending.ts";

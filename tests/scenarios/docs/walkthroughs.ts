@@ -81,6 +81,16 @@ export const walkthroughs: readonly Walkthrough[] = [
   { page: "docs/stan.md", sections: ["Durable subscriptions"] },
   { page: "docs/library.md", sections: ["In a test", "A custom store"], setUp: linkRepository },
   { page: "docs/jetstream.md", sections: ["Enabling JetStream", "Sharing data with STAN clients"] },
+  {
+    page: "docs/consumers.md",
+    sections: [
+      "Ordering by key, dead letters and consumer reset",
+      "Ordering by key",
+      "Dead letters",
+      "Sending dead letters back",
+      "Resetting a consumer",
+    ],
+  },
   { page: "docs/jetstream.md", sections: ["Clustering"], hosts: THREE_HOSTS, end: assertOneCluster },
   {
     page: "docs/publishing.md",
