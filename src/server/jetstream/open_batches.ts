@@ -21,6 +21,8 @@ import type { PlainPublish } from "../requests/mod.ts";
 
 const PER_STREAM_MAX = 50;
 const BATCHES_MAX = 1_000;
+/** A batch is one log entry, and a cluster commits nothing else while that is replicated and synced. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
 export type AbandonReason = "timeout" | "large" | "incomplete" | "unsupported";
 
@@ -36,7 +38,7 @@ export interface OpenBatch {
 
 export interface BatchDependencies {
   readonly clock: Clock;
-  /** The most bytes of all open batches. One batch may have half of them. */
+  /** The most bytes of all open batches. One batch may have at most half of them. */
   readonly maxBytes: number;
   /** Called for a batch that is dropped. With a reason, its publisher may not learn of that. */
   readonly abandoned: (batch: OpenBatch, reason: AbandonReason | undefined) => void;
@@ -72,7 +74,8 @@ export class OpenBatches {
     const count = commit === END_OF_BATCH ? sequence - 1 : sequence;
     const batch = this.#streams.get(channel)?.get(id) ?? this.#open(channel, id, sequence, count);
     if ("err_code" in batch) return batch;
-    const { length: bytes } = publish.message.buffer;
+    // A subject transform can make the stored subject much longer than the published one.
+    const bytes = publish.message.buffer.length + publish.subject.length;
     const [refusal, reason] = this.#refusalOf(batch, headers, sequence, count, bytes) ?? [];
     if (refusal !== undefined) {
       this.#abandon(batch, reason);
@@ -116,7 +119,8 @@ export class OpenBatches {
     }
     if (sequence !== batch.messages.length + 1 || count === 0) return [PublishErrors.atomicIncomplete, "incomplete"];
     if (count > ATOMIC_MESSAGES_MAX) return [TOO_MANY_MESSAGES, "large"];
-    if (batch.bytes + bytes > maxBytes / 2) return [atomicTooLarge(`${Math.floor(maxBytes / 2)} bytes`), "large"];
+    const limit = Math.min(BATCH_BYTES_MAX, Math.floor(maxBytes / 2));
+    if (batch.bytes + bytes > limit) return [atomicTooLarge(`${limit} bytes`), "large"];
     return this.#bytes + bytes > maxBytes ? [PublishErrors.atomicTooMany, "large"] : undefined;
   }
 

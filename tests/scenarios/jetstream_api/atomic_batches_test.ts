@@ -79,8 +79,8 @@ virtualTest("open batches are limited in number, size and time", standalone, asy
   for (let i = 3; i <= 1_000; i++) client.publish("orders.a", "", "", member("b0", i));
   assert.equal(await codeOf(member("b0", 1_001, "1")), 10199);
   const large = "x".repeat(1_000_000);
-  for (let i = 1; i <= 67; i++) client.publish("orders.a", large, "", member("large", i));
-  assert.equal(await codeOf(member("large", 68, "1"), large), 10199);
+  for (let i = 1; i <= 16; i++) client.publish("orders.a", large, "", member("large", i));
+  assert.equal(await codeOf(member("large", 17, "1"), large), 10199);
   client.publish("orders.a", "", "", member("gap", 1));
   assert.equal(await codeOf(member("gap", 3, "1")), 10176);
   assert.deepEqual(reasons(), ["large", "large", "incomplete"]);
@@ -154,4 +154,14 @@ Deno.test("a crash at any disk call leaves all of a batch or nothing", async () 
     }
   }
   assert.ok(torn > 0, "no crash has cut a batch short");
+});
+
+virtualTest("open batches share a memory limit", standalone, async ({ client }) => {
+  await client.createStream(ORDERS);
+  const large = "x".repeat(1_000_000);
+  const send = (n: number) => client.request("orders.a", large, member(`b${n % 9}`, 1 + Math.floor(n / 9)));
+  let held = 0;
+  while (held < 140 && (await send(held))!.text === "") held++;
+  assert.equal(held, 134);
+  assert.equal((await client.json("orders.a", "", member("b0", 16, "1"))).count, 16);
 });
