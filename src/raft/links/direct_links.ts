@@ -128,7 +128,7 @@ export class DirectLinks {
   }
 
   /** Queues a message for the next {@link push}. Returns false if there is no link. */
-  send(to: string, message: Uint8Array): boolean {
+  send(to: string, message: readonly Uint8Array[]): boolean {
     return this.#peers.get(to)?.outgoing?.send(message) ?? false;
   }
 

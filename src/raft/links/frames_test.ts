@@ -1,13 +1,14 @@
 /** Frames survive any split of the stream, and invalid ones are refused before memory is allocated. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { payloadChecksum } from "../wire/mod.ts";
 import { FrameBuffer, FrameReader } from "./frames.ts";
 
 Deno.test("frames come out as they went in, however the stream is cut", () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 });
   fc.assert(fc.property(frames, fc.integer({ min: 1, max: 400 }), (sent, step) => {
     const buffer = new FrameBuffer();
-    for (const frame of sent) buffer.add(frame);
+    for (const frame of sent) buffer.add([frame.subarray(0, 7), frame.subarray(7)]);
     const stream = buffer.view();
     const reader = new FrameReader();
     const received: Uint8Array[] = [];
@@ -21,9 +22,30 @@ Deno.test("frames come out as they went in, however the stream is cut", () => {
   }));
 });
 
+Deno.test("kept frames stay intact while large and small ones follow", () => {
+  const sizes = fc.array(fc.constantFrom(0, 9, 40_000, 65_532, 65_533, 200_000), { maxLength: 6 });
+  const run = (sizes: number[], step: number) => {
+    const sent = sizes.map((size, i) => new Uint8Array(size).fill(i + 1));
+    const buffer = new FrameBuffer();
+    for (const frame of sent) buffer.add([frame]);
+    const reader = new FrameReader();
+    const received: Uint8Array[] = [];
+    for (let rest = buffer.view(); rest.length > 0;) {
+      const room = reader.room();
+      const part = rest.subarray(0, Math.min(step, room.length));
+      room.set(part);
+      reader.filled(part.length);
+      rest = rest.subarray(part.length);
+      for (let frame = reader.next(); frame !== undefined; frame = reader.next()) received.push(reader.keep(frame));
+    }
+    assert.deepEqual(received.map(payloadChecksum), sent.map(payloadChecksum));
+  };
+  fc.assert(fc.property(sizes, fc.integer({ min: 1000, max: 300_000 }), run), { seed: 1 });
+});
+
 Deno.test("a frame larger than the buffer is taken, one larger than any message is not", () => {
   const buffer = new FrameBuffer();
-  buffer.add(new Uint8Array(3_000_000).fill(7));
+  buffer.add([new Uint8Array(3_000_000).fill(7)]);
   const reader = new FrameReader();
   const stream = buffer.view();
   for (let at = 0; at < stream.length;) {

@@ -68,7 +68,7 @@ export class IncomingLink {
     for (let frame = reader.next(); frame !== undefined && !this.#isClosed; frame = reader.next()) {
       for (const message of seal === undefined ? [frame] : framesIn(seal.open(frame))) {
         if (message.length === 0) this.#answer();
-        else this.#deps.message(message.slice());
+        else this.#deps.message(reader.keep(message));
         handedOut ||= message.length > 0;
       }
     }

@@ -2,12 +2,12 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Connection } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { FrameBuffer } from "./frames.ts";
+import { FrameBuffer, lengthOf } from "./frames.ts";
 import type { RecordSeal } from "./record_seal.ts";
 
 /** More than a follower's replication window. Messages beyond this backlog go over NATS. */
 const MAX_WAITING = 8 * 1024 * 1024;
-const QUESTION = new Uint8Array(0);
+const PING: readonly Uint8Array[] = [];
 
 export interface OutgoingLinkDependencies {
   readonly connection: Connection;
@@ -31,10 +31,10 @@ export class OutgoingLink {
     void this.#read();
   }
 
-  /** Queues `message` for the next {@link push}. Returns false if the link cannot take it. */
-  send(message: Uint8Array): boolean {
+  /** Queues the message that consists of these parts for the next {@link push}. Returns false if the link cannot take it. */
+  send(message: readonly Uint8Array[]): boolean {
     const { length } = this.#filling;
-    if (this.#isClosed || (length > 0 && length + message.length > MAX_WAITING)) return false;
+    if (this.#isClosed || (length > 0 && length + lengthOf(message) > MAX_WAITING)) return false;
     this.#filling.add(message);
     return true;
   }
@@ -48,7 +48,7 @@ export class OutgoingLink {
   ask(): void {
     if (this.#askedAt !== undefined || this.#isClosed) return;
     // A ping ignores the backlog limit, because a dead peer may be the cause of the backlog.
-    this.#filling.add(QUESTION);
+    this.#filling.add(PING);
     this.#askedAt = this.#deps.clock.now();
     this.push();
   }

@@ -15,7 +15,7 @@ Deno.test("a silent peer is detected regardless of the backlog", async () => {
     broken() {},
   });
   const message = new Uint8Array(1024 * 1024);
-  while (link.send(message)) link.push();
+  while (link.send([message])) link.push();
   link.ask();
   await clock.advance(300);
   assert.equal(link.silence, 300);

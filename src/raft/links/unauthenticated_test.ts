@@ -75,7 +75,7 @@ class Process {
 
 async function reaches(fixture: Fixture): Promise<boolean> {
   await fixture.meet();
-  const taken = fixture.a.links.send("b", bytes("hello"));
+  const taken = fixture.a.links.send("b", [bytes("hello")]);
   fixture.a.links.push();
   await fixture.clock.advance(100);
   assert.deepEqual(fixture.b.received, taken ? ["hello"] : []);
@@ -145,10 +145,10 @@ Deno.test("a record that was changed on its way ends an encrypted link", async (
   fixture.sockets.onWrite = (from, written) => {
     if (from === "a" && written.length > 30) written[20]! ^= 1;
   };
-  assert.equal(fixture.a.links.send("b", bytes("a message that is long enough")), true);
+  assert.equal(fixture.a.links.send("b", [bytes("a message that is long enough")]), true);
   fixture.a.links.push();
   await fixture.clock.advance(10);
   assert.deepEqual(fixture.b.received, []);
-  assert.equal(fixture.a.links.send("b", bytes("the next one")), false);
+  assert.equal(fixture.a.links.send("b", [bytes("the next one")]), false);
   assert.equal(fixture.b.log.count(/^ERR direct link from node "a" closed: .{5}/), 1, fixture.b.log.lines.join("\n"));
 });

@@ -9,7 +9,7 @@ import type { Millis } from "../../protocol/units.ts";
 import type { Message } from "../core/mod.ts";
 import { cutIntoChunks, isChunk, Reassembly } from "./chunks.ts";
 import { type Lane, nodeSubject } from "./subjects.ts";
-import { decodeMessage, encodeMessage, NO_BOOT } from "./wire_format.ts";
+import { decodeMessage, encodeMessage, encodeParts, NO_BOOT } from "./wire_format.ts";
 
 export interface TransportEvents {
   /** A valid message for this node has arrived. */
@@ -22,8 +22,8 @@ export interface TransportEvents {
 
 /** An optional direct path to other nodes. */
 export interface DirectPath {
-  /** Queues a message for the next {@link push}. Returns false if there is no path. */
-  send(to: string, message: Uint8Array): boolean;
+  /** Queues a message, given in parts, for the next {@link push}. Returns false if there is no path. */
+  send(to: string, message: readonly Uint8Array[]): boolean;
   push(): void;
 }
 
@@ -105,12 +105,13 @@ export class Transport {
   /** Sends a message. One that cannot be sent now is dropped, as NATS itself may do. */
   send(message: Message): void {
     if (this.#closed) return;
-    const { clusterId, boot, control, bulk } = this.#options;
+    const { clusterId, boot, control, bulk, directPath } = this.#options;
     const peer = this.#peer(message.to);
     const onControl = CONTROL_MESSAGES.has(message.kind);
     const bus = onControl ? control : bulk;
-    const bytes = encodeMessage(message, { clusterId, fromBoot: boot, toBoot: peer.boot, maxPayload: bus.maxPayload });
-    if (!onControl && this.#isHeard(peer) && this.#options.directPath?.send(message.to, bytes)) return;
+    const envelope = { clusterId, fromBoot: boot, toBoot: peer.boot, maxPayload: bus.maxPayload };
+    if (!onControl && this.#isHeard(peer) && directPath?.send(message.to, encodeParts(message, envelope))) return;
+    const bytes = encodeMessage(message, envelope);
     const subject = peer.subjects[onControl ? "c" : "d"];
     const limit = Math.min(bus.maxPayload, peer.maxPayload) - REPLY_OVERHEAD_BYTES;
     if (bytes.length <= limit) return void bus.publish(subject, bytes);

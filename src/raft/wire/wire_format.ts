@@ -145,6 +145,18 @@ const writer = new ByteWriter();
 
 /** Returns the encoded message as a view that is valid until the next call. */
 export function encodeMessage(message: Message, envelope: Envelope): Uint8Array {
+  for (const payload of writeHead(message, envelope)) writer.bytes(payload);
+  return writer.view();
+}
+
+/** As {@link encodeMessage}, without copying the payloads of entries: they follow the head as parts of their own. */
+export function encodeParts(message: Message, envelope: Envelope): Uint8Array[] {
+  const payloads = writeHead(message, envelope);
+  return [writer.view(), ...payloads];
+}
+
+/** Returns the payloads that belong after the head. */
+function writeHead(message: Message, envelope: Envelope): readonly Uint8Array[] {
   writer.clear();
   writer.u32(0);
   writer.u32(0);
@@ -165,8 +177,7 @@ export function encodeMessage(message: Message, envelope: Envelope): Uint8Array 
   const head = writer.length;
   writer.setU32(4, head - 8);
   writer.setU32(0, writer.checksum(4, head));
-  for (const payload of payloads) writer.bytes(payload);
-  return writer.view();
+  return payloads;
 }
 
 function writeBody(into: ByteWriter, message: Message): readonly Uint8Array[] {
