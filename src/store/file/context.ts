@@ -4,6 +4,7 @@ import type { Commands } from "../../ports/commands.ts";
 import type { Files } from "../../ports/files.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
+import type { BlockPool } from "./block_pool.ts";
 import type { KnownChannel } from "./inventory.ts";
 import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
@@ -31,6 +32,7 @@ export interface FileContext {
   /** Absent if each file is fsynced by itself. */
   readonly wal: WriteAheadLog | undefined;
   readonly cacheBudget: ReadCacheBudget;
+  readonly blockPool: BlockPool;
   /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;
   /**

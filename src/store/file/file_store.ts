@@ -298,6 +298,7 @@ class FileStore implements Store {
   async #maintain(now: Millis): Promise<void> {
     this.#context.tick = this.#context.ports.clock.wall();
     this.#context.wal?.maintain(now);
+    this.#context.blockPool.maintain();
     for (const channel of [...this.#channels.values()]) {
       if (this.#jobs.isDeleting(channel)) continue;
       const { messages, subscriptions, notes } = channel;

@@ -1,6 +1,7 @@
 /** What precedes the recovery of a file store: its root directory, and the components that all its channels share. */
 import { FileFailed } from "../../ports/files.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import { BlockPool } from "./block_pool.ts";
 import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
 import type { FileStoreOptions } from "./file_store_options.ts";
@@ -10,6 +11,8 @@ import { guardedFiles, WriteAheadLog } from "./wal/mod.ts";
 
 /** Marks that the last startup was allowed to truncate torn files. */
 const TRUNCATE_MARK = ".truncate.lck";
+/** The block pool scales with the read caches, which follow the memory limit, down to this size. */
+const MIN_POOL_BYTES = 1024 * 1024;
 
 export function createContext(all: FileStoreOptions, given: FileStorePorts): FileContext {
   const writer = new DiskWriter(
@@ -35,6 +38,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     writer,
     wal,
     cacheBudget: new ReadCacheBudget(all.readCacheBytes),
+    blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     tick: ports.clock.wall(),
     unclean: false,
     known: undefined,

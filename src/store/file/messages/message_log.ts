@@ -68,7 +68,7 @@ export class FileMessageLog implements MessageLog {
     limits: ChannelLimits,
     readonly context: FileContext,
   ) {
-    this.#tail = new Tail(context.checksum);
+    this.#tail = new Tail(context.checksum, context.blockPool);
     const { readBufferSize, crc } = context.options;
     this.#cache = new ReadCache(context.cacheBudget, readBufferSize, crc ? context.checksum : undefined);
     this.#entries = new EntryFinder(this.#tail, this.#cache);

@@ -13,6 +13,7 @@ import {
   visitBlock,
   WORDS,
 } from "../../memory/mod.ts";
+import type { BlockPool } from "../block_pool.ts";
 import { type Checksum, HEADER_SIZE, sealEntry, writeHeader } from "../format/mod.ts";
 import { type Extent, type Slice, SliceBlock } from "./slice.ts";
 import type { DiskWriter, WriteSteps } from "../disk/mod.ts";
@@ -27,22 +28,20 @@ const KEPT_BYTES = 4 * BLOCK_SIZE;
 export const SYNCED_AT_ONCE: Offset = 8 * 1024 * 1024;
 /** Without appends or reads for this long, written messages are no longer kept. */
 const IDLE_TIME: Millis = 1000;
-/** The maximum number of pooled buffers. */
-const MAX_POOLED_BUFFERS = 4;
 
 export class Tail {
   readonly #blocks: SliceBlock[] = [];
   readonly #stamp = new MsgStamp();
   readonly #checksum: Checksum;
-  /** Buffers of dropped blocks, for reuse. */
-  readonly #pool: Uint8Array[] = [];
+  readonly #pool: BlockPool;
   /** Bytes of records that are not in a data file. */
   unwritten = 0;
   /** There was an append or read since the last {@link maintain}. */
   isUsed = false;
   #idleSince: Millis = -Infinity;
 
-  constructor(checksum: Checksum) {
+  constructor(checksum: Checksum, pool: BlockPool) {
+    this.#pool = pool;
     this.#checksum = checksum;
   }
 
@@ -63,7 +62,7 @@ export class Tail {
     const blocks = this.#blocks;
     let block = blocks.length === 0 ? undefined : blocks[blocks.length - 1]!;
     if (block === undefined || block.slice !== slice || block.last !== sequence - 1 || !block.reserve(needed)) {
-      block = this.#newBlock(slice, sequence, block);
+      block = this.#newBlock(slice, sequence, needed, block);
       block.reserve(needed);
       blocks.push(block);
     }
@@ -76,13 +75,20 @@ export class Tail {
     return size;
   }
 
-  /** A block that follows a full one is allocated at full size; other blocks grow on demand. */
-  #newBlock(slice: Slice, sequence: Sequence, before: SliceBlock | undefined): SliceBlock {
-    if (before === undefined || before.data.length < BLOCK_SIZE) {
+  /** A block for a large message, or after a full block, has its full size at once; other blocks grow on demand. */
+  #newBlock(slice: Slice, sequence: Sequence, needed: number, before: SliceBlock | undefined): SliceBlock {
+    if (needed < BLOCK_SIZE && (before === undefined || before.data.length < BLOCK_SIZE)) {
       return new SliceBlock(slice, slice.records, sequence, slice.end);
     }
-    const data = this.#pool.pop() ?? new Uint8Array(BLOCK_SIZE);
-    return new SliceBlock(slice, slice.records, sequence, slice.end, data, new Uint32Array(before.entries.length));
+    const data = this.#pool.take(Math.max(needed, BLOCK_SIZE));
+    return new SliceBlock(
+      slice,
+      slice.records,
+      sequence,
+      slice.end,
+      data,
+      before && new Uint32Array(before.entries.length),
+    );
   }
 
   /** Writes the records of a slice, up to `end` in its data file. Throws FileFailed. */
@@ -196,12 +202,9 @@ export class Tail {
       const block = blocks[dropped]!;
       if (block.last > block.slice.flushed.last || (!all && dropped === blocks.length - 1)) break;
       bytes -= block.data.length;
-      if (!all && block.data.length === BLOCK_SIZE && this.#pool.length < MAX_POOLED_BUFFERS) {
-        this.#pool.push(block.data);
-      }
+      if (!all && block.data.length >= BLOCK_SIZE) this.#pool.give(block.data);
       dropped++;
     }
-    if (all) this.#pool.length = 0;
     if (dropped > 0) blocks.splice(0, dropped);
   }
 
@@ -213,7 +216,7 @@ export class Tail {
   }
 
   clear(): void {
-    this.#blocks.length = this.#pool.length = 0;
+    this.#blocks.length = 0;
     this.unwritten = 0;
   }
 }
