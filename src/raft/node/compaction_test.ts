@@ -273,7 +273,9 @@ Deno.test("the trailing log is limited in bytes as well as in entries", async ()
   for (let i = 0; i < 15; i++) await fill(cluster, leader, 10, `${i}`.padEnd(1_000, "."));
   await cluster.clock.advance(20_000);
   for (const node of cluster.alive) {
-    const bytes = node.files.tree("/raft/test/log").filter(({ path }) => path.endsWith(".wal")).length * 4_000;
+    const segments = node.files.tree("/raft/test/log").filter(({ path }) => path.endsWith(".wal"));
+    // Each batch of ten entries exceeds the segment size, and gets a segment of its own.
+    const bytes = segments.length * 10_000;
     assert.ok(bytes >= 10_000 && bytes <= 70_000, `node ${node.name} keeps ${bytes} of 150,000 bytes`);
   }
 });

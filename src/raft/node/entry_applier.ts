@@ -39,8 +39,13 @@ const RETRY_INTERVAL: Millis = 500;
 /** Limits what is applied with one flush of the store. */
 const RUN_ENTRIES = 256;
 const RUN_BYTES = 1024 * 1024;
-/** A follower applies entries after this delay, or sooner once `MAX_BATCH_BYTES` have accumulated. */
+/**
+ * A follower applies entries after this delay, or sooner once it has this many entries or bytes. The next append waits while it
+ * applies, so the size of a batch sets the tail latency of commits. A full batch is applied right after an acknowledgement,
+ * while the leader and the client are busy.
+ */
 const MAX_BATCH_DELAY: Millis = 50;
+const MAX_BATCH_ENTRIES = 8;
 const MAX_BATCH_BYTES = 256 * 1024;
 
 /** Returns the log line for a full store. */
@@ -108,15 +113,17 @@ export class EntryApplier {
       this.#batchedBytes += entryBytes(entry);
     }
     const mayWait = entries.every(({ kind }) => kind === "operations" || kind === "facts");
-    const isMuch = this.#queue.length - this.#next >= RUN_ENTRIES || this.#batchedBytes >= MAX_BATCH_BYTES;
+    const isMuch = this.#queue.length - this.#next >= MAX_BATCH_ENTRIES || this.#batchedBytes >= MAX_BATCH_BYTES;
     if (!mayWait || isMuch) return this.hurry();
-    this.#batchTimer ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => this.hurry());
+    // The timer is left running across batches, which is cheaper than setting it for each.
+    this.#batchTimer ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => {
+      this.#batchTimer = undefined;
+      this.hurry();
+    });
   }
 
   /** Applies the batched entries now, because a client or a read may be waiting. */
   hurry(): void {
-    this.#batchTimer?.();
-    this.#batchTimer = undefined;
     this.#batchedBytes = 0;
     if (this.#next < this.#queue.length) this.#run();
   }
