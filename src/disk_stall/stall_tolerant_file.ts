@@ -97,7 +97,7 @@ export class StallTolerantFile implements OpenFile {
 
   close(): void {
     this.#files.change(this.path, () => {
-      this.#files.written.delete(this.inner!);
+      this.#files.closed(this.inner!);
       this.inner!.close();
     });
   }

@@ -13,7 +13,7 @@ import {
   type OpenOptions,
   type Unanswered,
 } from "../ports/files.ts";
-import type { Clock } from "../ports/clock.ts";
+import type { Cancel, Clock } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Pending, STALL_THRESHOLD, StallTolerantFile } from "./stall_tolerant_file.ts";
 import type { DiskStall } from "./disk_stall.ts";
@@ -51,6 +51,9 @@ export class StallTolerantFiles implements Files {
   readonly pending = new Map<string, Set<Pending>>();
   /** The open files that were written to. One of them is used to probe the disk. */
   readonly written = new Set<OpenFile>();
+  /** The background fsyncs in flight, oldest first. */
+  readonly #syncs = new Set<{ readonly file: OpenFile; readonly deadline: Millis }>();
+  #watchdog: Cancel | undefined;
 
   /** `clock` is the process's clock, which never pauses. */
   constructor(inner: Files, clock: Clock, stall: DiskStall, events: StallEvents) {
@@ -162,12 +165,35 @@ export class StallTolerantFiles implements Files {
 
   /** Syncs in the background, and pauses the part on a stall, because its writes would otherwise fill the memory. */
   async watchedSync(file: OpenFile): Promise<void> {
-    const cancel = this.#clock.wakeAt(this.#clock.now() + SYNC_TIMEOUT, () => this.#stallFor(file));
+    const sync = { file, deadline: this.#clock.now() + SYNC_TIMEOUT };
+    this.#syncs.add(sync);
+    if (this.#watchdog === undefined && this.written.size > 0) this.#watch(sync.deadline);
     try {
       await file.sync();
     } finally {
-      cancel();
+      this.#syncs.delete(sync);
     }
+  }
+
+  /** One timer watches all fsyncs, because a leader makes one per commit. */
+  #watch(at: Millis): void {
+    this.#watchdog?.();
+    this.#watchdog = this.#clock.wakeAt(at, () => {
+      this.#watchdog = undefined;
+      for (const sync of this.#syncs) {
+        if (sync.deadline > this.#clock.now()) return this.#watch(sync.deadline);
+        this.#syncs.delete(sync);
+        this.#stallFor(sync.file);
+      }
+    });
+  }
+
+  /** To be called for each file that is closed. With the last one the timer ends, so that the process can exit. */
+  closed(file: OpenFile): void {
+    this.written.delete(file);
+    if (this.written.size > 0) return;
+    this.#watchdog?.();
+    this.#watchdog = undefined;
   }
 
   /** Pauses the part until the writes to `file` are durable, unless it has been closed. */
