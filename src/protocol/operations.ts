@@ -62,13 +62,6 @@ export function messageKind({ bounds }: PackedMessages, i: number): MessageKind 
   return bounds[mark + 2]! > bounds[mark + 1]! ? "copy" : "plain";
 }
 
-/**
- * Whether these messages are copies of stored ones, which keep their timestamp. A client's publish always has a guid.
- */
-export function isCopy({ bounds }: PackedMessages): boolean {
-  return bounds[1] === bounds[2];
-}
-
 /** The start position of a new subscription. Positions relative to the newest message are resolved at apply time. */
 export type Start =
   | { readonly kind: "new" }

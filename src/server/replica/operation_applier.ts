@@ -9,13 +9,13 @@ import { limitsOf } from "../../protocol/limits.ts";
 import {
   type CreateChannel,
   type DeleteMessage,
-  isCopy,
+  messageKind,
   type Operation,
   type Original,
   type Publish,
 } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
-import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, loadingChannel, type Machine, timestampsOf } from "../../streaming/mod.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { storeLoaded } from "./loaded_messages.ts";
@@ -23,6 +23,9 @@ import type { Outbound, RefusedRecord } from "./outbound.ts";
 import type { RecentRequests } from "./recent_requests.ts";
 import type { Recorder } from "./recorder.ts";
 import { measureStreams } from "./stream_sizes.ts";
+
+/** A client's publish is applied sooner than this after it got its timestamp. */
+const RESTORED_AGE: Nanos = 10_000_000_000n;
 
 export interface ApplierDependencies {
   readonly machine: Machine;
@@ -205,7 +208,9 @@ export class OperationApplier {
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
     ends.set(channel, { last: end.last + messages.count, lastTimestamp });
     return () => {
-      if (!isCopy(messages)) this.#recordArrival(channel, end.last);
+      // A restored message keeps its age. It is plain like a JetStream publish, but its timestamp is old.
+      const isRestored = messageKind(messages, 0) === "plain" && this.#clock.wall() - publish.time > RESTORED_AGE;
+      if (!isRestored) this.#recordArrival(channel, end.last);
       return this.#recorder.append({ channel, messages, step, first: end.last + 1, time });
     };
   }

@@ -230,3 +230,19 @@ virtualTest("stream info counts a publish that was in flight when the request ar
   await clock.advance(10);
   assert.equal(await client.countIn("F"), 2);
 });
+
+for (const subject of ["J.a", "J.*"]) {
+  virtualTest(
+    `a wall clock jump does not expire a recent message on ${subject}`,
+    standalone,
+    async ({ client, clock }) => {
+      await client.createStream({ name: "J", subjects: [subject], max_age: 20e9 });
+      await client.json("J.a", "x");
+      clock.shiftWall(3_600_000_000_000n);
+      await clock.advance(10_000);
+      assert.equal(await client.countIn("J"), 1);
+      await clock.advance(12_000);
+      assert.equal(await client.countIn("J"), 0);
+    },
+  );
+}
