@@ -1,11 +1,11 @@
 /** Follows the applied log entries and notes which client requests they decide. */
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
-import { MARKS, type Operation, type Publish } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes } from "../../protocol/publish_outcomes.ts";
 import { packedStanKey, packedStreamPublishKey, type RequestKey, streamSeed } from "../../protocol/request_keys.ts";
-import { isPlain, isStreamPublish, type RequestLedger } from "../requests/mod.ts";
+import { isStreamPublish, type RequestLedger } from "../requests/mod.ts";
 import { RecentReplies } from "./recent_replies.ts";
 
 export class DecisionTracker implements DecisionObserver {
@@ -52,13 +52,13 @@ export class DecisionTracker implements DecisionObserver {
     for (let i = 0; i < count; i++) {
       const mark = i * MARKS;
       const result = outcomes.next();
-      if (!isPlain(bounds, mark)) {
+      const kind = messageKind(messages, i);
+      if (kind === "stan") {
         // The machine remembers the STAN publishes that it stores.
         if (isRefused && isCounted) this.#ledger.decided(packedStanKey(messages, i), now);
         continue;
       }
-      // A message with a guid and no client comes from a mirror or source, not from a request.
-      if (bounds[mark + 2]! > bounds[mark + 1]!) continue;
+      if (kind === "copy") continue;
       if (isCounted) this.#ledger.decided(packedStreamPublishKey(seed, messages, i), now);
       this.replies.add(channel, bytes, bounds[mark + 2]!, bounds[mark + 3]!, result, decidedAt);
     }

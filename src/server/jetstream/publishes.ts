@@ -14,14 +14,14 @@ import {
   readPublishConditions,
   refusalHeaders,
 } from "../../protocol/jetstream/mod.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import type { AckDetails, Outcome } from "../../protocol/outcomes.ts";
 import { PublishOutcomes, type Stored } from "../../protocol/publish_outcomes.ts";
 import { packedStreamPublishKey, type RequestKey, streamPublishKey, streamSeed } from "../../protocol/request_keys.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import type { Channel, Machine, Stream } from "../../streaming/mod.ts";
 import type { TakeLate } from "../failover/mod.ts";
-import { copyOf, isPlain, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
+import { copyOf, type PlainReplies, type PublishBatch, type Publisher } from "../requests/mod.ts";
 import type { Advisories } from "./advisories.ts";
 import { type AbandonReason, type OpenBatch, OpenBatches } from "./open_batches.ts";
 import { admitPublish } from "./publish_admission.ts";
@@ -260,7 +260,7 @@ export class StreamPublishes implements PlainReplies {
     for (let i = 0; i < messages.count; i++) {
       const place = batch.placeOf(i);
       const result = results[place]?.next();
-      if (result === undefined || !isPlain(messages.bounds, i * MARKS)) continue;
+      if (result === undefined || messageKind(messages, i) === "stan") continue;
       const channel = batch.channels[place]!;
       this.reply(channel, replySubjectOf(messages, i), result);
       if (!("sequence" in result) || result.isDuplicate) continue;
@@ -273,7 +273,7 @@ export class StreamPublishes implements PlainReplies {
     const error = notStored(text);
     const isOwn = this.#ownPlaces(batch);
     for (let i = 0; i < messages.count; i++) {
-      if (!isOwn[batch.placeOf(i)] || !isPlain(messages.bounds, i * MARKS)) continue;
+      if (!isOwn[batch.placeOf(i)] || messageKind(messages, i) === "stan") continue;
       const channel = batch.channels[batch.placeOf(i)]!;
       const subject = replySubjectOf(messages, i).slice();
       const key = packedStreamPublishKey(streamSeed(channel), messages, i);

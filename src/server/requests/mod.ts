@@ -10,7 +10,7 @@ export { EffectPerformer } from "./effect_performer.ts";
 export { EarlyRequests } from "./early_requests.ts";
 export { copyOf, replyTo } from "./inbound.ts";
 export { commit, type CommitDependencies, settle } from "./ordered_commit.ts";
-export { isPlain, type PlainReplies } from "./publish_replies.ts";
+export { type PlainReplies } from "./publish_replies.ts";
 export type { PublishBatch } from "./publish_batch.ts";
 export { Publisher } from "./publisher.ts";
 export type { RefusalCounts, RefusedPublishes } from "./refused_publishes.ts";

@@ -11,7 +11,7 @@ import { sameBytes } from "../../protocol/bytes.ts";
 import { MsgProto, PubAck } from "../../protocol/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
 import type { ApiError } from "../../protocol/jetstream/mod.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/outcomes.ts";
 import type { Stored } from "../../protocol/publish_outcomes.ts";
 import { FIELD_OVERHEAD, type PubMsgOffsets, writeField } from "../../protocol/publish_request.ts";
@@ -91,7 +91,7 @@ export class PublishReplies {
     const { tracing } = this.#log;
     for (let i = 0; i < count; i++) {
       const mark = i * MARKS;
-      if (isRefused(i) || isPlain(bounds, mark)) continue;
+      if (isRefused(i) || messageKind(messages, i) !== "stan") continue;
       if (tracing) this.#trace(messages, mark);
       if (bounds[mark + 3] === bounds[mark + 2]) continue;
       const end = writeField(
@@ -116,7 +116,7 @@ export class PublishReplies {
       const mark = i * MARKS;
       if (!isRefusal(outcome)) continue;
       this.refused.note(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
-      if (isPlain(bounds, mark)) continue;
+      if (messageKind(packed, i) !== "stan") continue;
       this.#refusals.error(() => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish));
       const subject = bytes.slice(bounds[mark + 2]!, bounds[mark + 3]!);
       const send = this.#ackSender(subject, packedMessage(packed, mark).guid, outcome.text);
@@ -184,11 +184,6 @@ export class PublishReplies {
     if (this.#ack.length < guidLength + FIELD_OVERHEAD) this.#ack = new Uint8Array(2 * guidLength + FIELD_OVERHEAD);
     return this.#ack;
   }
-}
-
-/** Whether a packed message is a JetStream publish, which has no client. */
-export function isPlain(bounds: Int32Array, mark: number): boolean {
-  return bounds[mark + 4] === bounds[mark + 3];
 }
 
 function keyOf({ buffer, replyStart, replyEnd }: Inbound, { guidStart, guidEnd }: PubMsgOffsets): number {

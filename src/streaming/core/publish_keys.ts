@@ -1,5 +1,5 @@
 /** A set of STAN publishes, keyed by the bytes of client and guid. It allocates nothing per message. */
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { copyBytes, sameBytes } from "../../protocol/bytes.ts";
 
 const FIRST_BYTES = 64 * 1024;
@@ -18,9 +18,11 @@ export class PublishKeys {
   size = 0;
 
   /** Adds the keys of the STAN publishes among these messages. */
-  add({ count, bytes, bounds }: PackedMessages): void {
-    for (let i = 0; i < count * MARKS; i += MARKS) {
-      if (isStanPublish(bounds, i)) this.#add(bytes, bounds[i + 3]!, bounds[i + 4]!, bounds[i + 1]!, bounds[i + 2]!);
+  add(messages: PackedMessages): void {
+    const { count, bytes, bounds } = messages;
+    for (let i = 0, at = 0; i < count; i++, at += MARKS) {
+      if (messageKind(messages, i) !== "stan") continue;
+      this.#add(bytes, bounds[at + 3]!, bounds[at + 4]!, bounds[at + 1]!, bounds[at + 2]!);
     }
   }
 
@@ -93,11 +95,6 @@ export class PublishKeys {
     this.#slots = new Int32Array(2 * this.#slots.length);
     for (let key = 0; key < this.size; key++) this.#place(key, this.#fields[key * FIELDS + 3]!);
   }
-}
-
-/** Whether the packed message at `mark` has a guid and a client. */
-export function isStanPublish(bounds: Int32Array, mark: number): boolean {
-  return bounds[mark + 2]! > bounds[mark + 1]! && bounds[mark + 4]! > bounds[mark + 3]!;
 }
 
 function grown<T extends Uint8Array | Int32Array>(from: T, to: T): T {

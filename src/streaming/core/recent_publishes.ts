@@ -4,10 +4,10 @@
  *
  * Each node keeps them in reusable slabs, and allocates nothing per message.
  */
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import { copyBytes } from "../../protocol/bytes.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { isStanPublish, PublishKeys } from "./publish_keys.ts";
+import { PublishKeys } from "./publish_keys.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SLAB_MESSAGES = 4096;
@@ -59,15 +59,16 @@ export class RecentPublishes {
   }
 
   /** Remembers the guid, reply subject and client of each STAN publish. */
-  add({ count, bytes, bounds }: PackedMessages, now: Millis): void {
+  add(messages: PackedMessages, now: Millis): void {
+    const { count, bytes, bounds } = messages;
     if (this.#span <= 0) return;
-    if (this.#openKeys !== undefined) this.#extendKeys({ count, bytes, bounds }, now);
+    if (this.#openKeys !== undefined) this.#extendKeys(messages, now);
     let slab = this.#slabs[this.#slabs.length - 1];
     for (let i = 0; i < count; i++) {
       const from = i * MARKS;
       const start = bounds[from + 1]!;
       const size = bounds[from + 4]! - start;
-      if (size > SLAB_BYTES || !isStanPublish(bounds, from)) continue;
+      if (size > SLAB_BYTES || messageKind(messages, i) !== "stan") continue;
       if (slab === undefined || slab.count === SLAB_MESSAGES || slab.used + size > SLAB_BYTES) {
         slab = this.#nextSlab(now);
       }

@@ -20,7 +20,7 @@ import {
   type ScheduleHeaders,
 } from "../../protocol/jetstream/mod.ts";
 import type { MessageParts } from "../../protocol/message_headers.ts";
-import { MARKS, type PackedMessages } from "../../protocol/operations.ts";
+import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { MessageSchedules, type Subject } from "../contents/mod.ts";
 import type { Context, Stream } from "../core/mod.ts";
@@ -40,9 +40,10 @@ export function firingMark(schedule: Sequence): Uint8Array {
 }
 
 /** Returns the sequence of the schedule that has produced message `i`, if one has. */
-export function scheduleFiredBy({ bytes, bounds }: PackedMessages, i: number): Sequence | undefined {
+export function scheduleFiredBy(messages: PackedMessages, i: number): Sequence | undefined {
+  const { bytes, bounds } = messages;
   const [start, end] = [bounds[i * MARKS + 1]!, bounds[i * MARKS + 2]!];
-  const isMarked = start < end && bytes[start] === FIRING_MARK && bounds[i * MARKS + 3] === bounds[i * MARKS + 4];
+  const isMarked = messageKind(messages, i) === "copy" && bytes[start] === FIRING_MARK;
   return isMarked ? Number(decoder.decode(bytes.subarray(start + 1, end))) : undefined;
 }
 
