@@ -194,7 +194,7 @@ const cases: readonly (readonly [name: string, flags: string, file: string | und
     "starts",
   ],
   ["nodes_connections", "", block("nodes_connections: true"), "starts"],
-  ["tuning of the reference's database", "", block("bolt_free_list_sync: true, bolt_free_list_map: true"), "starts"],
+  ["tuning of the Go server's database", "", block("bolt_free_list_sync: true, bolt_free_list_map: true"), "starts"],
   [
     "a short secret",
     "",

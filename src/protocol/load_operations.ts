@@ -4,7 +4,7 @@
  *     create channel, begin load → load messages … → finish load
  *
  * In between the stream is sealed, captures no subjects and has a name that no request can address. It therefore never looks
- * whole before it is, and whoever leads after a failure can recognise and delete it.
+ * whole before it is, and the leader after a failure can recognise and delete it.
  */
 import { bool, bytes, int64, message, string, uint64 } from "./schema.ts";
 import { copyBytes } from "./bytes.ts";

@@ -88,7 +88,7 @@ function shown(values: readonly number[]): string {
 }
 
 if (import.meta.main) {
-  console.log(`${"".padEnd(20)}  INFO after    processor time   ms, least and median of ${RUNS}`);
+  console.log(`${"".padEnd(20)}  INFO after    CPU time         ms, least and median of ${RUNS}`);
   for (const [name, command] of Object.entries(programs)) {
     for (const store of ["memory", "file"]) {
       if (command === undefined) continue;

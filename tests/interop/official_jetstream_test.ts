@@ -14,7 +14,7 @@ const EXCEPTIONS: ReadonlyMap<string, string> = new Map([
     "jsm - account limits",
     "with an operator, streaming needs credentials of a user, which their configuration has not",
   ],
-  ["jsm - stream update properties", "a server alone does not say that it keeps each message three times"],
+  ["jsm - stream update properties", "a standalone server does not say that it keeps each message three times"],
 ]);
 
 interface Results {

@@ -21,7 +21,7 @@ function partition(fixture: Scenario, url: string, channels: string[], command?:
 }
 
 for (
-  const [name, theirs, ours] of [["the reference", [reference!], undefined], ["this server", undefined, [
+  const [name, theirs, ours] of [["the Go server", [reference!], undefined], ["this server", undefined, [
     reference!,
   ]]] as const
 ) {

@@ -45,7 +45,7 @@ for (const kind of kinds) {
 
   sql("kill -9 while dead letters are written neither loses nor doubles one", killWhileBurying);
 
-  sql("streams and consumers are what they were when a server alone was killed", async (fixture, args) => {
+  sql("streams and consumers are what they were when a standalone server was killed", async (fixture, args) => {
     await killAndLook(fixture, ["-js", ...args]);
   });
 

@@ -76,7 +76,7 @@ async function readyLine(stderr: ReadableStream<Uint8Array>): Promise<void> {
   let text = "";
   for (;;) {
     const { value, done } = await reader.read();
-    if (done) throw new Error(`the reference did not start:\n${text}`);
+    if (done) throw new Error(`the Go server did not start:\n${text}`);
     text += decoder.decode(value, { stream: true });
     if (text.includes("Streaming Server is ready")) break;
   }
@@ -145,7 +145,7 @@ for (
   ] as const
 ) {
   Deno.test({
-    name: `the reference goes on where this store went on with ${name}`,
+    name: `the Go server goes on where this store went on with ${name}`,
     ignore,
     async fn() {
       const directory = await Deno.makeTempDir();
@@ -163,7 +163,7 @@ for (
 }
 
 Deno.test({
-  name: "the reference goes on where this store was killed",
+  name: "the Go server goes on where this store was killed",
   ignore,
   async fn() {
     const place = new Place();

@@ -30,7 +30,7 @@ for (const name of goClusterNames().filter((name) => rounds(0, 1) === 1 || FEW.i
       [...nodes.values()].map((node) => node.line(/the Go server's cluster log .* was set aside in .*go-server/)),
     );
     const leader = await Promise.any([...nodes.values()].map((node) => node.leads()));
-    await eventually(() => hasMessages(leader, fixture), "the messages that the reference finds");
+    await eventually(() => hasMessages(leader, fixture), "the messages that the Go server finds");
     for (const node of nodes.values()) await node.terminate();
     for (const node of Object.values(fixture.nodes)) {
       const state = takenOver(`${harness.folder}/${node.raft_dir}`, fixture);
@@ -164,7 +164,7 @@ scenario(
     const forced = harness.launch(["-cluster_force_members", "b", ...options]);
     assert.equal(await forced.exit(), 0, forced.tail());
     const alone = await harness.launch(options).leads();
-    await eventually(() => hasMessages(alone, fixture), "the messages that the reference finds");
+    await eventually(() => hasMessages(alone, fixture), "the messages that the Go server finds");
     await alone.terminate();
     const again = await harness.launch(options).leads();
     await again.line(

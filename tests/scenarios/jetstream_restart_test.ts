@@ -16,7 +16,7 @@ const SIZE = 1_000_000;
 const args = ["-js", "-sd", "store"];
 
 scenario(
-  "what is left of a large stream is known after a stop and after a kill, and told anew once a message was deleted",
+  "what is left of a large stream is known after a stop and after a kill, and told again once a message was deleted",
   async (fixture) => {
     /** Starts the server, reads the stream's state, applies `change`, and stops the server with `signal`. */
     const run = async (signal: Deno.Signal, change: (url: string) => Promise<unknown> = async () => {}) => {

@@ -44,7 +44,7 @@ scenario(
 );
 
 scenario(
-  "without its cluster a node that lost its log ends with the reference's text and a remedy",
+  "without its cluster a node that lost its log ends with the Go server's text and a remedy",
   async (fixture) => {
     const cluster = await Cluster.over(fixture, "embedded");
     const node = cluster.start("a", "-cluster_bootstrap", "-cluster_node_id", "a");

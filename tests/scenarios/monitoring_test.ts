@@ -19,7 +19,7 @@ function hasShared(): boolean {
   try {
     return Deno.statSync(shared).isDirectory;
   } catch {
-    console.warn("SKIPPED: most of the reference's monitoring pages are not beside this checkout; a few are compared");
+    console.warn("SKIPPED: most of the Go server's monitoring pages are not beside this checkout; a few are compared");
     return false;
   }
 }

@@ -11,7 +11,7 @@ function hasFixtures(): boolean {
   try {
     return Deno.statSync(fixtures).isDirectory;
   } catch {
-    console.warn("SKIPPED: the reference's monitoring pages are not beside this checkout");
+    console.warn("SKIPPED: the Go server's monitoring pages are not beside this checkout");
     return false;
   }
 }
@@ -175,7 +175,7 @@ Deno.test("monitoring: health, index, callbacks, unknown pages", async () => {
 });
 
 Deno.test({
-  name: "monitoring: pages have the keys, the order and the kinds of values that the reference's have",
+  name: "monitoring: pages have the keys, the order and the kinds of values that the Go server's have",
   ignore: !hasFixtures(),
   fn: async () => {
     const reference = (name: string) => shapeOf(JSON.parse(Deno.readTextFileSync(new URL(name, fixtures))));

@@ -184,7 +184,7 @@ export const MUTANTS: readonly Mutant[] = [
     favourites: ["duplicate", "isolateLeader", "healNetwork", "pause"],
   },
   {
-    rule: "no more is under way to a follower than its window",
+    rule: "no more is in flight to a follower than its window",
     seed: 76,
     changes: [{
       file: "progress.ts",

@@ -51,7 +51,7 @@ const plays: Readonly<Record<string, Act>> = {
     };
   },
 
-  "pending messages come at their time, counted anew": async (stan, name, saw) => {
+  "pending messages come at their time, counted again": async (stan, name, saw) => {
     await stan.connect(name);
     const subscription = await stan.sub(name, name, { ackWaitInSecs: ACK_WAIT });
     await stan.publishMany(name, name, 2);

@@ -80,7 +80,7 @@ Deno.test("a read is confirmed by a round that began after it, and not before th
   const round = lease.startRound(true);
   assert(!lease.wantsRound);
   lease.read(2);
-  assert(!lease.wantsRound, "a round is under way: the next one is for later reads");
+  assert(!lease.wantsRound, "a round is in flight: the next one is for later reads");
   lease.answered(peers.get("c")!, round, 1_000);
   lease.update();
   assert.deepEqual(readsOf(state), [{ read: 1, index: 0 }]);

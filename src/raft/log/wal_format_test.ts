@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { crc32c, payloadChecksum } from "../wire/mod.ts";
 import { chainFits, ENTRY, readRecord, RECORD_HEADER, recordSize, type WalRecord, writeRecord } from "./wal_format.ts";
 
-const payload = new TextEncoder().encode("what was agreed upon");
+const payload = new TextEncoder().encode("what was committed");
 
 function record(): Uint8Array {
   const bytes = new Uint8Array(recordSize(payload.length));

@@ -184,7 +184,7 @@ Deno.test("a forced add makes an unknown node a learner, which does not affect t
   await cluster.clock.advance(3_000);
   const voters = leader.journal.status().members.filter(({ voter }) => voter).map(({ id }) => id);
   assert.deepEqual(voters, ["a", "b", "c"]);
-  await cluster.done(leader.propose("still agreed upon"));
+  await cluster.done(leader.propose("still committed"));
   for (const ghost of ["ghost1", "ghost2", "ghost3"]) assert.equal(await ask(cluster, "remove", ghost), "+OK");
   assert.deepEqual(members(leader), ["a", "b", "c"]);
 });

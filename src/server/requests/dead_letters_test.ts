@@ -34,7 +34,7 @@ function exhausted(journal: object) {
 }
 
 Deno.test("nothing is committed while a node lacks dead-letter support, and the reason is reported", async () => {
-  const commit = () => assert.fail("agreed upon");
+  const commit = () => assert.fail("committed");
   const { clock, letters, letter, subscription } = exhausted({ outdatedMembers: ["old"], commit });
   letters.add(letter);
   await clock.advance(100);

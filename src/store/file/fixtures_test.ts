@@ -161,7 +161,7 @@ async function check(fixture: Fixture, one: FixtureCase): Promise<void> {
     const alarm = missed[`${fixture.fixture}/${one.name}`];
     if (alarm === undefined) assert.equal(losses, "", "a false alarm");
     else assert.match(losses, alarm);
-    assert.equal(one.outcome, "ok", "the reference fails here");
+    assert.equal(one.outcome, "ok", "the Go server fails here");
     await checkState(state, stateOf(fixture, one));
   } catch (error) {
     if (!(error instanceof StoreFailed) || one.outcome === "ok") throw error;

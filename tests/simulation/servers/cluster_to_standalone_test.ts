@@ -20,7 +20,7 @@ async function alone(files: MemoryFiles) {
   assert.equal(parsed.kind, "run");
   const ports = { clock: new VirtualClock(), random: new SeededRandom(1), files, log: silentLog, natsLog: silentLog };
   const { state, node } = await readServer(parsed.options, ports as unknown as System);
-  assert.equal(node, undefined, "it runs as a server alone");
+  assert.equal(node, undefined, "it runs as a standalone server");
   return {
     clients: state.clients.map(({ id }) => id),
     channels: state.channels.map(({ name, last, subscriptions }) => ({
