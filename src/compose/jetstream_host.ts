@@ -27,12 +27,13 @@ export class JetStreamHost {
   }
 
   /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
-  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream">> {
+  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount">> {
     const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
     const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
     return {
+      systemAccount: nats.jetStreamAccounts?.system,
       jetstream: (deps) => {
         const { obstacleToJetStream: obstacle, jetStreamAccounts: accounts } = nats;
         if (obstacle !== undefined && [...accounts?.names() ?? []].length === 0) {

@@ -152,7 +152,8 @@ export interface MessageBus {
 
   /**
    * Opens a bus in another account. It shares this bus's batch ends and backpressure. It neither sends nor receives while
-   * that account has no JetStream, unless it is the system account. Absent if the bus cannot reach other accounts.
+   * that account has no JetStream; in the system account, while only the streaming account can have streams. Absent if
+   * the bus cannot reach other accounts.
    */
   inAccount?(name: string): MessageBus;
 

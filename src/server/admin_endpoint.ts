@@ -1,34 +1,60 @@
-/** Receives admin commands while this server leads. The code that executes them is loaded with the first one. */
+/**
+ * Receives admin commands while this server leads, in the streaming account and in the system account. The code that
+ * executes them is loaded with the first one.
+ */
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
 import { adminSubject } from "../protocol/administration.ts";
+import type { ServerInfo } from "../protocol/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import { copyOf } from "./requests/mod.ts";
-import type { Administration, AdministrationDependencies } from "./admin/mod.ts";
+import type { AdminCaller, Administration, AdministrationDependencies } from "./admin/mod.ts";
+import { UserBus, type UserBusOptions } from "./user_bus.ts";
 
 /** The lazily loaded `admin/` module. */
 export interface AdminModule {
   readonly Administration: new (deps: AdministrationDependencies) => Administration;
 }
 
+/** An account in which admin commands arrive. */
+export interface AdminAccount extends AdminCaller {
+  /** Unlike the bus for replies, it receives admin subjects. */
+  readonly commands: MessageBus;
+}
+
+/** Returns the streaming account, and the system account if there is one. They may be the same account. */
+export function adminAccounts(
+  { bus, systemAccount }: { readonly bus: MessageBus; readonly systemAccount?: string | undefined },
+  info: () => ServerInfo,
+  refusals: UserBusOptions["refusals"],
+): AdminAccount[] {
+  const accountOf = (commands: MessageBus, isSystem: () => boolean) => ({
+    commands,
+    replies: new UserBus(commands, { refusals }),
+    isSystem,
+  });
+  const streaming = accountOf(bus, () => systemAccount !== undefined && info().account === systemAccount);
+  return systemAccount === undefined ? [streaming] : [streaming, accountOf(bus.inAccount!(systemAccount), () => true)];
+}
+
 /** The maximum number of commands in flight. */
 const IN_FLIGHT_MAX = 64;
 
 export class AdminEndpoint {
-  readonly #bus: MessageBus;
+  readonly #accounts: readonly AdminAccount[];
   readonly #clusterId: string;
   readonly #load: () => Awaitable<AdminModule>;
   readonly #deps: AdministrationDependencies;
   #administration: Promise<Administration> | undefined;
   #inFlight = 0;
-  #subscription: BusSubscription | undefined;
+  #subscriptions: readonly BusSubscription[] | undefined;
 
   constructor(
-    bus: MessageBus,
+    accounts: readonly AdminAccount[],
     clusterId: string,
     load: () => Awaitable<AdminModule>,
     deps: AdministrationDependencies,
   ) {
-    this.#bus = bus;
+    this.#accounts = accounts;
     this.#clusterId = clusterId;
     this.#load = load;
     this.#deps = deps;
@@ -37,24 +63,26 @@ export class AdminEndpoint {
   open(): void {
     const subject = adminSubject(this.#clusterId, ">");
     const commandStart = new TextEncoder().encode(subject).length - 1;
-    this.#subscription ??= this.#bus.subscribe(subject, (message) => {
-      const { buffer, subjectStart, subjectEnd } = message;
-      const command = new TextDecoder().decode(buffer.subarray(subjectStart + commandStart, subjectEnd));
-      // Further commands are dropped; the sender retries.
-      if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message));
-    });
+    this.#subscriptions ??= this.#accounts.map((account) =>
+      account.commands.subscribe(subject, (message) => {
+        const { buffer, subjectStart, subjectEnd } = message;
+        const command = new TextDecoder().decode(buffer.subarray(subjectStart + commandStart, subjectEnd));
+        // Further commands are dropped; the sender retries.
+        if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message), account);
+      })
+    );
   }
 
   close(): void {
-    this.#subscription?.unsubscribe();
-    this.#subscription = undefined;
+    for (const subscription of this.#subscriptions ?? []) subscription.unsubscribe();
+    this.#subscriptions = undefined;
   }
 
-  async #handle(command: string, message: Inbound): Promise<void> {
+  async #handle(command: string, message: Inbound, caller: AdminCaller): Promise<void> {
     this.#inFlight++;
     try {
       const administration = await this.#enter();
-      await administration?.handle(command, message);
+      await administration?.handle(command, message, caller);
     } finally {
       this.#inFlight--;
     }

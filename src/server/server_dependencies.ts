@@ -35,6 +35,8 @@ export interface ServerDependencies {
   readonly partitions?: Partitions;
   /** Loads the code that executes admin commands; absent if they are disabled. */
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
+  /** The NATS account in which admin commands reach the streams of all accounts. */
+  readonly systemAccount?: string | undefined;
   /** Creates the JetStream service; absent if JetStream is disabled. */
   readonly jetstream?:
     | ((deps: Omit<JetStreamDependencies, "domain" | "clusterName">) => JetStream | undefined)

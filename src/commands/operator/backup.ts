@@ -19,6 +19,8 @@ const FULL_PIECE = 256 * 1024;
 const PAUSE_MIN: Millis = 5;
 /** The exit code if the backup lacks messages. */
 const INCOMPLETE = 3;
+const OTHER_ACCOUNTS = "the streams of other accounts are not in the backup: log in to the system account to include " +
+  'them, or say --channels ">" to back up this account only';
 /** The number of placeholders for lost messages in one record. */
 const LOST_AT_ONCE = 100_000;
 
@@ -36,7 +38,7 @@ export const backup = singleCommand({
   async run(call) {
     const path = call.words[0]!;
     const channels = choiceOf(call.option("channels"));
-    const answers = await call.admin.askAll<{ items: (CopiedChannel | CopiedSubscription)[] }>(
+    const answers = await call.admin.askAll<{ items: (CopiedChannel | CopiedSubscription)[]; omits_accounts?: true }>(
       "backup.state",
       { channels },
       channels,
@@ -56,7 +58,10 @@ export const backup = singleCommand({
       target.abandon();
       throw error;
     }
-    if (lost === 0) return;
+    const omitsAccounts = answers.some((answer) => answer.omits_accounts === true);
+    if (lost === 0 && !omitsAccounts) return;
+    if (lost === 0) throw new CommandFailed(OTHER_ACCOUNTS, false, INCOMPLETE);
+    if (omitsAccounts) call.report(`${OTHER_ACCOUNTS}\n`);
     const those = lost === 1 ? "1 message is" : `${lost} messages are`;
     throw new CommandFailed(`${those} lost, and empty in the backup; all others are in it`, false, INCOMPLETE);
   },

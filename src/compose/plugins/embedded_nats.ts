@@ -26,6 +26,9 @@ const ALONE =
   "Nobody can use streaming: with an operator it needs credentials of a user in the account that it is for, " +
   "named as streaming.credentials";
 
+const WITHOUT_CREDENTIALS = "No streaming.credentials: STAN and admin commands are served in the system account, " +
+  "or in the account that owns the store";
+
 export const embeddedNats: BusPlugin = {
   async start(options, system): Promise<Nats> {
     const { network, clock, random, passwords, natsLog: log } = system;
@@ -69,7 +72,7 @@ export const embeddedNats: BusPlugin = {
         server.routes.announce();
       },
       greetClients: () => opening.resolve(),
-      connect: (role) => openBus(server, options.streaming.clusterId, role),
+      connect: (role) => openBus(server, options, role),
       connectUnlisted: () => server.openBus(`_NSS-${options.streaming.clusterId}-probe`),
       get account() {
         return account(server);
@@ -161,7 +164,11 @@ function warningsOf(nats: NatsOptions, system: System): readonly string[] {
 }
 
 /** Warns if no client, or not every account, can reach the streaming server. */
-function warnIfUnreachable(server: NatsServer, { streaming }: Options, { log }: System): void {
+function warnIfUnreachable(server: NatsServer, { nats, streaming }: Options, { log }: System): void {
+  if (nats.operators.keys.length > 0) {
+    if (server.own.user === "" && nats.jetstream) log.notice(WITHOUT_CREDENTIALS);
+    return;
+  }
   if (server.own.user === "" && server.otherAccounts.length > 0) {
     log.warn(
       `Streaming serves account "${account(server)}" only, not ${server.otherAccounts.join(", ")}: ` +
@@ -180,7 +187,10 @@ function account(server: NatsServer): string {
 /** Dashboards expect connections with these names. One bus carries all traffic, and the others are idle at no cost. */
 const IDLE_ROLES: ReadonlyMap<string, readonly string[]> = new Map([["general", ["send", "acks", "hb"]]]);
 
-function openBus(server: NatsServer, clusterId: string, role: string): MessageBus {
+function openBus(server: NatsServer, { nats, streaming: { clusterId } }: Options, role: string): MessageBus {
+  if (nats.jetstream && role.startsWith("raft")) {
+    return server.localBuses.openForRaft(`_NSS-${clusterId}-${role}`, `_STAN.raft.${clusterId}.`);
+  }
   const bus = server.openBus(`_NSS-${clusterId}-${role}`, true);
   for (const idle of IDLE_ROLES.get(role) ?? []) server.openBus(`_NSS-${clusterId}-${idle}`, true);
   return bus;

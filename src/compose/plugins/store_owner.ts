@@ -55,5 +55,6 @@ function exists(account: string, { nats }: Options): boolean {
 
 function isAmbiguous({ nats, streaming }: Options): boolean {
   const logins = [streaming.username, streaming.nkeySeedFile, streaming.credentials, streaming.tls.clientCert];
-  return logins.every((login) => login === "") && nats.accounts.filter(({ jetstream }) => jetstream).length > 1;
+  const hasChoice = nats.operators.keys.length > 0 || nats.accounts.filter(({ jetstream }) => jetstream).length > 1;
+  return logins.every((login) => login === "") && hasChoice;
 }

@@ -1,11 +1,13 @@
 /** The source of accounts and users, which is either the options or an operator's JWTs, and the system account. */
+import { sleep } from "../../ports/clock.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
+import type { Millis } from "../../protocol/units.ts";
 import type { AccountRegistry } from "./account_registry.ts";
 import { AccountSetup } from "./account_setup.ts";
 import type { EmbeddedNatsOptions, OperatorOptions } from "./embedded_nats_options.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import type { LocalBuses } from "./local_buses.ts";
-import { AccountExchange, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
+import { AccountExchange, AccountLoader, ClaimedAccounts, JwtAuthorization } from "./operators/mod.ts";
 import { type Authenticator, Authorization, type ConnectionType } from "./security/mod.ts";
 import type { ServerComponent } from "./server_component.ts";
 import { SystemAccount, type SystemHost } from "./system_account/mod.ts";
@@ -21,6 +23,10 @@ export interface AuthorityDependencies {
 }
 
 const ACCOUNT_KEY = /^A[A-Z2-7]{55}$/;
+const ACCOUNT_INFO = new TextEncoder().encode("$JS.API.INFO");
+/** Half of the default authorization timeout. A server without JetStream never announces the API. */
+const ANNOUNCEMENT_TIMEOUT: Millis = 1_000;
+const ANNOUNCEMENT_POLL_INTERVAL: Millis = 5;
 
 export class Authority {
   /** `undefined` until {@link openSystemAccount}, and on a server without one. */
@@ -30,6 +36,8 @@ export class Authority {
   readonly #setup: AccountSetup;
   /** Set in operator mode only. */
   readonly #claims: ClaimedAccounts | undefined;
+  readonly #loader: AccountLoader | undefined;
+  readonly #announcements = new Map<string, Promise<void>>();
   #exchange: AccountExchange | undefined;
 
   constructor(server: ServerComponent & SystemHost, deps: AuthorityDependencies) {
@@ -44,9 +52,15 @@ export class Authority {
     }, () => server.options.systemAccount);
     setup.setAll(options.accounts ?? []);
     this.#claims = options.operators && new ClaimedAccounts(this.#withClusterLookup(options.operators), {
-      ...{ clock, log, recheckClients: deps.accountChanged, expired: deps.accountExpired },
+      ...{ clock, log, recheckClients: deps.accountChanged },
+      expired: (name) => {
+        deps.accountExpired(name);
+        this.#loader!.retry();
+      },
       setAccounts: (changed, all) => setup.change(changed, all),
+      isNeeded: (name) => this.#loader!.needs(name),
     });
+    this.#loader = this.#claims && new AccountLoader(this.#claims, clock);
   }
 
   /** Returns the authenticator for one kind of connection. `account` is for users that are not bound to one. */
@@ -60,6 +74,7 @@ export class Authority {
     if (this.#claims !== undefined) {
       return new JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
+        served: (name) => this.#served(name),
         account: (name) => accounts.get(name),
       });
     }
@@ -75,13 +90,36 @@ export class Authority {
   reload(): void {
     const { accounts = [], operators } = this.#server.options;
     if (this.#claims === undefined) this.#setup.setAll(accounts);
-    else void this.#claims.reload(this.#withClusterLookup(operators!));
+    else void this.#claims.reload(this.#withClusterLookup(operators!)).then(() => this.#loader!.retry());
     this.openSystemAccount();
   }
 
   /** Whether an account that is not loaded yet may have this name. */
   mayExist(name: string): boolean {
     return this.#claims !== undefined && ACCOUNT_KEY.test(name);
+  }
+
+  /** In operator mode, loads an account so that JetStream can serve it. */
+  load(name: string): void {
+    if (this.#server.options.jetstream === true && this.mayExist(name)) this.#loader!.need(name);
+  }
+
+  /**
+   * Resolves when the other servers of the cluster serve the JetStream API in an account that this server has loaded. They
+   * load it only when this server subscribes, and a request that the leader misses would time out.
+   */
+  #served(name: string): Promise<void> | undefined {
+    if (this.#deps.buses.jetStream.limitsOf(name) === undefined) return undefined;
+    if (!this.#announcements.has(name)) this.#announcements.set(name, this.#awaitAnnouncements(name));
+    return this.#announcements.get(name);
+  }
+
+  async #awaitAnnouncements(name: string): Promise<void> {
+    const { clock, routes } = this.#server;
+    const { cache } = this.#deps.accounts.get(name);
+    const deadline = clock.now() + ANNOUNCEMENT_TIMEOUT;
+    const isServed = () => cache.find(ACCOUNT_INFO, 0, ACCOUNT_INFO.length).remotes.length >= routes.list().length;
+    while (!isServed() && clock.now() < deadline) await sleep(clock, ANNOUNCEMENT_POLL_INTERVAL);
   }
 
   /** Starts serving the system account, if there is one and it is not served yet. */
@@ -110,6 +148,7 @@ export class Authority {
 
   close(): void {
     this.#claims?.close();
+    this.#loader?.close();
     this.#exchange?.close();
     this.systemAccount?.leaving("SHUTDOWN");
   }

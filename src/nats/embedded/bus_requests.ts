@@ -16,11 +16,11 @@ export class BusRequests {
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
 
-  /** `id` makes the reply subjects unique. */
-  constructor(bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">, clock: Clock, id: string) {
+  /** `inbox` begins the reply subjects, and is unique. */
+  constructor(bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">, clock: Clock, inbox: string) {
     this.#bus = bus;
     this.#clock = clock;
-    this.#inbox = `_INBOX.${id}.`;
+    this.#inbox = `${inbox}.`;
   }
 
   /** As {@link MessageBus.request}. */

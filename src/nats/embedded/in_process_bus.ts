@@ -37,10 +37,11 @@ interface Waiting {
   readonly inbound: Inbound;
 }
 
-/** Makes a bus the branch of `root` in another account. */
-export interface Branch {
-  readonly root: InProcessBus;
-  readonly account: Account;
+export interface BusPlacement {
+  /** Makes the bus a branch of `root` in another account. */
+  readonly branch?: { readonly root: InProcessBus; readonly account: Account };
+  /** The prefix of the reply subjects of its requests. */
+  readonly inboxes?: string | undefined;
 }
 
 export class InProcessBus implements MessageBus, Target {
@@ -84,7 +85,7 @@ export class InProcessBus implements MessageBus, Target {
   readonly #root: InProcessBus;
   readonly #atEnd = () => this.#endBatch();
 
-  constructor(name: string, id: number, host: BusHost, branch?: Branch) {
+  constructor(name: string, id: number, host: BusHost, { branch, inboxes = "_INBOX." }: BusPlacement = {}) {
     this.name = name;
     this.id = id;
     this.started = host.clock.wall();
@@ -94,7 +95,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#account = branch?.account ?? host.own.account;
     this.#suspended = host.suspension(branch?.account);
     this.#message.origin = this;
-    this.#requests = new BusRequests(this, host.clock, host.uniqueId());
+    this.#requests = new BusRequests(this, host.clock, inboxes + host.uniqueId());
     if (branch === undefined) host.turn.onEnd(this.#atEnd);
   }
 

@@ -23,6 +23,16 @@ export class JetStreamGrants implements JetStreamAccounts {
     return this.#host.streaming();
   }
 
+  /** Whether an account other than the streaming account has JetStream. An operator can add one at any time. */
+  get mayIncludeOthers(): boolean {
+    const { jetstream, operators } = this.#host.options();
+    return jetstream === true && (operators !== undefined || this.names().some((name) => name !== this.streaming));
+  }
+
+  get system(): string | undefined {
+    return this.#host.options().systemAccount;
+  }
+
   names(): string[] {
     return [...this.#host.accounts.keys()].filter((name) => this.limitsOf(name) !== undefined);
   }

@@ -4,7 +4,8 @@ import { hostPort } from "../../protocol/addresses.ts";
 import type { AccountRegistry } from "./account_registry.ts";
 import type { BusHost, Suspension } from "./bus_host.ts";
 import type { ClientPorts } from "./client_ports.ts";
-import type { Account } from "./delivery/mod.ts";
+import { Client } from "./clients/mod.ts";
+import { type Account, RaftGuard } from "./delivery/mod.ts";
 import { newNonce } from "./identity.ts";
 import { InProcessBus } from "./in_process_bus.ts";
 import { JetStreamGrants } from "./jetstream_grants.ts";
@@ -20,9 +21,22 @@ export class LocalBuses extends ServerComponent implements BusHost {
   readonly #ports: () => ClientPorts;
   /** The last warning about the account's JetStream claims, so that it is logged once. */
   #warning = "";
+  readonly #load: (account: string) => void;
+  /** Whether the store may hold streams of other accounts. It never becomes false, because their data stays. */
+  #isShared = false;
+  #raftPrefix: string | undefined;
+  /** The user that the streaming options name; `undefined` if they name none. */
+  #nodeUser: string | undefined;
 
-  constructor(server: ServerComponent, accounts: AccountRegistry, ports: () => ClientPorts) {
+  /** `load` fetches an account's JWT in operator mode. */
+  constructor(
+    server: ServerComponent,
+    accounts: AccountRegistry,
+    ports: () => ClientPorts,
+    load: (account: string) => void,
+  ) {
     super(server);
+    this.#load = load;
     this.#accounts = accounts;
     this.#ports = ports;
     this.own = { account: accounts.global, user: "" };
@@ -46,16 +60,27 @@ export class LocalBuses extends ServerComponent implements BusHost {
   }
 
   /** Opens a bus. Monitoring shows a `listed` bus among the connections. */
-  open(name: string, listed: boolean): MessageBus {
-    const bus = new InProcessBus(name, listed ? this.nextConnectionId() : 0, this);
+  open(name: string, listed: boolean, inboxes?: string): MessageBus {
+    const bus = new InProcessBus(name, listed ? this.nextConnectionId() : 0, this, { inboxes });
     this.all.add(bus);
     return bus;
   }
 
+  /** Opens a listed bus for the Raft subjects that begin with `prefix`. Replies to it, such as snapshots, use them too. */
+  openForRaft(name: string, prefix: string): MessageBus {
+    this.#raftPrefix = prefix;
+    this.applyAccount();
+    return this.open(name, true, `${prefix}inbox.`);
+  }
+
   /** See {@link MessageBus.inAccount}. */
   openBranch(root: InProcessBus, account: string): InProcessBus {
-    const bus = new InProcessBus(root.name, 0, this, { root, account: this.#accounts.get(account) });
+    const bus = new InProcessBus(root.name, 0, this, { branch: { root, account: this.#accounts.get(account) } });
     this.all.add(bus);
+    if (account !== this.options.systemAccount) {
+      this.#load(account);
+      this.#share();
+    }
     return bus;
   }
 
@@ -65,14 +90,16 @@ export class LocalBuses extends ServerComponent implements BusHost {
 
   /**
    * Moves all present and future buses to the account that `login` proves. A login without credentials gets the first
-   * account that has users. Returns `false`, and changes nothing, if the login is refused. The user's permissions do not
+   * account that has users, or with an operator the system account. Returns `false`, and changes nothing, if the login is refused. The user's permissions do not
    * apply to buses.
    */
   async logIn(login: OwnLogin): Promise<boolean> {
     const nonce = newNonce(this.random);
     const request = { user: "", password: "", token: "", nkey: "", signature: "", ...login.answer(nonce) };
     const { certificate, homes = [] } = login;
-    const isAnonymous = this.options.operators === undefined && hasNoCredentials(request) && certificate === undefined;
+    const { operators, jetstream } = this.options;
+    const isAnonymous = hasNoCredentials(request) &&
+      (operators === undefined ? certificate === undefined : jetstream === true && !request.jwt);
     const explain = (reason: string) => this.log.error(`The login of streaming is refused: ${reason}`);
     const admission = await this.#ports().authenticator.check({ request, nonce, certificate, explain }) ??
       (isAnonymous ? { account: this.#candidates[0]!, user: "" } : undefined);
@@ -82,12 +109,15 @@ export class LocalBuses extends ServerComponent implements BusHost {
     if (login.owner !== undefined && own.account.name !== login.owner) return false;
     if (login.isBarred?.(own.account.name) === true) return false;
     this.own = own;
+    this.#nodeUser = isAnonymous || own.user === "" ? undefined : own.user;
+    if (own.account.name !== this.options.systemAccount) this.#load(own.account.name);
     this.applyAccount();
     return true;
   }
 
   /** Applies the current account to the buses, and the accounts' current JetStream settings. */
   applyAccount(): void {
+    if (this.#isShared || this.jetStream.mayIncludeOthers) this.#share();
     for (const bus of this.all) bus.enterAccount();
     this.jetStream.changed();
     const { name, said } = this.own.account;
@@ -101,6 +131,18 @@ export class LocalBuses extends ServerComponent implements BusHost {
     this.#warning = warning;
   }
 
+  /** Guards the Raft traffic, and connects the branch in the system account. */
+  #share(): void {
+    const isNode = (connection: object | undefined) =>
+      connection instanceof InProcessBus || (connection instanceof Client && connection.user === this.#nodeUser);
+    if (this.#raftPrefix !== undefined) {
+      this.delivery.guard = new RaftGuard(this.own.account.name, this.#raftPrefix, isNode);
+    }
+    if (this.#isShared) return;
+    this.#isShared = true;
+    for (const bus of this.all) bus.enterAccount();
+  }
+
   /** Whether the server has JetStream, but not for this account. */
   lacksJetStream({ name }: Account): boolean {
     return this.options.jetstream === true && this.jetStream.limitsOf(name) === undefined;
@@ -109,7 +151,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
   /** The streaming account's streams keep storing without JetStream, because STAN clients may share them. */
   suspension(branch: Account | undefined): Suspension {
     if (branch === undefined) return this.lacksJetStream(this.own.account) ? "api" : "none";
-    const isServed = branch.name === this.options.systemAccount || !this.lacksJetStream(branch);
+    const isServed = branch.name === this.options.systemAccount ? this.#isShared : !this.lacksJetStream(branch);
     return isServed && branch !== this.own.account ? "none" : "all";
   }
 
@@ -127,6 +169,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
 
   /** The accounts that streaming could serve: those with users, except the system account. */
   get #candidates(): readonly Account[] {
+    if (this.options.operators !== undefined) return [this.#accounts.get(this.options.systemAccount)];
     const accountsWithUsers = this.#ports().authenticators.flatMap((authenticator) => authenticator.accountsWithUsers);
     const candidates = [...new Set(accountsWithUsers)].filter(({ name }) => name !== this.options.systemAccount);
     return candidates.length > 0 ? candidates : [this.#accounts.global];

@@ -50,7 +50,12 @@ export class NatsServer extends ServerComponent implements SystemHost {
       ...{ clock: this.clock, serverId: this.serverId, requesterOf },
       tellSystem: (subject, text) => authority.systemAccount?.say(subject, text),
     });
-    const buses = this.localBuses = new LocalBuses(this, accounts, () => clients.clientPorts);
+    const buses = this.localBuses = new LocalBuses(
+      this,
+      accounts,
+      () => clients.clientPorts,
+      (name) => authority.load(name),
+    );
     const authority: Authority = this.#authority = new Authority(this, {
       ...{ accounts, buses, requesterOf, passwords: ports.passwords },
       accountChanged: (name) => {

@@ -70,7 +70,11 @@ export class PeerRegistry extends ServerComponent implements RouteHost, LeafHost
 
   /** In operator mode, a peer may name an account before this server has loaded it. */
   accountOfPeer(name: string): Account | undefined {
-    return this.accounts.get(name) ?? (this.#deps.authority.mayExist(name) ? this.accountOf(name) : undefined);
+    const known = this.accounts.get(name);
+    const { authority } = this.#deps;
+    if (known?.said !== undefined || !authority.mayExist(name)) return known;
+    authority.load(name);
+    return this.accountOf(name);
   }
 
   get clientUrls(): string[] {

@@ -1,6 +1,7 @@
 /** Parses and validates the fields of an admin command. */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/client_json.ts";
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 
 /** The request is malformed. The message is shown to the operator. */
 export class BadAdminRequest extends Error {
@@ -12,6 +13,8 @@ const LINE_END = 0x0a;
 const RUNS_MAX = 10_000_000;
 
 export class AdminRequest {
+  /** Whether it was sent in the system account. */
+  isSystem = false;
   readonly #values: Readonly<Record<string, unknown>>;
   /** The binary data after the JSON object. */
   readonly bytes: Uint8Array;
@@ -32,6 +35,11 @@ export class AdminRequest {
     const values = objectIn(payload);
     if (values === undefined) throw new BadAdminRequest('the request is no JSON object, e.g. {"channel": "orders"}');
     return new AdminRequest(values);
+  }
+
+  /** Whether the caller may see and change this channel. */
+  mayAccess(channel: string): boolean {
+    return this.isSystem || !isAccountChannel(channel);
   }
 
   has(name: string): boolean {

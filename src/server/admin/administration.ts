@@ -4,7 +4,7 @@
  */
 import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import type { Inbound } from "../../ports/message_bus.ts";
+import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { ChannelServer, ReplyHead } from "../../protocol/administration.ts";
 import { replyTo } from "../requests/mod.ts";
@@ -28,6 +28,16 @@ export interface AdministrationDependencies extends AdminDependencies {
   readonly clustered: boolean;
   readonly maxPayload: () => number;
 }
+
+/** The account that a command comes from. */
+export interface AdminCaller {
+  readonly replies: Pick<MessageBus, "publish">;
+  /** Only the system account reaches the streams of all accounts. */
+  isSystem(): boolean;
+}
+
+/** Sends one part of a reply. */
+type Reply = (payload: Uint8Array) => void;
 
 /** The bytes that are reserved for the fields of a reply part other than its items. */
 const HEAD_BYTES = 1024;
@@ -55,9 +65,12 @@ export class Administration {
   }
 
   /** `message` must be a copy that the server owns. */
-  async handle(command: string, message: Inbound): Promise<void> {
-    const reply = replyTo(message);
-    const result = await this.#execute(command, message);
+  async handle(command: string, message: Inbound, caller: AdminCaller): Promise<void> {
+    const subject = replyTo(message);
+    const reply: Reply = (payload) => {
+      if (subject !== undefined && this.#deps.outbound.leading) caller.replies.publish(subject, payload);
+    };
+    const result = await this.#execute(command, message, caller.isSystem());
     if (result === undefined || result.kind === "elsewhere") return;
     // Without the lease, another server may be leader and have newer state.
     this.#deps.outbound.replyWhenLeased(() => {
@@ -69,14 +82,23 @@ export class Administration {
     });
   }
 
-  async #execute(command: string, message: Inbound): Promise<Result | undefined> {
+  async #execute(command: string, message: Inbound, isSystem: boolean): Promise<Result | undefined> {
     const { log, clustered } = this.#deps;
     try {
       const handler = this.#commands.get(command);
       if (handler === undefined) {
         return { kind: "refused", text: `there is no admin command ${JSON.stringify(command)}` };
       }
-      return await handler(AdminRequest.of(message));
+      const request = AdminRequest.of(message);
+      request.isSystem = isSystem;
+      if (request.has("channel") && !request.mayAccess(request.text("channel"))) {
+        const name = JSON.stringify(request.text("channel"));
+        return {
+          kind: "refused",
+          text: `${name} is the name of another account's stream: log in to the system account`,
+        };
+      }
+      return await handler(request);
     } catch (error) {
       const leftToRetry = error instanceof NotCommitted &&
         (error.code === "busy" || (clustered && mayYetCommit(error)));
@@ -95,7 +117,7 @@ export class Administration {
     return { kind: "refused", text: `this order failed in server ${this.#deps.serverId}: its log says more` };
   }
 
-  #reply(reply: Uint8Array | undefined, result: Exclude<Result, { kind: "elsewhere" }>): void {
+  #reply(reply: Reply, result: Exclude<Result, { kind: "elsewhere" }>): void {
     if (result.kind === "list") return this.#replyWithList(reply, result);
     if (result.kind === "bytes") return this.#replyWithBytes(reply, result.what, result.bytes);
     if (result.kind === "refused") return this.#send(reply, { error: result.text });
@@ -106,7 +128,7 @@ export class Administration {
     return Math.max(1, Math.min(PART_BYTES, this.#deps.maxPayload() - HEAD_BYTES));
   }
 
-  #replyWithBytes(reply: Uint8Array | undefined, what: object, bytes: Uint8Array): void {
+  #replyWithBytes(reply: Reply, what: object, bytes: Uint8Array): void {
     const partSize = this.#partSize;
     let part = 0;
     let at = 0;
@@ -117,7 +139,7 @@ export class Administration {
   }
 
   /** Splits the list into as many parts as needed. With partitioning, the reply also lists each server's channels. */
-  #replyWithList(reply: Uint8Array | undefined, { name, items }: Extract<Result, { kind: "list" }>): void {
+  #replyWithList(reply: Reply, { name, items, what }: Extract<Result, { kind: "list" }>): void {
     const { partitions } = this.#deps;
     const lists: Record<string, readonly object[]> = { [name]: items };
     if (partitions !== undefined) lists["servers"] = partitions.servers.flatMap(rowsOf);
@@ -137,25 +159,25 @@ export class Administration {
     let part = 0;
     for (const { list, item, length } of rows) {
       if (size + length > partSize && size > 0) {
-        this.#send(reply, { ...batch, part: part++, more: true });
+        this.#send(reply, { ...what, ...batch, part: part++, more: true });
         batch = empty();
         size = 0;
       }
       batch[list]!.push(item);
       size += length;
     }
-    this.#send(reply, { ...batch, part });
+    this.#send(reply, { ...what, ...batch, part });
   }
 
-  #send(reply: Uint8Array | undefined, what: object, bytes?: Uint8Array): void {
-    const { serverId: server, partitions, outbound } = this.#deps;
+  #send(reply: Reply, what: object, bytes?: Uint8Array): void {
+    const { serverId: server, partitions } = this.#deps;
     const head: ReplyHead = { server, part: 0, ...(partitions === undefined ? {} : { shared: true }) };
     const text = encoder.encode(JSON.stringify({ ...head, ...what }) + (bytes === undefined ? "" : "\n"));
-    if (bytes === undefined) return outbound.answer(reply, text);
+    if (bytes === undefined) return reply(text);
     const whole = new Uint8Array(text.length + bytes.length);
     whole.set(text);
     whole.set(bytes, text.length);
-    outbound.answer(reply, whole);
+    reply(whole);
   }
 }
 

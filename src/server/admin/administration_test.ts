@@ -16,12 +16,13 @@ async function replyFor(
     ...{ machine: { state }, log, serverId: "S", maxPayload: () => 1_000_000, journal: {}, clustered: false },
     outbound: {
       replyWhenLeased: (act: () => void) => act(),
-      answer: (_reply: Uint8Array, payload: Uint8Array) => answers.push(new TextDecoder().decode(payload)),
+      leading: true,
     },
   } as unknown as AdministrationDependencies;
   const buffer = encoder.encode("reply");
   const message = { buffer, replyStart: 0, replyEnd: buffer.length, payloadStart: 0, payloadEnd: 0 } as Inbound;
-  await new Administration(parts).handle(command, message);
+  const publish = (_reply: Uint8Array, payload: Uint8Array) => answers.push(new TextDecoder().decode(payload)) > 0;
+  await new Administration(parts).handle(command, message, { replies: { publish }, isSystem: () => false });
   assert.equal(answers.length, 1);
   return { answer: JSON.parse(answers[0]!), log };
 }

@@ -16,8 +16,10 @@ const NANOS = 1_000_000_000;
 export function channelCommands(deps: AdminDependencies): AdminHandlers {
   const { machine: { state } } = deps;
   return {
-    "channel.ls": () => {
-      const channels = [...state.channels.values()].sort((a, b) => a.name < b.name ? -1 : 1);
+    "channel.ls": (request) => {
+      const channels = [...state.channels.values()].filter(({ name }) => request.mayAccess(name)).sort((a, b) =>
+        a.name < b.name ? -1 : 1
+      );
       return Promise.resolve({
         kind: "list",
         name: "channels",

@@ -5,7 +5,7 @@ import type { AdminRequest } from "./admin_request.ts";
 
 /** The result of a command. `elsewhere` sends no reply, e.g. because another server owns the channel and replies. */
 export type Result =
-  | { readonly kind: "list"; readonly name: string; readonly items: readonly object[] }
+  | { readonly kind: "list"; readonly name: string; readonly items: readonly object[]; readonly what?: object }
   | { readonly kind: "done"; readonly what?: object }
   | { readonly kind: "bytes"; readonly what: object; readonly bytes: Uint8Array }
   | { readonly kind: "gone" }

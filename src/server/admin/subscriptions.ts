@@ -29,7 +29,9 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
     "sub.ls": (request) => {
       const channel = request.has("channel") ? findChannel(deps, request) : undefined;
       if (channel !== undefined && "kind" in channel) return Promise.resolve(channel);
-      const channels = channel === undefined ? [...state.channels.values()] : [channel];
+      const channels = channel === undefined
+        ? [...state.channels.values()].filter(({ name }) => request.mayAccess(name))
+        : [channel];
       return Promise.resolve(listOf(deps, channels.flatMap(({ subscriptions }) => [...subscriptions.values()])));
     },
     "sub.info": (request) => {

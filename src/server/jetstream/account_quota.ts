@@ -13,6 +13,7 @@ import {
 import { consumerPendingAboveLimit } from "../../protocol/jetstream/api_error.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { type Channel, type State, type StorageBytes, streamsOf } from "../../streaming/mod.ts";
+import type { Publisher } from "../requests/mod.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
 
 export interface QuotaDependencies {
@@ -20,6 +21,8 @@ export interface QuotaDependencies {
   readonly machine: { readonly state: State };
   /** Returns the account's current limits. Absent: it has none. */
   readonly accountLimits?: (() => AccountLimits) | undefined;
+  /** The publishes that are admitted but not counted in the state yet. */
+  readonly unstored?: Pick<Publisher, "unstoredBytes" | "unstoredByChannel">;
 }
 
 type Storage = StreamConfig["storage"];
@@ -35,6 +38,9 @@ export const INSUFFICIENT: Readonly<Record<Storage, ApiError>> = {
   file: { code: 500, err_code: 10047, description: "insufficient storage resources available" },
   memory: { code: 500, err_code: 10028, description: "insufficient memory resources available" },
 };
+
+/** A message counts for at most this multiple of its size in a batch: the record overhead, for up to five replicas. */
+const UNSTORED_FACTOR_MAX = 20;
 
 export function limitsOf({ accountLimits }: QuotaDependencies): AccountLimits {
   return accountLimits?.() ?? UNLIMITED_ACCOUNT;
@@ -63,7 +69,7 @@ export function refusalOfStream(deps: QuotaDependencies, config: StreamConfig): 
   return reserved + Math.max(1, reservation(config)) > limit ? INSUFFICIENT[storage] : undefined;
 }
 
-/** Returns why the account cannot store `growth` more bytes in this stream. */
+/** Returns why the account cannot store `growth` more bytes in this stream, after the publishes that are in flight. */
 export function refusalOfGrowth(deps: QuotaDependencies, config: StreamConfig, growth: number): ApiError | undefined {
   const limits = limitsOf(deps);
   if (limits === UNLIMITED_ACCOUNT) return undefined;
@@ -77,6 +83,16 @@ export function refusalOfGrowth(deps: QuotaDependencies, config: StreamConfig, g
   let used = growth * weight(tier, replicas);
   for (const [each, bytes] of streamsOf(state, state.account).usage) {
     if (tier === ALL_TIERS || each === replicas) used += bytes[storage] * weight(tier, each);
+  }
+  if (used > limit) return RESOURCES_EXCEEDED;
+  const { unstored: publisher } = deps;
+  if (publisher === undefined || used + publisher.unstoredBytes * UNSTORED_FACTOR_MAX <= limit) return undefined;
+  for (const [channel, bytes] of publisher.unstoredByChannel()) {
+    const other = state.channels.get(channel)?.stream;
+    if (other?.account !== state.account || other.config.storage !== storage) continue;
+    const { max_bytes: maxBytes, num_replicas: each } = other.config;
+    if (tierName(limits, each) !== tier) continue;
+    used += (maxBytes > 0 ? Math.min(bytes, maxBytes - other.countedBytes) : bytes) * weight(tier, each);
   }
   return used > limit ? RESOURCES_EXCEEDED : undefined;
 }

@@ -1,5 +1,7 @@
 /** Read-only access to the JetStream state that the status page cannot derive from the state machine. */
+import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
+import type { Usage } from "./account_quota.ts";
 import type { ConsumerDependencies } from "./consumers.ts";
 import { contentsOf } from "./contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
@@ -25,8 +27,16 @@ export interface StreamInspector {
   waitingPulls(consumer: Consumer): number | undefined;
 }
 
+export interface AccountUsage extends Usage {
+  readonly name: string;
+  /** `undefined` if the account has lost JetStream. */
+  readonly limits: AccountLimits | undefined;
+}
+
 /** The inspector of all accounts. Names are looked up in the given account. */
 export interface ServerInspector extends Omit<StreamInspector, "hasStream" | "hasConsumer"> {
+  /** The accounts that have streams. */
+  accounts(): readonly AccountUsage[];
   hasStream(account: string, name: string): boolean;
   hasConsumer(account: string, stream: string, name: string): boolean;
 }

@@ -14,6 +14,7 @@ import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
+import { usageOf } from "./account_quota.ts";
 import { apiPrefixes } from "./api_subjects.ts";
 import { type AccountDependencies, AccountJetStream } from "./jetstream.ts";
 import { jetStreamPage, type PageQuery, type ShownAccount } from "./page.ts";
@@ -144,6 +145,11 @@ export class JetStream {
       contents: (channel) => of(channel).contents(channel),
       sources: (channel) => of(channel).sources(channel),
       waitingPulls: (consumer) => of(consumer.sub.channel).waitingPulls(consumer),
+      accounts: () =>
+        this.#shownAccounts().map(({ name, limits, deps }) => ({
+          ...{ name, limits },
+          ...usageOf(deps?.machine.state.streams.values() ?? []),
+        })).filter(({ streams }) => streams > 0),
       hasStream: (account, name) => named(account)?.hasStream(name) === true,
       hasConsumer: (account, stream, name) => named(account)?.hasConsumer(stream, name) === true,
     };
@@ -153,10 +159,11 @@ export class JetStream {
   #shownAccounts(): ShownAccount[] {
     const { accounts, machine: { state } } = this.#deps;
     const stored = [...state.accounts].filter(([, { streams }]) => streams.size > 0).map(([key]) => this.#nameOf(key));
+    const hasStreams = new Set(stored);
     return [...new Set([...accounts?.names() ?? [STREAMING_ACCOUNT], ...stored])].sort().map((name) => ({
       name,
       limits: accounts === undefined ? UNLIMITED_ACCOUNT : accounts.limitsOf(name),
-      deps: (stored.includes(name) ? this.#serviceOf(this.#keyOf(name)) : this.#services.get(this.#keyOf(name)))
+      deps: (hasStreams.has(name) ? this.#serviceOf(this.#keyOf(name)) : this.#services.get(this.#keyOf(name)))
         ?.pageDeps,
     }));
   }
@@ -206,6 +213,7 @@ export class JetStream {
       ...this.#deps,
       ...own,
       ...this.#scopeOf(account),
+      unstored: this.#deps.publisher,
     });
     this.#services.set(account, service);
     if (own !== undefined) this.#timers.push(own.timers);

@@ -1,7 +1,7 @@
 /**
  * The storage limits of the server, `max_file_store` and `max_memory_store`, and of the account. The leader checks them
- * before it proposes anything, so all nodes store the same whatever their own settings are. Publishes that are in flight
- * are not counted yet.
+ * before it proposes anything, so all nodes store the same whatever their own settings are. The server's limits do not
+ * count publishes that are in flight.
  */
 import type { Journal } from "../../ports/journal.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";

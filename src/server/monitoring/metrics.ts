@@ -4,6 +4,7 @@
  */
 import type { ClusterPage, Role } from "../../ports/journal.ts";
 import { Histogram } from "../../protocol/histogram.ts";
+import { ALL_TIERS } from "../../protocol/jetstream/account_limits.ts";
 import type { Page } from "../../protocol/json_page.ts";
 import { family, histogram, labelText, METRICS_TYPE, type MetricType } from "../../protocol/metrics_text.ts";
 import type { Nanos } from "../../protocol/units.ts";
@@ -63,6 +64,7 @@ export function metricsText(server: Measured, listed: Listed): string {
     durableMetrics(server, listed) +
     serverMetrics(server, listed) +
     measuredMetrics(server) +
+    accountMetrics(server) +
     diskMetrics(server) +
     (server.cluster === undefined ? "" : raftMetrics(server.cluster, server.address));
 }
@@ -276,6 +278,28 @@ function measuredMetrics(measured: Measured): string {
     ) +
     histogram("nss_publish_seconds", "Time from a publish request to its acknowledgement", labels, publishing) +
     (syncs === undefined ? "" : histogram("nss_fsync_seconds", "Duration of fsync calls", labels, syncs));
+}
+
+function accountMetrics({ jetstream, address }: Measured): string {
+  const accounts = jetstream?.accounts() ?? [];
+  const limit = (name: "max_memory" | "max_storage") => ({ limits }: typeof accounts[number]) => {
+    const bytes = limits?.get(ALL_TIERS)?.[name] ?? -1;
+    return bytes < 0 ? undefined : bytes;
+  };
+  return table(accounts, ({ name }) => labelText({ account: name, server_id: address }), [
+    [
+      "nss_account_enabled",
+      "gauge",
+      "0 for an account that has streams but no JetStream",
+      (each) => each.limits ? 1 : 0,
+    ],
+    ["nss_account_streams", "gauge", "Streams of the account", (each) => each.streams],
+    ["nss_account_consumers", "gauge", "Consumers of the account", (each) => each.consumers],
+    ["nss_account_storage_bytes", "gauge", "Bytes in its file streams, times their replicas", (each) => each.storage],
+    ["nss_account_memory_bytes", "gauge", "Bytes in its memory streams, times their replicas", (each) => each.memory],
+    ["nss_account_max_storage_bytes", "gauge", "Its limit for file streams, if it has no tiers", limit("max_storage")],
+    ["nss_account_max_memory_bytes", "gauge", "Its limit for memory streams, if it has no tiers", limit("max_memory")],
+  ]);
 }
 
 function diskMetrics({ places, address }: Measured): string {

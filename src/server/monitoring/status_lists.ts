@@ -21,7 +21,7 @@ import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import type { RateOf } from "./rates.ts";
-import { isIndexed, kindOf } from "./status_streams.ts";
+import { isIndexed, kindOf, nameOf } from "./status_streams.ts";
 import { findSubscriptions, type FoundSubscription } from "./subscription_list.ts";
 
 export async function channelRows(
@@ -70,7 +70,7 @@ async function rowsOf(
   const oldest = await times.ofOldest(shown, stores);
   return shown.map((each) => ({
     name: each.channel.name,
-    stream: each.channel.stream?.config.name,
+    stream: each.channel.stream && nameOf(each.channel),
     rate: rateOf(each.channel.name),
     msgs: each.log?.count ?? 0,
     bytes: each.log?.bytes ?? 0,
@@ -171,7 +171,7 @@ function consumerFields({ jetstream, now }: Monitored, { consumer, channel }: Su
   const isPublic = kindOf(channel.stream.config) === "streams";
   return {
     consumer: consumer.name,
-    stream: channel.stream.config.name,
+    stream: nameOf(channel),
     push: Boolean(config.deliver_subject),
     filters: isPublic ? filters.slice(0, FILTERS_MAX) : [],
     more_filters: isPublic ? Math.max(0, filters.length - FILTERS_MAX) : 0,

@@ -1,5 +1,7 @@
 /** The status page's lists of streams, buckets and object stores. Rows contain no keys and no payloads. */
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
+import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
+import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { Channel, Consumer } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { byBytes, highestFirst, sortedPage } from "./paging.ts";
@@ -17,6 +19,15 @@ export interface JetStreamState {
     readonly error?: { readonly description: string };
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
+  /** The accounts that have streams. `limits` is `undefined` if one has lost JetStream. */
+  accounts(): readonly {
+    readonly name: string;
+    readonly limits: AccountLimits | undefined;
+    readonly streams: number;
+    readonly consumers: number;
+    readonly memory: number;
+    readonly storage: number;
+  }[];
 }
 
 export const STREAM_KINDS = ["streams", "buckets", "objects"] as const;
@@ -37,7 +48,7 @@ export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery
   const isMatch = (text: string) => text.toLowerCase().includes(query.search);
   const found = [...streaming.streams.values()].filter((channel) => {
     const config = configOf(channel);
-    return kindOf(config) === kind && (isMatch(config.name) || config.subjects.some(isMatch));
+    return kindOf(config) === kind && (isMatch(nameOf(channel)) || config.subjects.some(isMatch));
   });
   const measures: Measures<Channel> = {
     rate: ({ name }) => rateOf(name) ?? 0,
@@ -47,7 +58,7 @@ export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery
     newest: ({ lastTimestamp }) => millisOf(lastTimestamp) ?? 0,
     consumers: ({ consumers }) => consumers.size,
   };
-  const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(configOf(a).name, configOf(b).name));
+  const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(nameOf(a), nameOf(b)));
   const rows = sortedPage(found, compare, query).map((channel) => rowOf(server, channel, rateOf, LISTED_MAX));
   return { total: found.length, rows };
 }
@@ -78,6 +89,7 @@ function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: numb
   const sources = server.jetstream!.sources(channel);
   return {
     ...{ name, kind: kindOf(config), retention, max_msgs, max_bytes, max_age, max_msgs_per_subject },
+    account: channel.stream!.account || undefined,
     subjects: subjects.slice(0, listed),
     more_subjects: Math.max(0, subjects.length - listed),
     rate: rateOf(channel.name),
@@ -95,6 +107,11 @@ function rowOf(server: Monitored, channel: Channel, rateOf: RateOf, listed: numb
       .map(({ name, lag, active, error }) => ({ name, lag: active < 0 ? undefined : lag, error: error?.description })),
     more_sources: Math.max(0, sources.length - listed),
   };
+}
+
+/** Returns the name by which the page addresses a stream. It includes the account, unless that is the streaming account. */
+export function nameOf({ stream }: Channel): string {
+  return qualifiedName(stream!.account, stream!.config.name);
 }
 
 function configOf({ stream }: Channel): StreamConfig {

@@ -53,6 +53,18 @@ scenario("storage limits apply to reservations and to messages, and a reload cha
   assert.equal(codeOf(await tenants[1]!.request("S.a", payload)), 0);
 });
 
+scenario("publishes that are in flight count towards the storage limit", async (fixture) => {
+  const { tenants } = await start(fixture, "{ max_file: 10000 }");
+  for (const tenant of tenants) await Promise.all([tenant.addStream("R"), tenant.addStream("S")]);
+  await Promise.all(tenants.map(async (tenant) => {
+    const replies = await Promise.all(
+      Array.from({ length: 200 }, (_, i) => tenant.request(`${"RS"[i % 2]}.a`, "x".repeat(67))),
+    );
+    assert.deepEqual(replies.map(codeOf), [...Array(100).fill(0), ...Array(100).fill(10002)]);
+    assert.equal((await tenant.api("INFO")).storage, 10_000);
+  }));
+});
+
 scenario("an account can require and limit max_bytes, and limit max_ack_pending", async (fixture) => {
   const limits =
     "{ max_bytes_required: true, disk_max_stream_bytes: 100, mem_max_stream_bytes: 50, max_ack_pending: 7 }";

@@ -1,8 +1,10 @@
 /** Clients and configurations for the tests of JetStream in several accounts. */
 import assert from "node:assert/strict";
 import { connect, type ConnectionOptions, type NatsConnection } from "@nats-io/transport-node";
-import { TEST_TIMEOUT } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
+import { freePorts } from "../../support/ports.ts";
 import type { Scenario } from "../../support/scenario.ts";
+import { serverInProcess } from "../../support/server_in_process.ts";
 import type { Json } from "../jetstream_api/virtual_jetstream.ts";
 
 /** An account with JetStream and one user of the same name, whose password is `p`. */
@@ -80,4 +82,40 @@ export class Tenant {
 
 export function codeOf(reply: Json): number {
   return reply.error?.err_code ?? 0;
+}
+
+export type Node = Awaited<ReturnType<typeof serverInProcess>>;
+
+/** Three nodes in this process, configured as nats-servers are. */
+export class Nodes {
+  readonly all: Node[] = [];
+  readonly #fixture: Scenario;
+  readonly #routes = freePorts(3);
+
+  constructor(fixture: Scenario) {
+    this.#fixture = fixture;
+  }
+
+  /** Starts all nodes, or starts them again, with the configuration that `textOf` returns for each. */
+  async start(textOf: (node: number) => string): Promise<void> {
+    await Promise.all(this.all.splice(0).map(({ server }) => server.stop()));
+    const routes = JSON.stringify(this.#routes.map((port) => `nats://127.0.0.1:${port}`));
+    const started = this.#routes.map((port, i) => {
+      const node = `server_name: n${i}\ncluster { name: c, listen: "127.0.0.1:${port}", routes: ${routes} }\n`;
+      return serverInProcess(this.#fixture, node + textOf(i), `n${i}`);
+    });
+    this.all.push(...await Promise.all(started));
+    await this.leader();
+  }
+
+  /** Returns the leader, once every node has announced its version to it. */
+  leader(): Promise<Node> {
+    return eventually(async () => {
+      for (const node of this.all) {
+        const { meta_cluster: meta } = JSON.parse((await node.server.page("/jsz", new URLSearchParams()))!.body);
+        const isCurrent = meta?.replicas?.filter(({ current }: Json) => current).length === this.all.length - 1;
+        if (isCurrent && node.log.count(/Streaming Server is ready/) > 0) return node;
+      }
+    }, "a leader");
+  }
 }

@@ -1,6 +1,6 @@
 /**
  * Who may do what: every API subject and every field that names a subject, on the server, across a route and across a
- * leaf.
+ * leaf, in the streaming account A and in the account B.
  */
 import assert from "node:assert/strict";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
@@ -11,44 +11,9 @@ import { eventually } from "../../support/deadline.ts";
 import { startEmbedded } from "../../support/embedded_nats.ts";
 import { freePorts } from "../../support/ports.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
+import { OPERATIONS, outcomeOf, prepareOperations, unnoticedBy } from "./operations.ts";
 import type { Json } from "./virtual_jetstream.ts";
 
-const STREAM = { name: "S", subjects: ["app.s.*"], allow_direct: true };
-const CONSUMER = {
-  stream_name: "S",
-  config: { durable_name: "c", ack_policy: "explicit", filter_subject: "app.s.1" },
-};
-
-/**
- * Each operation with a valid request, and the error of one that a standalone server or this consumer cannot carry out.
- */
-const OPERATIONS: readonly (readonly [subject: string, body?: object, errorCode?: number])[] = [
-  ["INFO"],
-  ["STREAM.NAMES"],
-  ["STREAM.LIST"],
-  ["STREAM.CREATE.S", STREAM],
-  ["STREAM.UPDATE.S", STREAM],
-  ["STREAM.INFO.S"],
-  ["STREAM.MSG.GET.S", { seq: 1 }],
-  ["DIRECT.GET.S", { seq: 1 }],
-  ["DIRECT.GET.S.app.s.1"],
-  ["CONSUMER.CREATE.S", { stream_name: "S", config: {} }],
-  ["CONSUMER.CREATE.S.c", CONSUMER],
-  ["CONSUMER.CREATE.S.c.app.s.1", CONSUMER],
-  ["CONSUMER.DURABLE.CREATE.S.c", CONSUMER],
-  ["CONSUMER.NAMES.S"],
-  ["CONSUMER.LIST.S"],
-  ["CONSUMER.INFO.S.c"],
-  ["CONSUMER.MSG.NEXT.S.c", { batch: 1 }],
-  ["CONSUMER.PAUSE.S.c", {}],
-  ["CONSUMER.UNPIN.S.c", { group: "g" }, 10160],
-  ["CONSUMER.LEADER.STEPDOWN.S.c", {}, 10010],
-  ["STREAM.LEADER.STEPDOWN.S", {}, 10010],
-  ["CONSUMER.DELETE.S.c"],
-  ["STREAM.MSG.DELETE.S", { seq: 1 }],
-  ["STREAM.PURGE.S"],
-  ["STREAM.DELETE.S"],
-];
 /** With one more token this subject names the consumer, which is an operation of its own. */
 const EXTENSIBLE = "CONSUMER.CREATE.S";
 
@@ -62,18 +27,19 @@ interface Path {
   login(user: string): Promise<NatsConnection>;
 }
 
+/** The users of an account are `<account>.<role>`. */
 function accounts(api: string, more = ""): string {
-  const user = (name: string, publish: string) =>
-    `{ user: ${name}, password: p, permissions: { publish: ${publish} } }`;
-  const users = OPERATIONS.flatMap(([subject], i) => [
-    user(`allowed${i}`, `["${api}.${subject}"]`),
-    user(`denied${i}`, `{ deny: ["${api}.${subject}"] }`),
-  ]);
-  const app = user("app", `["${api}.>", "$JS.ACK.>", "app.>", "_STAN.discover.>", "_STAN.sub.>"]`);
-  return `accounts {
-    A: { ${more} users: [ { user: owner, password: p }, ${app}, ${users.join(", ")} ] }
-    B: { users: [ { user: other, password: p } ] }
-  }\n`;
+  const entries = ["A", "B"].map((account) => {
+    const user = (role: string, publish: string) =>
+      `{ user: "${account}.${role}", password: p, permissions: { publish: ${publish} } }`;
+    const users = OPERATIONS.flatMap(([subject], i) => [
+      user(`allowed${i}`, `["${api}.${subject}"]`),
+      user(`denied${i}`, `{ deny: ["${api}.${subject}"] }`),
+    ]);
+    const app = user("app", `["${api}.>", "$JS.ACK.>", "app.>", "_STAN.discover.>", "_STAN.sub.>"]`);
+    return `${account}: { ${more} users: [ { user: "${account}.owner", password: p }, ${app}, ${users.join(", ")} ] }`;
+  });
+  return `accounts {\n${entries.join("\n")}\nC: { users: [ { user: C.owner, password: p } ] }\n}\n`;
 }
 
 async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
@@ -83,7 +49,7 @@ async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
     `${accounts("$JS.API", "jetstream: enabled,")}jetstream { domain: hub }
     cluster { name: c, listen: "127.0.0.1:${route}" }
     leafnodes { listen: "127.0.0.1:${leaf}" }
-    streaming { username: owner, password: p }`,
+    streaming { username: A.owner, password: p }`,
   );
   const { url } = await fixture.server(["-c", "hub.conf"]);
   const neighbour = async (config: string, more: Partial<EmbeddedNatsOptions> = {}): Promise<string> => {
@@ -91,8 +57,8 @@ async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
     fixture.finally(() => server.close());
     return `nats://127.0.0.1:${server.address.port}`;
   };
-  const remotes = Object.entries({ A: "owner", B: "other" })
-    .map(([account, user]) => ({ urls: [`nats-leaf://${user}:p@127.0.0.1:${leaf}`], account }));
+  const remotes = ["A", "B", "C"]
+    .map((account) => ({ urls: [`nats-leaf://${account}.owner:p@127.0.0.1:${leaf}`], account }));
   const routed = await neighbour(
     `${accounts("$JS.API")}cluster { name: c, listen: "127.0.0.1:-1", routes: ["nats://127.0.0.1:${route}"] }`,
   );
@@ -112,29 +78,12 @@ async function startPaths(fixture: Scenario): Promise<readonly Path[]> {
   ];
 }
 
-/** Returns `done`, the code of an API error, or why there was no result. */
-async function outcomeOf(connection: NatsConnection, subject: string, body?: object): Promise<number | string> {
-  try {
-    const reply = await connection.request(subject, body === undefined ? "" : JSON.stringify(body), {
-      timeout: 60_000,
-      noMux: true,
-    });
-    return reply.headers?.hasError ? `status ${reply.headers.code}` : reply.json<Json>().error?.err_code ?? "done";
-  } catch (error) {
-    if (/permission/i.test(String(error))) return "denied";
-    if (/no responders/i.test(String(error))) return "no responders";
-    throw error;
-  }
-}
-
-async function checkOperations(owner: NatsConnection, { name, api, login }: Path): Promise<void> {
-  assert.equal(await outcomeOf(owner, "$JS.API.STREAM.CREATE.S", STREAM), "done");
-  assert.equal(await outcomeOf(owner, "$JS.API.CONSUMER.CREATE.S.c", CONSUMER), "done");
-  assert.equal(await outcomeOf(owner, "app.s.1", {}), "done");
-  const other = await login("other");
+async function checkOperations(owner: NatsConnection, account: string, { name, api, login }: Path): Promise<void> {
+  await prepareOperations(owner);
+  const other = await login("C.owner");
   for (const [i, [operation, body, errorCode = "done"]] of OPERATIONS.entries()) {
-    const [subject, what] = [`${api}.${operation}`, `${operation} ${name}`];
-    const [allowed, denied] = await Promise.all([login(`allowed${i}`), login(`denied${i}`)]);
+    const [subject, what] = [`${api}.${operation}`, `${operation} in ${account} ${name}`];
+    const [allowed, denied] = await Promise.all([login(`${account}.allowed${i}`), login(`${account}.denied${i}`)]);
     assert.equal(await outcomeOf(denied, subject, body), "denied", what);
     if (operation !== EXTENSIBLE) {
       assert.notEqual(await outcomeOf(denied, `${subject}.x`, body), errorCode, `${what}, extended`);
@@ -142,7 +91,10 @@ async function checkOperations(owner: NatsConnection, { name, api, login }: Path
     if (name === "on the server") {
       assert.equal(await outcomeOf(denied, `$JS.hub.API.${operation}`, body), "denied", what);
     }
-    assert.ok(["no responders", 10039].includes(await outcomeOf(other, subject, body)), `${what}, in another account`);
+    assert.ok(
+      ["no responders", 10039].includes(await outcomeOf(other, subject, body)),
+      `${what}, in an account without JetStream`,
+    );
     assert.equal(await outcomeOf(allowed, subject, body), errorCode, what);
     await Promise.all([allowed.close(), denied.close()]);
   }
@@ -214,7 +166,7 @@ async function checkFields(owner: NatsConnection, { name, api, login }: Path): P
   const listen = (target: string) =>
     [target, `${target}.>`].map((subject) => owner.subscribe(subject, { callback: () => void received.push(target) }));
   const spies = RESERVED.flatMap(listen);
-  for (const [field, send] of Object.entries(sendersOf(await login("app"), api))) {
+  for (const [field, send] of Object.entries(sendersOf(await login("A.app"), api))) {
     const ordinary = `ordinary.${crypto.randomUUID()}`;
     spies.push(...listen(ordinary));
     for (const target of [...RESERVED, ordinary]) {
@@ -241,12 +193,14 @@ async function checkCapture(owner: NatsConnection): Promise<void> {
 
 scenario("permissions hold for every API subject and every field that names a subject", async (fixture) => {
   const paths = await startPaths(fixture);
-  const owner = await paths[0]!.login("owner");
+  const [a, b] = [await paths[0]!.login("A.owner"), await paths[0]!.login("B.owner")];
   for (const path of paths) {
-    const app = await path.login("app");
-    await eventually(async () => await outcomeOf(app, `${path.api}.INFO`) === "done" || undefined, path.name);
-    await checkOperations(owner, path);
-    await checkFields(owner, path);
+    for (const app of [await path.login("A.app"), await path.login("B.app")]) {
+      await eventually(async () => await outcomeOf(app, `${path.api}.INFO`) === "done" || undefined, path.name);
+    }
+    await unnoticedBy(a, `B ${path.name}`, () => checkOperations(b, "B", path));
+    await unnoticedBy(b, `A ${path.name}`, () => checkOperations(a, "A", path));
   }
-  await checkCapture(owner);
+  for (const path of paths) await unnoticedBy(b, `fields ${path.name}`, () => checkFields(a, path));
+  await checkCapture(a);
 });

@@ -196,6 +196,7 @@ export class ClientSession extends Client {
     const { random, clock } = server;
     const now = () => new Date(Number(clock.wall() / 1_000_000n)).toISOString();
     const delivery = new TracedDelivery({ order, random, now, endOf });
+    delivery.guard = server.delivery.guard;
     const { delivered, report } = delivery.trace(endOf(this)!, account, interested, message, server.traceView);
     if (report !== undefined) this.#tell(report);
     return delivered;

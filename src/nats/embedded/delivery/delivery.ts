@@ -9,7 +9,14 @@ export type Interested = Match<NatsSubscription, RemoteInterest<ServerLink>>;
 
 type Group = MatchedGroup<NatsSubscription, RemoteInterest<ServerLink>>;
 
+/** Withholds some messages from some of their recipients. */
+export interface Guard {
+  narrow(account: string, interested: Interested, message: Message, from?: Origin): Interested;
+}
+
 export class Delivery {
+  /** Set in a cluster that stores the streams of several accounts. */
+  guard: Guard | undefined;
   #randomState: number;
   /** The servers that the current message goes to, and the queue groups for each. */
   readonly #links: ServerLink[] = [];
@@ -21,7 +28,8 @@ export class Delivery {
   }
 
   /** Delivers a message from a local client or bus. Returns whether it had any recipient, local or remote. */
-  fromClient(account: string, interested: Interested, message: Message): boolean {
+  fromClient(account: string, matched: Interested, message: Message): boolean {
+    const interested = this.guard?.narrow(account, matched, message) ?? matched;
     let delivered = this.#toLocals(interested.locals, message);
     if (interested.remotes.length === 0 && interested.groups.length === 0) return delivered;
     this.#linkCount = 0;
@@ -42,10 +50,11 @@ export class Delivery {
   fromServer(
     from: Origin,
     account: string,
-    interested: Interested,
+    matched: Interested,
     message: Message,
     queues: readonly string[],
   ): boolean {
+    const interested = this.guard?.narrow(account, matched, message, from) ?? matched;
     let delivered = this.#toLocals(interested.locals, message);
     const { remotes } = interested;
     if (remotes.length === 0 && queues.length === 0) return delivered;

@@ -19,6 +19,8 @@ export interface ClaimedAccountsHost {
   recheckClients(account: string): void;
   /** Called when an account's JWT has expired and there is no newer one. */
   expired(account: string): void;
+  /** Whether a pushed JWT must be applied although its account is not loaded. */
+  isNeeded(account: string): boolean;
 }
 
 export class ClaimedAccounts {
@@ -71,11 +73,12 @@ export class ClaimedAccounts {
     return this.#known.get(key);
   }
 
-  /** Applies a pushed JWT if its account is loaded. Returns an error text, if any. */
+  /** Applies a pushed JWT if its account is loaded or needed. Returns an error text, if any. */
   async update(text: string): Promise<string | undefined> {
     const account = await this.read(text);
     if (typeof account === "string") return account;
-    if (this.#known.has(account.key)) await this.#adopt(account);
+    const isNeeded = this.#host.isNeeded(account.key) && isCurrent(account.jwt.claims, this.now);
+    if (this.#known.has(account.key) || isNeeded) await this.#adopt(account);
     return undefined;
   }
 

@@ -20,6 +20,8 @@ export interface JwtAuthorizationDependencies {
   readonly clock: Clock;
   readonly accounts: ClaimedAccounts;
   account(name: string): Account;
+  /** Resolves when the cluster is ready for the requests of the account's clients. */
+  served(name: string): Promise<void> | undefined;
   readonly connectionType: ConnectionType;
   /** See {@link AuthorizationOptions.reserved}. */
   readonly reserved: string | undefined;
@@ -77,8 +79,12 @@ export class JwtAuthorization implements Authenticator {
     if (!accounts.admits(key)) return undefined;
     const verify = await accounts.verifier();
     if (!verify(claims.issuer, signed, signature)) return undefined;
-    const account = await accounts.find(key);
-    return account?.signers.has(claims.issuer) === true ? account : undefined;
+    await accounts.find(key);
+    await this.#deps.served(key);
+    // The account may have changed meanwhile.
+    const account = accounts.get(key);
+    if (account === undefined || !isCurrent(account.jwt.claims, accounts.now)) return undefined;
+    return account.signers.has(claims.issuer) ? account : undefined;
   }
 
   /** Applies the claims of an authentic JWT. Returns the reason for a refusal as a string. */

@@ -22,6 +22,9 @@ interface Entry<Result> {
 /** Entries of one generation. */
 const GENERATION_SIZE = 2048;
 const DOORKEEPER_SIZE = 4096;
+/** V8 keeps a typed array of this size on its heap. */
+const SMALL_DOORKEEPER_SIZE = 16;
+const SMALL_FOR_LOOKUPS = 64;
 /** Stale entries are swept after this many insertions, because they keep closed clients in memory. */
 const SWEEP_INTERVAL = 256;
 const DOT = 46;
@@ -30,8 +33,8 @@ export class SubjectCache<Local extends Interest, Route> {
   readonly #tree: SubjectTree<Local, Route>;
   #young = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
   #old = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
-  /** The hashes of recent misses. */
-  readonly #seen = new Int32Array(DOORKEEPER_SIZE);
+  /** The hashes of recent misses. It is small until the account has seen some traffic, because most accounts are idle. */
+  #seen = new Int32Array(SMALL_DOORKEEPER_SIZE);
   #sinceSweep = 0;
   #lookups = 0;
   #hits = 0;
@@ -101,7 +104,10 @@ export class SubjectCache<Local extends Interest, Route> {
   /** Caches a result under the key `buffer[start, end)` if that key has missed before. */
   #recordMiss(result: Match<Local, RemoteInterest<Route>>, buffer: Uint8Array, start: number, end: number): void {
     const hash = hashOf(buffer, start, end);
-    const bucket = hash & (DOORKEEPER_SIZE - 1);
+    if (this.#seen.length < DOORKEEPER_SIZE && this.#lookups > SMALL_FOR_LOOKUPS) {
+      this.#seen = new Int32Array(DOORKEEPER_SIZE);
+    }
+    const bucket = hash & (this.#seen.length - 1);
     if (this.#seen[bucket] !== (hash | 0)) {
       this.#seen[bucket] = hash | 0;
       return;

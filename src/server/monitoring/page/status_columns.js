@@ -50,8 +50,12 @@ function limitsText(row) {
 const retentionText = ({ retention }) => retention === "workqueue" ? "work queue" : retention;
 
 const streamCell = (row) => ({
-  ...link(displayName(row), "consumers", { stream: row.name }),
-  note: joined(row.kind === "streams" && listed(row.subjects, row.more_subjects), sourcesText(row)),
+  ...link(displayName(row), "consumers", { stream: row.account ? `${row.account}/${row.name}` : row.name }),
+  note: joined(
+    row.account && `account ${row.account}`,
+    row.kind === "streams" && listed(row.subjects, row.more_subjects),
+    sourcesText(row),
+  ),
   noteLevel: row.sources.some(({ error }) => error !== undefined) ? "warning" : undefined,
 });
 
