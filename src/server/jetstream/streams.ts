@@ -14,6 +14,7 @@ import {
   streamNotDeleted,
 } from "../../protocol/jetstream/mod.ts";
 import {
+  EXTENDED_STREAMS_VERSION,
   type Operation,
   OPERATIONS_VERSION,
   type SetStream,
@@ -185,7 +186,7 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const isStrict = versionOf(deps) >= STRICT_STREAMS_VERSION;
-  const place = isStrict || state.account !== STREAMING_ACCOUNT ? channelNameFor(state, config) : channelOf(config);
+  const place = isStrict ? channelNameFor(state, config) : channelOf(config);
   const overlapping = refusalToCapture(state, config, place);
   if (overlapping !== undefined) return errorOf(overlapping, invalidStream);
   const channel = state.channels.get(place);
@@ -214,8 +215,10 @@ async function removeUnused(deps: StreamDependencies, name: string): Promise<voi
   }
 }
 
-function versionOf({ journal }: StreamDependencies): number {
-  return journal.operationsVersion ?? OPERATIONS_VERSION;
+/** {@link refusalToReserve} allows no stream outside the streaming account before every node has been upgraded. */
+function versionOf({ journal, machine: { state } }: StreamDependencies): number {
+  const least = state.account === STREAMING_ACCOUNT ? 0 : EXTENDED_STREAMS_VERSION;
+  return Math.max(least, journal.operationsVersion ?? OPERATIONS_VERSION);
 }
 
 /** Nodes of the first JetStream release enforce new limits on a sealed stream, and index it for `discard: new`. */
