@@ -170,10 +170,11 @@ function warnIfUnreachable(server: NatsServer, { nats, streaming }: Options, { l
     return;
   }
   if (server.own.user === "" && server.otherAccounts.length > 0) {
-    log.warn(
-      `Streaming serves account "${account(server)}" only, not ${server.otherAccounts.join(", ")}: ` +
-        'choose by "username" in "streaming"',
-    );
+    const choice = 'choose by "username" in "streaming"';
+    if (nats.jetstream) log.notice(`STAN clients are served in account "${account(server)}" only: ${choice}`);
+    else {log.warn(
+        `Streaming serves account "${account(server)}" only, not ${server.otherAccounts.join(", ")}: ${choice}`,
+      );}
   }
   const subject = `${streaming.discoverPrefix}.${streaming.clusterId}`;
   if (server.isReachable(subject)) return;

@@ -116,9 +116,11 @@ export class Api {
   #subscriptions: readonly BusSubscription[] = [];
   #isLeading = false;
   #inFlight = 0;
-  /** Requests since the start, and how many of them were refused. */
+  /** Completed requests since the start, and how many of them were refused. */
   total = 0;
   errors = 0;
+  /** The messages that have arrived since the start, on a follower too. */
+  received = 0;
 
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
@@ -173,6 +175,7 @@ export class Api {
   }
 
   receive(message: Inbound, prefix: string): void {
+    this.received++;
     const reply = replyTo(message);
     if (reply === undefined) return;
     const { buffer, subjectStart, subjectEnd, payloadStart, payloadEnd } = message;
@@ -207,8 +210,8 @@ export class Api {
   async #handle(operation: ApiOperation, request: ApiRequest): Promise<void> {
     const { publisher, journal, settle, clustered } = this.#deps;
     if (this.#held.takeAnswered(operation, request)) return;
-    this.total++;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
+      this.total++;
       const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };
       return this.#reject(operation, request, rejection);
     }
@@ -229,6 +232,7 @@ export class Api {
       if (!isRepeated || !clustered) this.#reject(operation, request, this.#rejectionOf(error, request));
     } finally {
       this.#inFlight--;
+      this.total++;
     }
   }
 

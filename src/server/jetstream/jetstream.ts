@@ -108,6 +108,11 @@ export class AccountJetStream {
     return this.#publishes;
   }
 
+  /** The request counters. */
+  get api(): Pick<Api, "total" | "errors" | "received"> {
+    return this.#api;
+  }
+
   /** Handles an API request that arrived before this service had subscribed. */
   receive(message: Inbound, prefix: string): void {
     this.#api.receive(message, prefix);
@@ -205,7 +210,7 @@ export class AccountJetStream {
     const { outbound } = this.#deps;
     const useOf = (consumer: Consumer) =>
       outbound.leading ? this.#common.useOf(consumer) : { waiting: 0, isBound: undefined };
-    return { ...this.#common, useOf, api: this.#api };
+    return { ...this.#common, useOf };
   }
 
   /** For the status page. */

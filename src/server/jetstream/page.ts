@@ -32,16 +32,15 @@ export interface PageQuery {
   readonly streamLeaderOnly?: boolean;
 }
 
-export interface PageDependencies extends ConsumerDependencies {
-  /** API request counters. */
-  readonly api: { readonly total: number; readonly errors: number };
-}
+export type PageDependencies = ConsumerDependencies;
 
 export interface ShownAccount {
   readonly name: string;
   /** `undefined` for an account that has streams, but no JetStream any more. */
   readonly limits: AccountLimits | undefined;
-  /** `undefined` for an account that has had neither a stream nor a request. */
+  /** API request counters. */
+  readonly api: { readonly total: number; readonly errors: number };
+  /** `undefined` for an idle account. */
   readonly deps: PageDependencies | undefined;
 }
 
@@ -65,10 +64,10 @@ export async function jetStreamPage(
   const cluster = journal.describe?.();
   const totals = { streams: 0, consumers: 0, messages: 0, bytes: 0 };
   const api = { level: API_LEVEL, total: 0, errors: 0 };
-  for (const { deps } of accounts) {
+  for (const { deps, api: { total, errors } } of accounts) {
+    api.total += total;
+    api.errors += errors;
     if (deps === undefined) continue;
-    api.total += deps.api.total;
-    api.errors += deps.api.errors;
     for (const channel of streamsIn(deps)) {
       const { count, bytes } = contentsOf(channel, messagesOf(deps, channel));
       totals.streams++;
@@ -98,7 +97,7 @@ function listed(accounts: readonly ShownAccount[], options: PageQuery): readonly
 
 /** As in nats-server, an account's reservations are its limits. */
 async function accountDetail(
-  { name, limits, deps }: ShownAccount,
+  { name, limits, api, deps }: ShownAccount,
   cluster: ClusterPage | undefined,
   options: PageQuery,
 ): Promise<object> {
@@ -112,7 +111,7 @@ async function accountDetail(
     ...{ name, id: name, memory, storage },
     ...{ reserved_memory: Math.max(0, maxMemory), reserved_storage: Math.max(0, maxStorage) },
     ...{ accounts: 1, ha_assets: cluster === undefined ? 0 : channels.length },
-    api: { level: API_LEVEL, total: deps?.api.total ?? 0, errors: deps?.api.errors ?? 0 },
+    api: { level: API_LEVEL, total: api.total, errors: api.errors },
     ...(limits === undefined ? { disabled: true } : {}),
     ...(streams.length === 0 ? {} : { stream_detail: streams }),
   };

@@ -5,12 +5,13 @@
  *
  * - An account with streams always has a service, even after it has lost JetStream. Its bus is then disconnected, but
  *   retention goes on and its streams can be backed up.
- * - An account without streams has only a subscription to the API, until its first request.
+ * - An idle account, which has no streams and has sent no recent request, has only a subscription to the API.
  */
 import type { JetStreamAccounts } from "../../ports/jetstream_accounts.ts";
 import type { BusSubscription, MessageBus } from "../../ports/message_bus.ts";
 import { accountOfChannel, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
+import type { Millis } from "../../protocol/units.ts";
 import type { StreamEffect } from "../../streaming/mod.ts";
 import { Timers } from "../replica/mod.ts";
 import type { PlainReplies, PublishBatch } from "../requests/mod.ts";
@@ -34,13 +35,26 @@ interface IdleAccount {
   readonly subscriptions: readonly BusSubscription[];
 }
 
+/** What the service of an account other than the streaming account owns. */
+interface Tenancy {
+  readonly bus: MessageBus;
+  readonly timers: Timers;
+  /** The number of requests received when the account was last seen in use, and that time. */
+  received: number;
+  usedAt: Millis;
+}
+
+/** Longer than any request, restore or buffered request of a follower lasts without a stream. */
+const IDLE_AFTER: Millis = 60_000;
+
 export class JetStream {
   readonly #deps: JetStreamDependencies;
   /** By account, where the streaming account is {@link STREAMING_ACCOUNT}. */
   readonly #services = new Map<string, AccountJetStream>();
   readonly #idle = new Map<string, IdleAccount>();
-  /** The timers of the other accounts' services. */
-  readonly #timers: Timers[] = [];
+  readonly #tenancies = new Map<string, Tenancy>();
+  /** The request counters of the accounts that have become idle. */
+  readonly #counters = new Map<string, ShownAccount["api"]>();
   readonly #ready = Promise.withResolvers<void>();
   #isListening = false;
   #isLeading = false;
@@ -98,7 +112,7 @@ export class JetStream {
   follow(): void {
     this.#isLeading = false;
     for (const service of this.#services.values()) service.follow();
-    for (const timers of this.#timers) timers.clear();
+    for (const { timers } of this.#tenancies.values()) timers.clear();
   }
 
   /** Must be called before the store is closed. */
@@ -107,13 +121,21 @@ export class JetStream {
     this.#isLeading = this.#isListening = false;
     for (const account of [...this.#idle.keys()]) void this.#takeIdle(account)?.close();
     for (const service of this.#services.values()) service.stop();
-    for (const timers of this.#timers) timers.clear();
+    for (const { timers } of this.#tenancies.values()) timers.clear();
     this.#ready.resolve();
   }
 
   /** Called about once a second. */
   maintain(): void {
     for (const service of this.#services.values()) service.maintain();
+    const { machine: { state }, clock } = this.#deps;
+    const now = clock.now();
+    for (const [account, tenancy] of this.#tenancies) {
+      const { received } = this.#services.get(account)!.api;
+      if (state.accounts.has(account) || received !== tenancy.received) tenancy.usedAt = Math.max(tenancy.usedAt, now);
+      tenancy.received = received;
+      if (now - tenancy.usedAt >= IDLE_AFTER) this.#makeIdle(account, tenancy);
+    }
   }
 
   onStreams(effect: StreamEffect): void {
@@ -128,7 +150,11 @@ export class JetStream {
 
   /** Returns the loader for the account of this name; by default, for the streaming account. */
   loaderOf(name = STREAMING_ACCOUNT): StreamLoader {
-    return this.#serviceOf(this.#keyOf(name)).loader;
+    const { loader } = this.#serviceOf(this.#keyOf(name));
+    // The caller may keep the loader, and a later service would delete the streams that it is loading.
+    const tenancy = this.#tenancies.get(this.#keyOf(name));
+    if (tenancy !== undefined) tenancy.usedAt = Infinity;
+    return loader;
   }
 
   /** Whether the account of this name has JetStream. */
@@ -165,6 +191,7 @@ export class JetStream {
       limits: accounts === undefined ? UNLIMITED_ACCOUNT : accounts.limitsOf(name),
       deps: (hasStreams.has(name) ? this.#serviceOf(this.#keyOf(name)) : this.#services.get(this.#keyOf(name)))
         ?.pageDeps,
+      api: this.#services.get(this.#keyOf(name))?.api ?? this.#counters.get(name) ?? { total: 0, errors: 0 },
     }));
   }
 
@@ -185,7 +212,19 @@ export class JetStream {
     for (const account of enabled) if (!this.#services.has(account) && !this.#idle.has(account)) this.#await(account);
   }
 
-  /** Subscribes to the account's first request. */
+  /** The new subscription precedes the end of the old ones, so that other servers never lose interest in the API. */
+  #makeIdle(account: string, { bus, timers }: Tenancy): void {
+    const service = this.#services.get(account)!;
+    this.#counters.set(account, { total: service.api.total, errors: service.api.errors });
+    this.#services.delete(account);
+    this.#tenancies.delete(account);
+    if (this.isEnabled(account)) this.#await(account);
+    service.stop();
+    timers.clear();
+    void bus.close();
+  }
+
+  /** Subscribes to the account's next request. */
   #await(account: string): void {
     const bus = this.#deps.busIn(account);
     const subscriptions = apiPrefixes(this.#deps.domain).map((prefix) =>
@@ -216,7 +255,9 @@ export class JetStream {
       unstored: this.#deps.publisher,
     });
     this.#services.set(account, service);
-    if (own !== undefined) this.#timers.push(own.timers);
+    if (own !== undefined) this.#tenancies.set(account, { ...own, received: 0, usedAt: clock.now() });
+    Object.assign(service.api, this.#counters.get(account));
+    this.#counters.delete(account);
     if (this.#skipsPublishes) service.spare(true);
     if (this.#isListening) service.listen();
     if (this.#isLeading) service.lead();

@@ -152,3 +152,16 @@ scenario("mirrors and sources cross accounts through exports, and only through t
   await eventually(async () => await count(a) + await count(c) === 24 || undefined, "the copies");
   assert.deepEqual([await count(d), await count(d, "Local")], [0, 0]);
 });
+
+scenario('an account that imports a part of the API gets "no responders" for the rest', async (fixture) => {
+  const { login } = await start(
+    fixture,
+    accounts(
+      account("A", "enabled", 'exports: [{ service: "$JS.API.INFO" }]'),
+      account("B", "disabled", 'imports: [{ service: { account: A, subject: "$JS.API.INFO" } }]'),
+    ),
+  );
+  const b = await login("B");
+  assert.equal(codeOf(await b.api("INFO")), 0);
+  await assert.rejects(b.api("STREAM.NAMES"), /no responders/);
+});

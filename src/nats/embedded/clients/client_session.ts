@@ -216,10 +216,15 @@ export class ClientSession extends Client {
     } else if (
       // An account that imports the API has interest in it, and must see "no responders" during an election.
       subject.startsWith(JETSTREAM_API) && locals.length + remotes.length === 0 &&
-      this.server.lacksJetStream(this.account)
+      this.server.lacksJetStream(this.account) && !this.#importsJetStream
     ) {
       this.#tell(textMessage(message.replyText, NO_JETSTREAM));
     } else if (this.request.noResponders) this.#noResponders(message);
+  }
+
+  /** An account that imports a part of the API uses JetStream, and its clients expect "no responders" for the rest. */
+  get #importsJetStream(): boolean {
+    return this.account.said?.options.imports?.some(({ subject }) => subject.startsWith(JETSTREAM_API)) === true;
   }
 
   /** Fills this connection's reusable message from the current frame. */
