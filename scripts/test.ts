@@ -14,6 +14,8 @@ const INTEGRATION_FOLDERS = ["tests/simulation", "tests/scenarios"];
 export const LONG_FILES: readonly string[] = [
   "tests/interop/nats_splits_test.ts",
   "tests/interop/status_page_browser_test.ts",
+  "tests/scenarios/accounts/cluster_test.ts",
+  "tests/scenarios/accounts/operator_test.ts",
   "tests/scenarios/administration_test.ts",
   "tests/scenarios/backup_test.ts",
   "tests/scenarios/buckets_cluster_test.ts",

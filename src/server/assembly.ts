@@ -29,7 +29,7 @@ import {
   Sessions,
   Subscriptions,
 } from "./requests/mod.ts";
-import { AdminEndpoint } from "./admin_endpoint.ts";
+import { adminAccounts, AdminEndpoint } from "./admin_endpoint.ts";
 import { LeaderRole } from "./leader_role.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
@@ -106,7 +106,7 @@ export function assemble(deps: ServerDependencies, core: Core): Assembled {
     deliverer,
   };
   const administration = deps.administration &&
-    new AdminEndpoint(deps.bus, settings.clusterId, deps.administration, commands);
+    new AdminEndpoint(adminAccounts(deps, info, refusals), settings.clusterId, deps.administration, commands);
   const { limits } = settings;
   const clusterLimits = clustered ? new ClusterLimits({ machine, journal, log, configured: limits }) : undefined;
   const jetstream = deps.jetstream?.({

@@ -22,11 +22,14 @@ export function backupCommands(deps: AdminDependencies): AdminHandlers {
   return {
     "backup.state": (request) => {
       const patterns = request.texts("channels");
-      const items = [...deps.machine.state.channels.values()]
+      const { channels, accounts } = deps.machine.state;
+      const items = [...channels.values()]
+        .filter(({ name }) => request.mayAccess(name))
         .filter(({ stream }) => !isLoading(stream))
         .filter(({ name }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, name)))
         .flatMap((channel) => [channelCopy(deps, channel), ...subscriptionCopies(channel)]);
-      return Promise.resolve({ kind: "list", name: "items", items });
+      const isPartial = patterns.length === 0 && !request.isSystem && accounts.size > 1;
+      return Promise.resolve({ kind: "list", name: "items", items, what: isPartial ? { omits_accounts: true } : {} });
     },
     "backup.read": (request) => read(deps, request),
     // The same read under another name, so that permissions can allow viewing messages without allowing backups.

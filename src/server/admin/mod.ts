@@ -3,4 +3,4 @@
  * Knows the ports, the protocol, the streaming machine, and the rooms that requests pass.
  * Must not know who asks: NATS lets through whom its permissions allow.
  */
-export { Administration, type AdministrationDependencies } from "./administration.ts";
+export { type AdminCaller, Administration, type AdministrationDependencies } from "./administration.ts";

@@ -23,6 +23,7 @@ import { isRefusal } from "../../protocol/outcomes.ts";
 import { isChannelName } from "../../protocol/subjects.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/varint.ts";
+import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import { type Channel, copyMark, durableRestoration } from "../../streaming/mod.ts";
 import { fieldsUnder, packStored, splitStored } from "../replica/mod.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
@@ -74,6 +75,10 @@ async function create(deps: AdminDependencies, request: AdminRequest): Promise<R
     (config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedPublishOption(config) : undefined);
   if (setting !== undefined) {
     return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
+  }
+  if (isAccountChannel(name) && (config === undefined || versionOf(deps) < EXTENDED_STREAMS_VERSION)) {
+    const need = config === undefined ? "a stream's configuration" : "every node of the cluster to be upgraded";
+    return { kind: "refused", text: `${JSON.stringify(name)} is the name of an account's stream, and needs ${need}` };
   }
   const obstacle = state.channels.has(name) ? undefined : recorder.obstacleTo(name);
   if (obstacle !== undefined) return { kind: "refused", text: obstacle };

@@ -22,6 +22,9 @@ export interface PlainPublish {
   readonly message: Inbound;
 }
 
+/** What nats-server's size formula adds to a message's subject, headers and data. */
+const RECORD_OVERHEAD = 30;
+
 export class PublishBatch {
   readonly #packer = new MessagePacker();
   #places: Uint16Array;
@@ -34,6 +37,8 @@ export class PublishBatch {
   readonly #conditional = new Set<number>();
   /** The number of JetStream publishes. */
   plainCount = 0;
+  /** By place: what the JetStream publishes will count for in their stream. Empty for a place without any. */
+  readonly plainBytes: (number | undefined)[] = [];
   /** The monotonic arrival time of the first message. */
   began: Millis = 0;
 
@@ -69,6 +74,8 @@ export class PublishBatch {
     if (conditional) this.#conditional.add(place);
     this.plainCount++;
     const { buffer, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
+    this.plainBytes[place] = (this.plainBytes[place] ?? 0) + subject.length + payloadEnd - headersStart +
+      RECORD_OVERHEAD;
     this.#packer.addPlain(subject, buffer, replyStart, replyEnd, headersStart, payloadStart, payloadEnd);
   }
 
@@ -137,7 +144,7 @@ export class PublishBatch {
     this.#packer.reset();
     this.#placeOf.clear();
     this.#conditional.clear();
-    this.plainCount = 0;
+    this.plainCount = this.plainBytes.length = 0;
     this.channels.length = 0;
   }
 

@@ -210,6 +210,23 @@ export class Publisher {
     return true;
   }
 
+  /** The size of the batches that are queued or in flight. */
+  get unstoredBytes(): number {
+    return this.#waitingBytes + this.#queue.size;
+  }
+
+  /** Returns the sizes of the JetStream publishes that are queued or in flight, by channel. */
+  unstoredByChannel(): ReadonlyMap<string, number> {
+    const sizes = new Map<string, number>();
+    const add = ({ channels, plainBytes }: PublishBatch) => {
+      plainBytes.forEach((bytes = 0, place) => sizes.set(channels[place]!, (sizes.get(channels[place]!) ?? 0) + bytes));
+      return false;
+    };
+    this.#inFlight.forEach(add);
+    this.#queue.some(add);
+    return sizes;
+  }
+
   /** Sets the object that replies to JetStream publishes. */
   answerPlain(answers: PlainReplies): void {
     this.#answers.plain = answers;

@@ -13,6 +13,7 @@ export {
   type PlaceWatcher,
 } from "./account.ts";
 export { Delivery, type Interested } from "./delivery.ts";
+export { RaftGuard } from "./raft_guard.ts";
 export { RecentSubject } from "./recent_subject.ts";
 export {
   leafClustersAt,

@@ -4,5 +4,6 @@
  * Must not know sessions, sockets or messages.
  */
 export { AccountExchange } from "./account_exchange.ts";
+export { AccountLoader } from "./account_loader.ts";
 export { ClaimedAccounts, type ClaimedAccountsHost } from "./claimed_accounts.ts";
 export { JwtAuthorization } from "./jwt_authorization.ts";
