@@ -1,0 +1,74 @@
+/** The state of a stream's consumers as a backup holds it. */
+import type { Clock } from "../../ports/clock.ts";
+import { type ConsumerConfig, type LoadedConsumerState, MILLISECOND } from "../../protocol/jetstream/mod.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
+import { ackFloorOf, cursorOf, isLeft, selectionOf } from "../../streaming/mod.ts";
+import { consumersOf } from "./consumers.ts";
+import type { ShownConsumer } from "./shared_groups.ts";
+import type { StreamChannel } from "./stream_info.ts";
+
+export interface SnapshotConsumer {
+  readonly name: string;
+  readonly config: ConsumerConfig;
+  readonly created: Nanos;
+  readonly state: LoadedConsumerState;
+}
+
+/** Includes STAN durables. Leaves out the consumers of watchers and mirrors, which end with their connection. */
+export function snapshotConsumers(channel: StreamChannel, clock: Clock): SnapshotConsumer[] {
+  return consumersOf(channel)
+    .filter(({ config }) =>
+      config.durable_name !== undefined || (config.direct !== true && config.mem_storage !== true)
+    )
+    .map((consumer) => {
+      const { name, config, created } = consumer;
+      return { name, config, created, state: stateOf(channel, consumer, clock) };
+    });
+}
+
+function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock): LoadedConsumerState {
+  const { config, numbers, group: { members, placeholder, redeliveries } } = consumer;
+  const cursor = Math.min(cursorOf(consumer), channel.last);
+  const deadlines = [...members, ...placeholder === undefined ? [] : [placeholder]]
+    .flatMap(({ pending }) => [...pending]).sort(([a], [b]) => a - b);
+  const isPending = new Set(deadlines.map(([sequence]) => sequence));
+  const exhausted = exhaustedBy(channel, consumer).filter((sequence) => sequence <= cursor && !isPending.has(sequence));
+  const floor = ackFloorOf(consumer);
+  // The format stores sequences as distances above the floor.
+  const floorSequence = exhausted.reduce((least, each) => Math.min(least, each - 1), Math.min(floor.sequence, cursor));
+  const [now, wall] = [clock.now(), clock.wall()];
+  const pending = deadlines.map(([sequence, deadline], i) => {
+    const { backoff = [], ack_wait: ackWait = 0 } = config;
+    const wait = backoff[redeliveries.get(sequence) ?? 0] ?? backoff.at(-1) ?? ackWait;
+    const age = Math.min(wait, Math.max(0, wait - (deadline - now) * MILLISECOND));
+    // A STAN durable has no consumer sequences.
+    const consumerSequence = Math.max(floor.number + 1, numbers.get(sequence) ?? floor.number + 1 + i);
+    return { sequence, consumerSequence, timestamp: wall - BigInt(Math.round(age)) };
+  });
+  const delivered = pending.reduce((most, each) => Math.max(most, each.consumerSequence), consumer.delivered);
+  return {
+    // nats-server ignores the position of a consumer that has delivered nothing.
+    delivered: {
+      consumer: channel.consumers.has(consumer.name) ? delivered : Math.max(delivered, cursor),
+      stream: cursor,
+    },
+    ackFloor: { consumer: floor.number, stream: floorSequence },
+    pending,
+    redelivered: [
+      ...[...redeliveries].filter(([sequence]) => isPending.has(sequence)).map(([sequence, count]) => ({
+        sequence,
+        count,
+      })),
+      ...exhausted.map((sequence) => ({ sequence, count: config.max_deliver })),
+    ],
+  };
+}
+
+/** Returns the messages that a work queue or an interest stream retains because they reached `max_deliver`. */
+function exhaustedBy({ stream, consumers }: StreamChannel, { name, config }: ShownConsumer): Sequence[] {
+  const consumer = consumers.get(name);
+  if (consumer === undefined || config.max_deliver <= 0 || stream.index === undefined) return [];
+  return [...stream.exhausted].filter((sequence) =>
+    isLeft(stream, sequence) && selectionOf(consumer)!.takes(sequence, stream.index!.subjectAt(sequence)!)
+  );
+}
