@@ -7,6 +7,8 @@ export interface ChannelMessage {
   readonly sequence: Sequence;
   readonly data: Uint8Array;
   readonly timestamp: Nanos;
+  /** Set if a JetStream client published it with headers, which a channel's copy leaves out. */
+  readonly hasHeaders?: true;
 }
 
 /** Consecutive messages of a channel. No other message exists below `next`. */
@@ -16,7 +18,7 @@ export interface Row {
 }
 
 /** The fields of a stored message that a stream needs. */
-const Stored = message({ data: data(4), timestamp: int64(5) });
+const Stored = message({ data: data(4), timestamp: int64(5), headers: data(100) });
 
 /** `first`: the first message's sequence. Throws RangeError or Malformed for an invalid batch. */
 export function messagesIn(bytes: Uint8Array, first: Sequence): ChannelMessage[] {
@@ -25,8 +27,13 @@ export function messagesIn(bytes: Uint8Array, first: Sequence): ChannelMessage[]
   for (let at = 0; at < bytes.length;) {
     const start = at + COPIED_HEAD;
     at = start + view.getUint32(at, true);
-    const { data, timestamp } = Stored.decode(bytes, start, at);
-    messages.push({ sequence: first + messages.length, data, timestamp });
+    const { data, timestamp, headers } = Stored.decode(bytes, start, at);
+    messages.push({
+      sequence: first + messages.length,
+      data,
+      timestamp,
+      ...headers.length > 0 && { hasHeaders: true },
+    });
   }
   return messages;
 }

@@ -1,8 +1,8 @@
 /** Restores a channel's existing messages into a new stream, as from a backup, with their sequences and timestamps. */
+import { ArchiveWriter, BadArchive, uncompressed } from "../nats_backup/mod.ts";
 import { type Cancel, type Clock, sleep } from "../ports/clock.ts";
 import type { ChannelView } from "../protocol/administration.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { StreamArchive } from "./archive/mod.ts";
 import type { ChannelMessage } from "./channel_message.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import type { Pace } from "./pace.ts";
@@ -37,24 +37,28 @@ export async function restoreHistory(
   const { source, target, clock } = deps;
   const restoration = await target.beginRestoration(plan, source.clusterId);
   const sending = new Sending(restoration, clock, Math.min(PIECE_BYTES, target.maxPayload));
-  const archive = new StreamArchive(plan.stream, plan.channel);
+  const archive = new ArchiveWriter(plan.stream);
+  const subject = new TextEncoder().encode(plan.channel);
+  const headers = new Uint8Array(0);
   const created = new Date(Number(clock.wall() / 1_000_000n)).toISOString();
   let sentAt = clock.now();
   const sent = { first: 0, last: 0, count: 0 };
   try {
-    for (const piece of archive.begin(restoration.config, created)) await sending.send(piece);
+    await sending.send(uncompressed(archive.begin(restoration.config, created), true));
     for await (const { sequence, timestamp, data } of messagesOf(channel, deps)) {
-      const piece = archive.add(sequence, timestamp, data) ??
-        (clock.now() - sentAt > LONGEST_FILE ? archive.cut() : undefined);
-      if (piece !== undefined) {
-        await sending.send(piece);
+      let pieces = archive.add({ sequence, timestamp, subject, headers, payload: data });
+      if (pieces.length === 0 && clock.now() - sentAt > LONGEST_FILE) pieces = archive.cut();
+      if (pieces.length > 0) {
+        await sending.send(uncompressed(pieces));
         sentAt = clock.now();
       }
       if (sent.count++ === 0) sent.first = sequence;
       sent.last = sequence;
     }
-    for (const piece of archive.end()) await sending.send(piece);
+    await sending.send(uncompressed([...archive.endMessages(), ...archive.end()]));
     await sending.settled();
+  } catch (cause) {
+    throw cause instanceof BadArchive ? new CopyFailed("impossible", cause.message, { cause }) : cause;
   } finally {
     sending.close();
   }

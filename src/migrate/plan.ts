@@ -60,7 +60,7 @@ export class Planner {
 
   /** `channels`: all channels, because names must not collide. `wanted`: those to migrate. */
   plan(channels: readonly ChannelView[], { wanted = () => true, subscriptions = [] }: Wanted = {}): Plan {
-    const possible = channels.filter(({ name }) => obstacleTo(name) === undefined);
+    const possible = channels.filter(({ name, stream }) => stream?.indexed !== true && obstacleTo(name) === undefined);
     this.#names.add(possible.map(({ name }) => name));
     const isWanted = ({ name }: ChannelView) => wanted(name);
     return {
@@ -119,7 +119,10 @@ export function obstacleTo(channel: string): string | undefined {
 }
 
 function lossesOf(channels: readonly ChannelView[], subscriptions: readonly SubscriptionView[]): string[] {
-  const impossible = channels.flatMap(({ name }) => {
+  const impossible = channels.flatMap(({ name, stream }) => {
+    if (stream?.indexed === true) {
+      return [`Stream ${JSON.stringify(stream.name)} is copied once, as it is: stop its clients before the copy.`];
+    }
     const reason = obstacleTo(name);
     return reason === undefined ? [] : [`Channel ${JSON.stringify(name)} cannot be a stream: ${reason}.`];
   });

@@ -279,14 +279,17 @@ export class Target {
   async beginRestoration(plan: StreamPlan, clusterId: string): Promise<Restoration> {
     // A restore that is started but never sent blocks the stream's name for a while.
     await this.checkRightTo(`$JS.SNAPSHOT.RESTORE.${plan.stream}.right`);
-    const config = this.#configOf(plan, clusterId);
-    const api = `$JS.API.STREAM.RESTORE.${plan.stream}`;
-    const { deliver_subject } = await this.#request<{ deliver_subject: string }>(api, { config, state: {} });
+    return await this.restore(this.#configOf(plan, clusterId), {});
+  }
+
+  async restore<Config extends { readonly name: string }>(config: Config, state: object): Promise<Restoration> {
+    const api = `$JS.API.STREAM.RESTORE.${config.name}`;
+    const { deliver_subject } = await this.request<{ deliver_subject: string }>(api, { config, state });
     const ask = async (bytes: Uint8Array, timeout: Millis) => {
       const answer = await replyOf(() => this.connection.request(deliver_subject, bytes, { timeout }));
       if (answer.data.length === 0) return undefined;
       const text = answer.string();
-      if (!text.startsWith("{")) throw new CopyFailed("again", `stream ${plan.stream} is not restored: ${text}`);
+      if (!text.startsWith("{")) throw new CopyFailed("again", `stream ${config.name} is not restored: ${text}`);
       return checked<{ state: StreamInfo["state"] }>(JSON.parse(text));
     };
     return {
@@ -294,10 +297,17 @@ export class Target {
       send: async (piece) => void await ask(piece, PIECE_TIMEOUT),
       end: async () => {
         const answer = await ask(new Uint8Array(0), RESTORE_TIMEOUT);
-        if (answer === undefined) throw new CopyFailed("again", `stream ${plan.stream} is not confirmed`);
+        if (answer === undefined) throw new CopyFailed("again", `stream ${config.name} is not confirmed`);
         return answer.state;
       },
     };
+  }
+
+  /** Returns a message's timestamp in RFC 3339; `undefined` if the stream does not have it. */
+  async timeOf(stream: string, sequence: Sequence): Promise<string | undefined> {
+    if (sequence === 0) return undefined;
+    const found = await replyOf(() => this.manager.streams.getMessage(stream, { seq: sequence }), MESSAGE_NOT_FOUND);
+    return found?.timestamp;
   }
 
   async remove({ stream }: Named): Promise<void> {
@@ -308,7 +318,8 @@ export class Target {
     return this.connection.info!.max_payload;
   }
 
-  async #request<T>(subject: string, body: object): Promise<T> {
+  /** Sends a request of the JetStream API. Rejects with CopyFailed. */
+  async request<T>(subject: string, body: object): Promise<T> {
     const answer = await replyOf(() =>
       this.connection.request(subject, JSON.stringify(body), { timeout: API_TIMEOUT })
     );

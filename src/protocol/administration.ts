@@ -90,6 +90,8 @@ export interface ChannelView {
   /** As Go prints durations, e.g. `24h0m0s`. */
   readonly max_age: string;
   readonly max_inactivity: string;
+  /** Set if the channel is a stream. Older releases omit it. An `indexed` one is no channel to STAN clients. */
+  readonly stream?: { readonly name: string; readonly indexed: boolean };
   /** The following fields are present only if configured. */
   readonly max_deliver?: number;
   readonly backoff?: string;

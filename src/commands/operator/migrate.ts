@@ -1,7 +1,7 @@
 /** `jetstream`: migrates channels to another JetStream server without downtime. The implementation is loaded lazily. */
 import type { ConsumerPlan, StreamPlan, Target } from "../../migrate/mod.ts";
 import { sleep } from "../../ports/clock.ts";
-import type { ChannelView, CopiedSubscription, SubscriptionView } from "../../protocol/administration.ts";
+import type { CopiedSubscription, SubscriptionView } from "../../protocol/administration.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { CommandFailed } from "../command.ts";
@@ -16,10 +16,11 @@ import {
   TO,
   TO_USAGE,
   wantedOf,
-  wholeOf,
   withTarget,
 } from "./migrate_places.ts";
 import { bridge, endBridge } from "./migrate_bridge.ts";
+import { copy, leftBehind } from "./migrate_copy.ts";
+import { compareStreams, select, WHOLE } from "./migrate_streams.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { type Look, look, nameOf, seen } from "./sub.ts";
 import { shown, table } from "./table.ts";
@@ -41,64 +42,14 @@ const plan: Verb = {
   },
 };
 
-const copy: Verb = {
-  name: "copy",
-  usage: `${CHANNELS} ${TO_USAGE} [--plan <file>] [--rate <number>] [--once]`,
-  summary: "Copy existing messages to streams, then follow new ones; resumes after any interruption.\n      " +
-    "--rate: maximum messages per second; --once: exit after the existing messages",
-  options: { ...TO, plan: "value", replicas: "value", rate: "value", once: "flag" },
-  words: ANY,
-  async run(call) {
-    const jetstream = await load();
-    const rate = wholeOf(call, "rate", 0);
-    const source = sourceOf(jetstream, call.admin);
-    await withTarget(call, jetstream, async (target) => {
-      const skipped = leftBehind(call, jetstream, await source.channels());
-      for (const { channel, reason } of skipped) {
-        call.report(`channel ${shown(channel)} is not copied: ${reason}\n`);
-      }
-      const copying = new jetstream.Copying({
-        source,
-        target,
-        clock: call.clock,
-        pace: new jetstream.Pace(rate),
-        planned: chosenOf(jetstream, call),
-        follows: call.option("once") === undefined,
-        tell: (text) => call.report(`${shown(text)}\n`),
-      });
-      try {
-        const copied = await copying.run();
-        call.tell(copied, `copied ${copied.messages} messages`);
-        const failed = [...copied.failed, ...skipped.map(({ channel }) => channel)];
-        if (failed.length > 0) throw new CommandFailed(`not copied: ${failed.map(shown).join(", ")}`);
-      } finally {
-        copying.close();
-      }
-    });
-  },
-};
-
-/** Returns the non-empty channels that a command for all channels cannot copy. A plan omits channels on purpose. */
-function leftBehind(
-  call: Invocation,
-  { obstacleTo }: JetStreamModule,
-  channels: readonly ChannelView[],
-): readonly { readonly channel: string; readonly reason: string }[] {
-  if (call.words.length > 0 || call.option("plan") !== undefined) return [];
-  return channels.flatMap(({ name, msgs }) => {
-    const reason = obstacleTo(name);
-    return reason === undefined || msgs === 0 ? [] : [{ channel: name, reason: `it cannot be a stream, as ${reason}` }];
-  });
-}
-
 /** How long `verify` waits for a running copy to catch up. */
 const TIMEOUT: Millis = 3_000;
 
 const verify: Verb = {
   name: "verify",
-  usage: `${CHANNELS} ${TO_USAGE} [--plan <file>]`,
-  summary: "Compare channels with their streams, message by message; the exit code is 0 if they match",
-  options: { ...TO, plan: "value", replicas: "value" },
+  usage: `${CHANNELS} ${TO_USAGE} [--plan <file>] [--whole]`,
+  summary: "Compare channels and streams with their copies, message by message; the exit code is 0 if they match",
+  options: { ...TO, ...WHOLE, plan: "value", replicas: "value" },
   words: ANY,
   async run(call) {
     const jetstream = await load();
@@ -107,11 +58,13 @@ const verify: Verb = {
       const channels = new Map((await source.channels()).map((channel) => [channel.name, channel]));
       const found = [];
       const deps = { source, target, clock: call.clock, deadline: call.clock.now() + TIMEOUT };
-      for (const stream of chosenOf(jetstream, call)([...channels.values()])) {
+      const selection = select(call, [...channels.values()]);
+      for (const stream of chosenOf(jetstream, call, selection)([...channels.values()])) {
         const channel = channels.get(stream.channel);
         if (channel === undefined) throw new CommandFailed(`there is no channel ${shown(stream.channel)}`);
         found.push(await jetstream.compare(stream, channel, deps));
       }
+      found.push(...await compareStreams(call, jetstream, target, selection.streams));
       for (const { channel, reason } of leftBehind(call, jetstream, [...channels.values()])) {
         const nothing = { stream: "", first: 0, last: 0, messages: 0, hash: "" };
         found.push({ channel, ...nothing, waiting: channels.get(channel)!.msgs, difference: reason });

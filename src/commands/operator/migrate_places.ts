@@ -60,22 +60,26 @@ export function plannedOf(
   return () => streams;
 }
 
-/** Like {@link plannedOf}, restricted to the named channels. */
+/** Like {@link plannedOf}, restricted to the named channels, and without the streams that are copied whole. */
 export function chosenOf(
   jetstream: JetStreamModule,
   call: Invocation,
+  { words, isWhole }: { words: readonly string[] | undefined; isWhole(channel: ChannelView): boolean } = {
+    words: call.words.length === 0 ? undefined : call.words,
+    isWhole: () => false,
+  },
 ): (channels: readonly ChannelView[]) => readonly StreamPlan[] {
   const planned = plannedOf(jetstream, call);
-  const { words } = call;
   let isChecked = false;
   return (channels) => {
-    const streams = planned(channels);
-    const missing = isChecked ? undefined : words.find((word) => !streams.some(({ channel }) => channel === word));
+    const whole = new Set(channels.filter(isWhole).map(({ name }) => name));
+    const streams = planned(channels).filter(({ channel }) => !whole.has(channel));
+    const missing = isChecked ? undefined : words?.find((word) => !streams.some(({ channel }) => channel === word));
     if (missing !== undefined) {
       throw new CommandFailed(`there is no channel ${shown(missing)}, or the plan leaves it out`);
     }
     isChecked = true;
-    return words.length === 0 ? streams : streams.filter(({ channel }) => words.includes(channel));
+    return words === undefined ? streams : streams.filter(({ channel }) => words.includes(channel));
   };
 }
 
