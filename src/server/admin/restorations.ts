@@ -7,6 +7,7 @@ import { assert } from "../../protocol/assert.ts";
 import {
   type ApiError,
   extendedPublishOption,
+  extendedSettingOf,
   readStoredConsumerConfig,
   readStoredStreamConfig,
   settingOfNewerRelease,
@@ -218,7 +219,15 @@ async function subscribe(deps: AdminDependencies, request: AdminRequest): Promis
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
   const lastSent = Math.min(request.whole("last_sent"), channel.last);
-  const pending = request.runs("pending").filter((each) => each >= channel.expiredBefore && each <= lastSent);
+  const config = request.has("consumer") ? valid(readStoredConsumerConfig(request.json("config"))) : undefined;
+  const setting = config && versionOf(deps) < EXTENDED_STREAMS_VERSION ? extendedSettingOf(config) : undefined;
+  // Earlier releases restore the consumers of mirrors too.
+  if (setting !== undefined && config!.ack_policy !== "flow_control") {
+    return { kind: "refused", text: `${setting} needs every node of the cluster to be upgraded` };
+  }
+  // With ordering by key, even a pending message that has left the stream stands for the undelivered ones of its key.
+  const first = config?.order_by === undefined ? channel.expiredBefore : 0;
+  const pending = request.runs("pending").filter((each) => each >= first && each <= lastSent);
   const shape = {
     channel: channel.name,
     durableName: request.text("durable_name"),
@@ -226,7 +235,6 @@ async function subscribe(deps: AdminDependencies, request: AdminRequest): Promis
     maxInFlight: request.whole("max_inflight", 1),
     ackWaitInSecs: request.whole("ack_wait", 1),
   };
-  const config = request.has("consumer") ? valid(readStoredConsumerConfig(request.json("config"))) : undefined;
   const clientId = request.has("client_id") ? request.text("client_id") : "";
   // If this leader fails before it has reported the rest, the durable gets duplicates rather than gaps.
   const start = { kind: "sequence", sequence: pending[0] ?? lastSent + 1 } as const;

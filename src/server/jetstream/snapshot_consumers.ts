@@ -28,12 +28,14 @@ export function snapshotConsumers(channel: StreamChannel, clock: Clock): Snapsho
 
 function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock): LoadedConsumerState {
   const { config, numbers, group: { members, placeholder, redeliveries } } = consumer;
-  const cursor = Math.min(cursorOf(consumer), channel.last);
-  const deadlines = [...members, ...placeholder === undefined ? [] : [placeholder]]
+  const floor = ackFloorOf(consumer);
+  // Ordering by key holds messages back that are not pending. The format cannot say that, so they all come again.
+  const restartsAtFloor = config.order_by !== undefined;
+  const cursor = Math.min(restartsAtFloor ? floor.sequence : cursorOf(consumer), channel.last);
+  const deadlines = restartsAtFloor ? [] : [...members, ...placeholder === undefined ? [] : [placeholder]]
     .flatMap(({ pending }) => [...pending]).sort(([a], [b]) => a - b);
   const isPending = new Set(deadlines.map(([sequence]) => sequence));
   const exhausted = exhaustedBy(channel, consumer).filter((sequence) => sequence <= cursor && !isPending.has(sequence));
-  const floor = ackFloorOf(consumer);
   // The format stores sequences as distances above the floor.
   const floorSequence = exhausted.reduce((least, each) => Math.min(least, each - 1), Math.min(floor.sequence, cursor));
   const [now, wall] = [clock.now(), clock.wall()];
