@@ -15,3 +15,5 @@ export { type ConsumerPlan, obstacleTo, type Plan, Planner, type StreamPlan } fr
 export { planText, readPlan } from "./plan_file.ts";
 export type { Source } from "./source.ts";
 export { Target } from "./target.ts";
+export { compareWhole } from "./whole_comparison.ts";
+export { copyWhole, type WholeCopies } from "./whole_streams.ts";

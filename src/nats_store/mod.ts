@@ -11,3 +11,4 @@ export { type IndexedBlock, readBlockIndex, readStreamIndex, type StreamIndex } 
 export { type Meta, readMeta } from "./meta.ts";
 export { directoryFolder, type StreamFolder } from "./stream_folder.ts";
 export { openStream, type OpenStreamOptions, type StoredConsumer, type StoredStream } from "./stored_stream.ts";
+export { SequenceSet } from "./sequence_set.ts";

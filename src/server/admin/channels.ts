@@ -1,5 +1,6 @@
 /** The admin commands for channels. */
 import type { ChannelView } from "../../protocol/administration.ts";
+import { isLoading } from "../../protocol/load_operations.ts";
 import { goDuration } from "../../protocol/measures.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
@@ -65,7 +66,7 @@ function seenChannel(request: AdminRequest): SeenChannel {
 
 function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView {
   const messages = recorder.channels.get(channel.name)?.messages;
-  const { name, incarnation, last, lastTimestamp, subscriptions, limits } = channel;
+  const { name, incarnation, last, lastTimestamp, subscriptions, limits, stream } = channel;
   return {
     name,
     incarnation,
@@ -80,6 +81,7 @@ function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView 
     max_bytes: limits.maxBytes,
     max_age: goDuration(limits.maxAge),
     max_inactivity: goDuration(limits.maxInactivity),
+    ...(stream && { stream: { name: stream.config.name, indexed: stream.index !== undefined || isLoading(stream) } }),
     ...(limits.maxDeliver === undefined ? {} : { max_deliver: limits.maxDeliver }),
     ...(limits.backoff === undefined
       ? {}

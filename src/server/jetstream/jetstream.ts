@@ -24,6 +24,7 @@ import { type StreamInspector, streamInspector } from "./page_inspector.ts";
 import { pullOperations } from "./pulls.ts";
 import { FLOW_SUBJECTS } from "./push_receivers.ts";
 import type { CapacityDependencies } from "./stream_capacity.ts";
+import { StreamBackups } from "./stream_backups.ts";
 import { StreamLoader } from "./stream_loader.ts";
 import { Scheduler } from "./scheduler.ts";
 import { rebuildStreams } from "./stream_recovery.ts";
@@ -64,6 +65,7 @@ export class AccountJetStream {
   readonly #settled: AckedMessageRemover;
   readonly #times: MessageExpirer;
   readonly #scheduler: Scheduler;
+  readonly #backups: StreamBackups;
   readonly #api: Api;
   readonly #common: ConsumerDependencies;
   readonly #ready = Promise.withResolvers<void>();
@@ -90,12 +92,14 @@ export class AccountJetStream {
     };
     this.#common = common;
     this.loader = new StreamLoader(common);
+    this.#backups = new StreamBackups(common, this.loader);
     this.#settled = new AckedMessageRemover(common);
     this.#times = new MessageExpirer(common);
     this.#scheduler = new Scheduler(common);
     this.#api = new Api({ ...deps, account: deps.machine.state.account, settle: () => this.#settled.flush() }, {
       ...accountOperations(common, () => this.#api),
       ...streamOperations({ ...common, removeAcknowledged: () => this.#settled.flush() }),
+      ...this.#backups.operations,
       ...messageOperations(common),
       ...consumerOperations(common),
       ...pullOperations(common),
@@ -187,6 +191,7 @@ export class AccountJetStream {
     this.#flow?.unsubscribe();
     this.#flow = undefined;
     this.#services.close();
+    this.#backups.abortAll();
     this.#mirrors.follow();
     this.#scheduler.follow();
     this.#settled.close();
