@@ -33,6 +33,8 @@ export interface Replica extends StandaloneReplica {
   readonly damages: readonly Damage[];
   /** The number of messages in this node's store. */
   readonly messageCount: number;
+  /** An operations version that, by the replicated state, every member once had; 0 if the state shows none. */
+  readonly provenVersion?: number;
   /** This server's health problems, which the other nodes report too. */
   readonly troubles: HealthProblems;
 

@@ -170,7 +170,9 @@ export class Cluster {
   }
 
   get operationsVersion(): number {
-    return Math.min(OPERATIONS_VERSION, ...this.#roster.newest.membership.members.map(({ id }) => this.#versionOf(id)));
+    const announced = Math.min(...this.#roster.newest.membership.members.map(({ id }) => this.#versionOf(id)));
+    // A member that is down has announced nothing to a new leader, and no member is ever downgraded.
+    return Math.min(OPERATIONS_VERSION, Math.max(announced, this.#replica?.provenVersion ?? 0));
   }
 
   #versionOf(id: string): number {

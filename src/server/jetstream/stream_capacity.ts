@@ -7,7 +7,7 @@ import type { Journal } from "../../ports/journal.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type ApiError, ApiErrors, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { EXTENDED_STREAMS_VERSION } from "../../protocol/operations.ts";
-import { reservedBytes, type State, type StorageBytes, type Stream } from "../../streaming/mod.ts";
+import { reservedBytes, type StorageBytes, type Stream } from "../../streaming/mod.ts";
 import { INSUFFICIENT, type QuotaDependencies, refusalOfGrowth, refusalOfStream } from "./account_quota.ts";
 import { refusalByVersion } from "./errors.ts";
 
@@ -22,19 +22,10 @@ export function refusalToReserve(
   config: StreamConfig,
 ): ApiError | undefined {
   const { state } = deps.machine;
-  const outdated = state.account === STREAMING_ACCOUNT || wasUpgraded(state)
+  const outdated = state.account === STREAMING_ACCOUNT
     ? undefined
     : refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a stream outside the streaming account");
   return outdated ?? refusalOfStream(deps, config) ?? refusalByServer(deps, config);
-}
-
-/**
- * Whether an earlier leader has seen every node upgraded. A new leader does not know the version of a node that is down,
- * and accounts must be able to create streams meanwhile.
- */
-function wasUpgraded({ accounts }: State): boolean {
-  const channels = accounts.values().flatMap(({ streams }) => streams.values());
-  return channels.some(({ stream }) => stream!.version >= EXTENDED_STREAMS_VERSION);
 }
 
 /** An update that reserves no more than before is never refused. */

@@ -45,5 +45,4 @@ Deno.test("another account's first stream waits until every node has been upgrad
   );
   assert.equal(refusal(mixed, "", STRICT_STREAMS_VERSION), undefined);
   assert.equal(refusal(mixed, "C", EXTENDED_STREAMS_VERSION), undefined);
-  assert.equal(refusal(upgraded, "C", STRICT_STREAMS_VERSION), undefined);
 });

@@ -14,7 +14,6 @@ import {
   streamNotDeleted,
 } from "../../protocol/jetstream/mod.ts";
 import {
-  EXTENDED_STREAMS_VERSION,
   type Operation,
   OPERATIONS_VERSION,
   type SetStream,
@@ -23,7 +22,6 @@ import {
 import { isLoading } from "../../protocol/load_operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
 import { foldCase, overlap } from "../../protocol/subjects.ts";
-import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { UNLIMITED_ACCOUNT } from "../../protocol/jetstream/account_limits.ts";
 import { admitChannelRemoval, type Machine, needsIndex, refusalToCapture } from "../../streaming/mod.ts";
 import type { Outbound, Recorder } from "../replica/mod.ts";
@@ -215,10 +213,8 @@ async function removeUnused(deps: StreamDependencies, name: string): Promise<voi
   }
 }
 
-/** {@link refusalToReserve} allows no stream outside the streaming account before every node has been upgraded. */
-function versionOf({ journal, machine: { state } }: StreamDependencies): number {
-  const least = state.account === STREAMING_ACCOUNT ? 0 : EXTENDED_STREAMS_VERSION;
-  return Math.max(least, journal.operationsVersion ?? OPERATIONS_VERSION);
+function versionOf({ journal }: StreamDependencies): number {
+  return journal.operationsVersion ?? OPERATIONS_VERSION;
 }
 
 /** Nodes of the first JetStream release enforce new limits on a sealed stream, and index it for `discard: new`. */

@@ -6,7 +6,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Damage, MessageVisitor } from "../../ports/store.ts";
-import type { DeliveryFact, Operation } from "../../protocol/operations.ts";
+import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../protocol/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
@@ -136,6 +136,15 @@ export class Replica implements ReplicaPort {
 
   get troubles(): HealthProblems {
     return this.#troubles?.present ?? { failure: "", warnings: [] };
+  }
+
+  /** The leader raises every stream to a version once all members have announced it. */
+  get provenVersion(): number {
+    let version = 0;
+    for (const { stream } of this.#machine.state.streams.values()) {
+      if ((version = Math.max(version, stream!.version)) >= OPERATIONS_VERSION) break;
+    }
+    return version;
   }
 
   get messageCount(): number {

@@ -246,3 +246,14 @@ for (const subject of ["J.a", "J.*"]) {
     },
   );
 }
+
+virtualTest("new features stay available to a leader that has never heard of a node", threeNodes, async (servers) => {
+  const { client, harness } = servers;
+  await harness.pass(3_000);
+  await client.createStream({ name: "FIRST", subjects: ["first"] });
+  const [, ...restarted] = harness.nodes.values();
+  for (const node of harness.nodes.values()) node.kill();
+  for (const node of restarted) harness.restart(node);
+  await harness.leader();
+  await client.createStream({ name: "COUNTS", subjects: ["counts.*"], allow_msg_counter: true });
+});
