@@ -53,7 +53,7 @@ export class HighwayHash {
     state.set(this.#beginning);
     const rest = this.#size % PACKET;
     const whole = this.#size - rest;
-    for (let word = 0; word < whole / 4; word += 8) update(state, this.#words, word);
+    update(state, this.#words, 0, whole >>> 2);
     if (rest > 0) this.#finish(whole, rest);
     this.#size = 0;
     for (let i = 0; i < 4; i++) permute(state);
@@ -79,91 +79,103 @@ export class HighwayHash {
       state[V0 + i + 1] = (state[V0 + i + 1]! + size + (sum > 0xffffffff ? 1 : 0)) | 0;
     }
     for (let i = 0; i < 8; i++) state[V1 + i] = (state[V1 + i]! << size) | (state[V1 + i]! >>> (32 - size));
-    const packet = this.#input.subarray(start, start + PACKET);
+    const input = this.#input;
     const odd = size & 3;
-    const first = packet[size - odd]!;
-    const middle = packet[size - odd + (odd >>> 1)]!;
-    const last = packet[size - 1]!;
-    const four = packet.slice(Math.max(0, size - 4), size);
-    packet.fill(0, size - odd);
-    if ((size & 16) !== 0) packet.set(four, PACKET - 4);
-    else if (odd > 0) packet.set([first, middle, last], 16);
-    update(state, this.#words, start / 4);
+    const end = start + size;
+    // The bytes after the last whole word move: with 16 bytes or more as the last four bytes, otherwise as three bytes.
+    const moved = size >= 16
+      ? input[end - 4]! | (input[end - 3]! << 8) | (input[end - 2]! << 16) | (input[end - 1]! << 24)
+      : odd === 0
+      ? 0
+      : input[end - odd]! | (input[end - odd + (odd >>> 1)]! << 8) | (input[end - 1]! << 16);
+    for (let word = (end - odd) >>> 2; word < (start + PACKET) >>> 2; word++) this.#words[word] = 0;
+    this.#words[(start >>> 2) + (size >= 16 ? 7 : 4)] = moved;
+    update(state, this.#words, start >>> 2, (start + PACKET) >>> 2);
   }
 }
 
-function update(state: Int32Array, words: Int32Array, at: number): void {
-  for (let i = 0; i < 8; i += 2) mix(state, i, words[at + i]!, words[at + i + 1]!);
-  zip(state, V1, V0);
-  zip(state, V1 + 4, V0 + 4);
-  zip(state, V0, V1);
-  zip(state, V0 + 4, V1 + 4);
+/** Takes the packets in `words[from, to)`. The two pairs of lanes are independent of each other. */
+function update(state: Int32Array, words: Int32Array, from: number, to: number): void {
+  updatePair(state, 0, words, from, to);
+  updatePair(state, 4, words, from, to);
 }
 
 /** A round with the state's own first words, their halves exchanged and the pairs as well. */
 function permute(state: Int32Array): void {
-  const a = state[V0]!, b = state[V0 + 1]!, c = state[V0 + 2]!, d = state[V0 + 3]!;
-  const e = state[V0 + 4]!, f = state[V0 + 5]!, g = state[V0 + 6]!, h = state[V0 + 7]!;
-  mix(state, 0, f, e);
-  mix(state, 2, h, g);
-  mix(state, 4, b, a);
-  mix(state, 6, d, c);
-  zip(state, V1, V0);
-  zip(state, V1 + 4, V0 + 4);
-  zip(state, V0, V1);
-  zip(state, V0 + 4, V1 + 4);
+  for (let i = 0; i < 8; i++) permuted[i] = state[V0 + (i ^ 5)]!;
+  update(state, permuted, 0, 8);
 }
 
-/** Takes one word of input into the word `i / 2` of each part. */
-function mix(state: Int32Array, i: number, low: number, high: number): void {
-  const v1 = V1 + i;
-  const v0 = V0 + i;
-  const m0 = MUL0 + i;
-  const m1 = MUL1 + i;
-  let sum = (state[m0]! >>> 0) + (low >>> 0);
-  const added = (state[m0 + 1]! + high + (sum > 0xffffffff ? 1 : 0)) | 0;
-  sum = (state[v1]! >>> 0) + (sum >>> 0);
-  const v1Low = sum | 0;
-  const v1High = (state[v1 + 1]! + added + (sum > 0xffffffff ? 1 : 0)) | 0;
-  state[v1] = v1Low;
-  state[v1 + 1] = v1High;
-  const v0High = state[v0 + 1]!;
-  state[m0] = state[m0]! ^ Math.imul(v1Low, v0High);
-  state[m0 + 1] = state[m0 + 1]! ^ upperProduct(v1Low, v0High);
-  sum = (state[v0]! >>> 0) + (state[m1]! >>> 0);
-  const v0Low = sum | 0;
-  state[v0] = v0Low;
-  state[v0 + 1] = (v0High + state[m1 + 1]! + (sum > 0xffffffff ? 1 : 0)) | 0;
-  state[m1] = state[m1]! ^ Math.imul(v0Low, v1High);
-  state[m1 + 1] = state[m1 + 1]! ^ upperProduct(v0Low, v1High);
+const permuted = new Int32Array(8);
+
+/** The lanes `a` and `b` stay in local variables, as low and high halves, which is several times faster than the array. */
+function updatePair(state: Int32Array, pair: number, words: Int32Array, from: number, to: number): void {
+  let v0aL = state[V0 + pair]!, v0aH = state[V0 + pair + 1]!;
+  let v0bL = state[V0 + pair + 2]!, v0bH = state[V0 + pair + 3]!;
+  let v1aL = state[V1 + pair]!, v1aH = state[V1 + pair + 1]!;
+  let v1bL = state[V1 + pair + 2]!, v1bH = state[V1 + pair + 3]!;
+  let mul0aL = state[MUL0 + pair]!, mul0aH = state[MUL0 + pair + 1]!;
+  let mul0bL = state[MUL0 + pair + 2]!, mul0bH = state[MUL0 + pair + 3]!;
+  let mul1aL = state[MUL1 + pair]!, mul1aH = state[MUL1 + pair + 1]!;
+  let mul1bL = state[MUL1 + pair + 2]!, mul1bH = state[MUL1 + pair + 3]!;
+  for (let at = from + pair; at < to; at += 8) {
+    v1aH = (v1aH + words[at + 1]! + carry(v1aL, words[at]!)) | 0;
+    v1aL = (v1aL + words[at]!) | 0;
+    v1aH = (v1aH + mul0aH + carry(v1aL, mul0aL)) | 0;
+    v1aL = (v1aL + mul0aL) | 0;
+    mul0aL ^= Math.imul(v1aL, v0aH);
+    mul0aH ^= upperProduct(v1aL, v0aH);
+    v0aH = (v0aH + mul1aH + carry(v0aL, mul1aL)) | 0;
+    v0aL = (v0aL + mul1aL) | 0;
+    mul1aL ^= Math.imul(v0aL, v1aH);
+    mul1aH ^= upperProduct(v0aL, v1aH);
+    v1bH = (v1bH + words[at + 3]! + carry(v1bL, words[at + 2]!)) | 0;
+    v1bL = (v1bL + words[at + 2]!) | 0;
+    v1bH = (v1bH + mul0bH + carry(v1bL, mul0bL)) | 0;
+    v1bL = (v1bL + mul0bL) | 0;
+    mul0bL ^= Math.imul(v1bL, v0bH);
+    mul0bH ^= upperProduct(v1bL, v0bH);
+    v0bH = (v0bH + mul1bH + carry(v0bL, mul1bL)) | 0;
+    v0bL = (v0bL + mul1bL) | 0;
+    mul1bL ^= Math.imul(v0bL, v1bH);
+    mul1bH ^= upperProduct(v0bL, v1bH);
+    // Each vector adds the bytes of the other, in another order.
+    let low = (v1aL >>> 24) | ((v1bH & 0xff) << 8) | (v1aL & 0xff0000) | ((v1aH & 0xff00) << 16);
+    let high = ((v1bH >>> 16) & 0xff) | (v1aL & 0xff00) | ((v1bH >>> 8) & 0xff0000) | (v1aL << 24);
+    v0aH = (v0aH + high + carry(v0aL, low)) | 0;
+    v0aL = (v0aL + low) | 0;
+    low = (v1bL >>> 24) | ((v1aH & 0xff) << 8) | (v1bL & 0xff0000) | ((v1bH & 0xff00) << 16);
+    high = ((v1bL >>> 8) & 0xff) | ((v1aH >>> 8) & 0xff00) | ((v1bL & 0xff) << 16) | (v1aH & 0xff000000);
+    v0bH = (v0bH + high + carry(v0bL, low)) | 0;
+    v0bL = (v0bL + low) | 0;
+    low = (v0aL >>> 24) | ((v0bH & 0xff) << 8) | (v0aL & 0xff0000) | ((v0aH & 0xff00) << 16);
+    high = ((v0bH >>> 16) & 0xff) | (v0aL & 0xff00) | ((v0bH >>> 8) & 0xff0000) | (v0aL << 24);
+    v1aH = (v1aH + high + carry(v1aL, low)) | 0;
+    v1aL = (v1aL + low) | 0;
+    low = (v0bL >>> 24) | ((v0aH & 0xff) << 8) | (v0bL & 0xff0000) | ((v0bH & 0xff00) << 16);
+    high = ((v0bL >>> 8) & 0xff) | ((v0aH >>> 8) & 0xff00) | ((v0bL & 0xff) << 16) | (v0aH & 0xff000000);
+    v1bH = (v1bH + high + carry(v1bL, low)) | 0;
+    v1bL = (v1bL + low) | 0;
+  }
+  put(state, V0 + pair, v0aL, v0aH, v0bL, v0bH);
+  put(state, V1 + pair, v1aL, v1aH, v1bL, v1bH);
+  put(state, MUL0 + pair, mul0aL, mul0aH, mul0bL, mul0bH);
+  put(state, MUL1 + pair, mul1aL, mul1aH, mul1bL, mul1bH);
 }
 
-/** The upper half of the product of two unsigned halves. */
+function put(state: Int32Array, at: number, a: number, b: number, c: number, d: number): void {
+  state[at] = a;
+  state[at + 1] = b;
+  state[at + 2] = c;
+  state[at + 3] = d;
+}
+
+/** The carry out of the sum of two halves. */
+function carry(a: number, b: number): number {
+  return ((a & b) | ((a | b) & ~(a + b))) >>> 31;
+}
+
+/** The upper half of the product of two unsigned halves. A double is off by at most 2^11, which the rounding removes. */
 function upperProduct(a: number, b: number): number {
-  const aLow = a & 0xffff;
-  const aHigh = a >>> 16;
-  const bLow = b & 0xffff;
-  const bHigh = b >>> 16;
-  // No sum of these exceeds 32 bits.
-  const middle = (Math.imul(aHigh, bLow) + (Math.imul(aLow, bLow) >>> 16)) | 0;
-  const other = (Math.imul(aLow, bHigh) + (middle & 0xffff)) | 0;
-  return (Math.imul(aHigh, bHigh) + (middle >>> 16) + (other >>> 16)) | 0;
-}
-
-/** Adds the bytes of the two words at `from`, in another order, to the two words at `to`. */
-function zip(state: Int32Array, from: number, to: number): void {
-  const v0 = state[from]!;
-  const v0High = state[from + 1]!;
-  const v1 = state[from + 2]!;
-  const v1High = state[from + 3]!;
-  const low0 = (v0 >>> 24) | ((v1High & 0xff) << 8) | (v0 & 0xff0000) | ((v0High & 0xff00) << 16);
-  const high0 = ((v1High >>> 16) & 0xff) | (v0 & 0xff00) | ((v1High >>> 8) & 0xff0000) | (v0 << 24);
-  const low1 = (v1 >>> 24) | ((v0High & 0xff) << 8) | (v1 & 0xff0000) | ((v1High & 0xff00) << 16);
-  const high1 = ((v1 >>> 8) & 0xff) | ((v0High >>> 8) & 0xff00) | ((v1 & 0xff) << 16) | (v0High & 0xff000000);
-  let sum = (state[to]! >>> 0) + (low0 >>> 0);
-  state[to] = sum | 0;
-  state[to + 1] = (state[to + 1]! + high0 + (sum > 0xffffffff ? 1 : 0)) | 0;
-  sum = (state[to + 2]! >>> 0) + (low1 >>> 0);
-  state[to + 2] = sum | 0;
-  state[to + 3] = (state[to + 3]! + high1 + (sum > 0xffffffff ? 1 : 0)) | 0;
+  return (((a >>> 0) * (b >>> 0) - (Math.imul(a, b) >>> 0)) * 2 ** -32 + 0.5) | 0;
 }
