@@ -138,6 +138,7 @@ const layers: readonly Layer[] = [
       "src/compose/stopped_server.ts",
       "src/compose/plugins/",
       "src/go_cluster/",
+      "src/nats_import/mod.ts",
       "src/migrate/mod.ts",
       "src/raft/mod.ts",
       "src/store/",

@@ -20,6 +20,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/backup_test.ts",
   "tests/scenarios/buckets_cluster_test.ts",
   "tests/scenarios/cluster_start_test.ts",
+  "tests/scenarios/nats_import_cluster_test.ts",
   "tests/scenarios/cluster_test.ts",
   "tests/scenarios/damaged_cluster_test.ts",
   "tests/scenarios/dead_letters_test.ts",

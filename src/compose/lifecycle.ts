@@ -15,6 +15,8 @@ export class Lifecycle {
   server: StreamingServer | undefined;
   /** Set in a fault tolerance group. */
   ft: FaultTolerance | undefined;
+  /** What the import of a nats-server's directory is doing, while clients wait for it. */
+  importing: string | undefined;
   hasFailed = false;
   isStopping = false;
   readonly #opened = Promise.withResolvers<void>();

@@ -19,4 +19,10 @@ export {
 } from "./registry.ts";
 export { connectAsUser, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
-export { unreadNatsServerStore } from "./nats_server_store.ts";
+export {
+  decideImport,
+  describeStreams,
+  type ImportDecision,
+  isNatsServerStore,
+  natsServerRoot,
+} from "./nats_server_store.ts";

@@ -119,7 +119,10 @@ export class Monitoring {
   }
 
   #healthPage(query: URLSearchParams): Page {
-    const { level, text } = healthOf(this.#monitored());
+    const { importing } = this.#lifecycle;
+    const { level, text } = importing === undefined
+      ? healthOf(this.#monitored())
+      : { level: "error", text: `JetStream import: ${importing}` };
     const callback = query.get("callback");
     if (level !== "error") return jsonPage({ status: "ok" }, callback, "");
     return jsonPage({ status: "unavailable", error: text }, callback, "", 503);

@@ -28,6 +28,7 @@ import {
 import { PausablePart } from "../disk_stall/mod.ts";
 import { machineLimits } from "./channel_limits.ts";
 import { configuredLimits } from "./plugins/store_limits.ts";
+import { ImportHost } from "./import_host.ts";
 import { jetStreamLines } from "./jetstream_banner.ts";
 import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -77,6 +78,7 @@ class Serving implements RunningServer {
   #seal: Seal | undefined;
   #partitions: Partitions | undefined;
   readonly #jetstream: JetStreamHost;
+  readonly #import: ImportHost;
   /** Resolves when requests are served, or the server stops. */
   readonly #served = Promise.withResolvers<void>();
 
@@ -95,6 +97,7 @@ class Serving implements RunningServer {
     this.#lifecycle = new Lifecycle(options, this.serverId, clock.wall());
     this.#monitoring = new Monitoring(options, host, this.#lifecycle, this.#part);
     this.#jetstream = new JetStreamHost(options.nats, host.system, this.#lifecycle, this.#report.bind(this));
+    this.#import = new ImportHost(options, host.system, this.#lifecycle, this.#report.bind(this));
     this.#journal = registry.get("journal", choice.journal);
     this.#store = registry.get("store", choice.store);
   }
@@ -175,12 +178,15 @@ class Serving implements RunningServer {
     for (const line of this.#banner(store, server)) log.notice(line);
     const started = server.start();
     const { clustered } = this.#options.streaming.cluster;
-    const declared = started.then(() => this.#jetstream.applyDeclarations());
+    const imported = started.then(() => this.#import.run(server, nats, bus));
+    // A declaration updates an imported stream, so it must not create the stream first.
+    const declared = imported.then(() => this.#jetstream.applyDeclarations());
     const attempted = declared.catch(() => {});
     // A standalone server has its declared streams before a client can ask. A cluster node does not wait for a leader.
     const isAwaited = !clustered && this.#jetstream.hasDeclarations;
     this.#served.resolve(isAwaited ? attempted.then(() => server.jetstream?.ready) : server.jetstream?.ready);
-    await (isAwaited ? declared : started);
+    await (isAwaited ? declared : clustered ? started : imported);
+    if (clustered) imported.catch((error: Error) => this.#fail(error.message, 1));
     if (!clustered) this.#jetstream.watchForDuplicates(this.#nuid);
   }
 
@@ -198,13 +204,15 @@ class Serving implements RunningServer {
   async #greetClients(nats: Nats): Promise<void> {
     const { clock } = this.#host.system;
     const { nats: { jetstream }, streaming: { ftGroup } } = this.#options;
+    // A client that saw no streams during an import would create them, so that wait has no limit.
+    const greet = () => this.#import.settled.then(() => nats.greetClients?.());
     // A standby may wait for the store indefinitely.
     if (jetstream && ftGroup === "") {
-      const cancel = clock.wakeAt(clock.now() + GREETING_DELAY_MAX, () => nats.greetClients?.());
+      const cancel = clock.wakeAt(clock.now() + GREETING_DELAY_MAX, () => void greet());
       await this.#served.promise;
       cancel();
-    }
-    nats.greetClients?.();
+      await greet();
+    } else nats.greetClients?.();
   }
 
   /** Resolves at once. Start-up continues when this server gets the store's lock. */
@@ -337,8 +345,10 @@ class Serving implements RunningServer {
         ...await this.#jetstream.load(nats),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered, this.#lifecycle));
+          await this.#import.prepare(nats, recovered);
           return nats.account;
         },
+        importRecord: () => this.#import.pendingRecord,
         ...(ft === undefined ? {} : { fence: () => ft.fence() }),
         disk: {
           directory: streaming.store === "MEMORY" ? "" : streaming.dir,

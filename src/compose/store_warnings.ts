@@ -1,14 +1,15 @@
 /** Warnings about where streams are stored, for the log and the status page. */
 import type { Options } from "../config/mod.ts";
-import { unreadNatsServerStore } from "./nats_server_store.ts";
+import { importRoot, natsServerRoot, unreadNatsServerStore } from "./nats_server_store.ts";
 import type { Host } from "./running_server.ts";
 
-export function storeWarnings({ nats, streaming }: Options, { system, defaultStoreDir = "" }: Host): string[] {
+export function storeWarnings(options: Options, { system, defaultStoreDir = "" }: Host): string[] {
+  const { nats, streaming } = options;
   // With an external NATS server, JetStream and its directory are that server's.
   if (!nats.jetstream || streaming.natsServer !== "") return [];
   const directories = new Set([nats.storeDir || defaultStoreDir, streaming.store === "FILE" ? streaming.dir : ""]);
-  const warnings = [...directories].flatMap((path) =>
-    path === "" ? [] : unreadNatsServerStore(system.files, path) ?? []
+  const warnings = [...nats.jetstreamImport === "off" ? [] : directories].flatMap((path) =>
+    path === "" || natsServerRoot(path) === importRoot(options) ? [] : unreadNatsServerStore(system.files, path) ?? []
   );
   if (streaming.store === "MEMORY") {
     warnings.push("JetStream keeps streams in memory only and loses them when the server stops; set -store_dir");

@@ -170,6 +170,8 @@ function natsDefaults(): NatsOptions {
     serverTags: [],
     mappings: [],
     storeDir: "",
+    jetstreamImport: "auto",
+    jetstreamImportSkip: [],
     jetstream: false,
     jetstreamDomain: "",
     jetstreamUnused: [],

@@ -70,6 +70,10 @@ export interface NatsOptions {
   /** Subject mappings of the global account. */
   mappings: SubjectMapping[];
   storeDir: string;
+  /** Whether the streams of a nats-server in {@link storeDir} are imported: `auto`, `on`, `partial` or `off`. */
+  jetstreamImport: string;
+  /** The streams that the import leaves out. */
+  jetstreamImportSkip: string[];
   /** The streams, buckets and object stores that the jetstream block declares. Absent: none. */
   declaredStreams?: readonly DeclaredStream[];
   /** `max_file_store` and `max_memory_store` in bytes. Absent or negative: no limit. */

@@ -21,8 +21,13 @@ export const ServerInfo = message({
   mode: string(101),
   /** The NATS account that owns the data. Empty until a server with an embedded NATS server has opened the store. */
   account: string(102),
+  /** The state of the import of a nats-server's directory: `pending`, or `done <fingerprint>`. Empty if there was none. */
+  natsImport: string(103),
 });
-export type ServerInfo = Omit<Message<typeof ServerInfo>, "account"> & { account?: string };
+export type ServerInfo = Omit<Message<typeof ServerInfo>, "account" | "natsImport"> & {
+  account?: string;
+  natsImport?: string;
+};
 
 /** A registered client. `pingInterval` in seconds. */
 export const ClientInfo = message({

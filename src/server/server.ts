@@ -76,7 +76,7 @@ export class StreamingServer {
     // A cluster's node keeps its id while it runs standalone, because it may rejoin.
     const nodeId = journal.nodeId === "" ? info.nodeId : journal.nodeId;
     const mode = deps.settings.clustered && info.mode !== "apart" ? "clustered" : info.mode;
-    const complete = { ...info, nodeId, mode, account };
+    const complete = { ...info, nodeId, mode, account, ...deps.importRecord?.() };
     const before = recovered?.info;
     if (before?.nodeId !== nodeId || before.subClose === "" || before.mode !== mode) {
       await deps.store.init(complete);
@@ -165,6 +165,11 @@ export class StreamingServer {
   /** Records that the store has passed to another account while this server runs. */
   async setAccount(account: string): Promise<void> {
     if (this.#info.account !== account) await recordAccount(this.#deps, this.#info = { ...this.#info, account });
+  }
+
+  /** Durably records how far the import of a nats-server's directory has come. */
+  async recordImport(natsImport: string): Promise<void> {
+    await this.#note({ natsImport });
   }
 
   /** Returns the reply to JetStream's meta step-down request, or `undefined` unless this server leads a cluster. */

@@ -46,6 +46,8 @@ export interface ServerDependencies {
    * `undefined` if that is unknown. Rejects with StartFailed if the data would reach another account.
    */
   readonly claimStore?: (recovered: RecoveredState | undefined) => Promise<string | undefined>;
+  /** Called after {@link claimStore}. Returns what the store records about an import together with its account. */
+  readonly importRecord?: () => { readonly natsImport?: string };
   /** For shared stores: throws StoreFailed if this server no longer owns the store. */
   readonly fence?: () => void;
   /** The store's directory and a query for disk space; absent unless messages are kept in files. */

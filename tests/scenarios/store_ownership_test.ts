@@ -71,6 +71,8 @@ scenario("a server that gets its first accounts takes its streams along, if thei
 });
 
 scenario("the log, the status page and inspect name a nats-server's streams in the store_dir", async (fixture) => {
+  // Only the first start imports unasked.
+  await (await start(fixture, "")).server.stop();
   Deno.mkdirSync(`${fixture.folder}/data/jetstream/$G/streams/ORDERS`, { recursive: true });
   const named = /data\/jetstream holds 1 stream of a nats-server \(ORDERS\)/;
   const { server, log, problems } = await start(fixture, "authorisation { token: t }");

@@ -77,6 +77,7 @@ export const identity: ServerInfo = {
   nodeId: "",
   clusterIdentity: "",
   account: "",
+  natsImport: "",
   mode: "",
 };
 

@@ -307,6 +307,26 @@ const otherRows: readonly OptionRow[] = [
     more: "See [JetStream](jetstream.md).",
   },
   {
+    section: "JetStream Options",
+    field: "nats.jetstreamImport",
+    kind: "string",
+    flags: ["js_import"],
+    help: "Import a nats-server's streams from `store_dir`: `auto` (on the first start), `on`, `partial` or `off`",
+    more: "See [Coming from nats-server](coming-from-nats-server.md).",
+    check: (value: string) =>
+      ["auto", "on", "partial", "off"].includes(value)
+        ? undefined
+        : `js_import must be auto, on, partial or off, not ${JSON.stringify(value)}`,
+  },
+  {
+    section: "JetStream Options",
+    field: "nats.jetstreamImportSkip",
+    kind: "strings",
+    flags: ["js_import_skip"],
+    help: "Streams that the import leaves out, as `STREAM` or `ACCOUNT/STREAM`",
+    defaultText: "none",
+  },
+  {
     ...KEY,
     kind: "special",
     keys: ["jetstream"],

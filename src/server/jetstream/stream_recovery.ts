@@ -31,6 +31,8 @@ export async function rebuildStreams(
   failed: (stream: string, error: StoreFailed) => void,
 ): Promise<void> {
   for (const { name, stream } of [...deps.machine.state.streams.values()]) {
+    // The server is stopping, and its store may be closed.
+    if (!deps.outbound.leading) return;
     try {
       await rebuildStream(deps, name);
     } catch (error) {

@@ -205,6 +205,7 @@ async function checkState(state: RecoveredState | undefined, expected: FixtureSt
     nodeId: server.NodeID,
     clusterIdentity: "",
     account: "",
+    natsImport: "",
     mode: "",
   });
   const clients = follow(expected.clients, (other) => other.clients);

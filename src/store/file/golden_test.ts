@@ -21,6 +21,7 @@ const identity = {
   nodeId: "",
   clusterIdentity: "",
   account: "",
+  natsImport: "",
   mode: "",
 };
 

@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
+import { systemFiles } from "../../../src/system/mod.ts";
 import { eventually } from "../../support/deadline.ts";
 import { copyGoClusterTo } from "../../support/go_cluster_fixtures.ts";
+import { filesOf, goldenStore, writeFiles } from "../../support/nats_server_stores.ts";
 import { edgeHostWalkthrough } from "./edge_host.ts";
 import { assertCannotManage } from "./permissions.ts";
 import { type Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
@@ -69,6 +71,11 @@ async function assertOneCluster(reader: Reader): Promise<void> {
 }
 
 export const walkthroughs: readonly Walkthrough[] = [
+  {
+    page: "docs/coming-from-nats-server.md",
+    sections: ["One server"],
+    setUp: async (reader) => writeFiles(systemFiles(), `${reader.fixture.folder}/data`, filesOf(goldenStore("2.14"))),
+  },
   { page: "README.md", sections: ["Install, run, test", "Use JetStream and key-value buckets"] },
   {
     page: "README.md",
