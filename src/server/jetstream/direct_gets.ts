@@ -53,7 +53,7 @@ export async function getDirectly(deps: StreamDependencies, request: ApiRequest)
   }
   const message = await findMessage(deps, channel, wanted);
   if (message === undefined) return sendStatus(bus, reply, "404 Message Not Found");
-  send(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
+  sendMessage(bus, reply, channel, message, wanted.omitsHeaders ? undefined : "");
 }
 
 /** A mirror with `mirror_direct` replies for its origin, but only if the origin is not here to give a current reply. */
@@ -65,7 +65,7 @@ function responderOf(machine: Machine, request: ApiRequest): StreamChannel | und
 }
 
 /** Returns a status if the request is invalid. */
-function wantedBy(request: ApiRequest): GetRequest | string {
+export function wantedBy(request: ApiRequest): GetRequest | string {
   const wanted = readGetRequest(fieldsOf(request));
   const subject = request.names.slice(1).join(".");
   // Permissions may confine a user to the subject in the request's own, so the payload cannot select other messages.
@@ -144,7 +144,7 @@ async function sendBatch(
     pending--;
     if (message === undefined) continue;
     const position = `Nats-Num-Pending: ${pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
-    send(bus, reply, channel, message, omitsHeaders && upTo === undefined ? undefined : position);
+    sendMessage(bus, reply, channel, message, omitsHeaders && upTo === undefined ? undefined : position);
     previous = sequence;
     bytesLeft -= message.data.length + message.headers.length + message.subject.length;
     if (bytesLeft <= 0) break;
@@ -155,7 +155,7 @@ async function sendBatch(
 }
 
 /** `lines`: further header lines; `undefined` sends the message without any headers. */
-function send(
+export function sendMessage(
   bus: MessageBus,
   reply: Uint8Array,
   { stream }: StreamChannel,
