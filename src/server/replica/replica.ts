@@ -10,13 +10,7 @@ import { type DeliveryFact, type Operation, OPERATIONS_VERSION } from "../../pro
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/outcomes.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
-import {
-  type ChannelSnapshot,
-  decodeSnapshot,
-  DIGEST_SCHEME,
-  type Machine,
-  type SnapshotWriter,
-} from "../../streaming/mod.ts";
+import { decodeSnapshot, DIGEST_SCHEME, type Machine, type SnapshotWriter } from "../../streaming/mod.ts";
 import { Arrivals } from "./arrivals.ts";
 import { OperationApplier } from "./operation_applier.ts";
 import { inheritedSnapshot } from "./inherited_snapshot.ts";
@@ -233,17 +227,20 @@ export class Replica implements ReplicaPort {
   }
 
   async restore(snapshot: Uint8Array, source: MessageSource): Promise<void> {
-    const { channels } = decodeSnapshot(snapshot);
-    this.#restoring = new Map(channels.map(({ name, incarnation }) => [name, incarnation]));
+    const decoded = decodeSnapshot(snapshot);
+    const { channels } = decoded;
+    const incarnations = this.#restoring = new Map(channels.map(({ name, incarnation }) => [name, incarnation]));
     const checker = {
-      outdated: (name: string) => this.#isOutdated(name, channels),
+      outdated: (name: string) => this.#isOutdated(name, incarnations),
       certain: (name: string) => this.#lastOf(name),
       doubted: this.#doubted,
     };
     try {
       await restoreMessages(channels, checker, source, this.#recorder);
+      const steps = this.#machine.restoreInSteps(decoded, this.#clock.now());
+      const done = doInSlices(() => !steps.next().done, this.#clock);
+      if (isLater(done)) await done;
       this.#doubted.clear();
-      this.#machine.restore(snapshot, this.#clock.now());
       this.#restoring = undefined;
     } finally {
       this.#applying.limitAll();
@@ -283,9 +280,9 @@ export class Replica implements ReplicaPort {
   }
 
   /** Whether the local channel is an earlier incarnation than the snapshot's. */
-  #isOutdated(name: string, channels: readonly ChannelSnapshot[]): boolean {
+  #isOutdated(name: string, incarnations: ReadonlyMap<string, number>): boolean {
     const known = this.#machine.state.channels.get(name);
-    return known !== undefined && channels.find((each) => each.name === name)?.incarnation !== known.incarnation;
+    return known !== undefined && incarnations.get(name) !== known.incarnation;
   }
 
   #incarnationOf(channel: string): number | undefined {

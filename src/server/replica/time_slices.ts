@@ -8,15 +8,17 @@ const SLICE_TIME: Millis = 5;
 
 /** Calls `step` until it returns `false`. The first slice runs synchronously. */
 export function doInSlices(step: () => boolean, clock: Clock): Awaitable<void> {
-  for (let i = 0; i < STEPS_MAX; i++) if (!step()) return;
-  return goOn(step, clock);
+  if (runSlice(step, clock)) return goOn(step, clock);
+}
+
+/** Returns whether there is more to do. */
+function runSlice(step: () => boolean, clock: Clock): boolean {
+  const begun = clock.now();
+  for (let i = 0; i < STEPS_MAX && clock.now() - begun < SLICE_TIME; i++) if (!step()) return false;
+  return true;
 }
 
 async function goOn(step: () => boolean, clock: Clock): Promise<void> {
   const pauses = new Pauses(clock);
-  for (;;) {
-    await pauses.pause();
-    const begun = clock.now();
-    for (let i = 0; i < STEPS_MAX && clock.now() - begun < SLICE_TIME; i++) if (!step()) return;
-  }
+  do await pauses.pause(); while (runSlice(step, clock));
 }

@@ -1,22 +1,20 @@
 /** The snapshot of an indexed stream's subject index. It is written in steps while the stream keeps changing. */
-import { bytes, type Message, message, packed } from "../../protocol/schema.ts";
+import { bytes, type Message, message } from "../../protocol/schema.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import type { ExpiryPage, SubjectIndex } from "../contents/mod.ts";
-import { FieldWriter, type Writing } from "./snapshot_pieces.ts";
+import { FieldWriter, linesOf, type Steps, type Writing } from "./snapshot_pieces.ts";
 
 export const IndexSnapshot = message({
   /** The subjects, separated by CRLF, which no subject contains. */
   subjects: bytes(1),
   /** Three varints per message: the distance from the previous sequence, the index of its subject, and its size. */
   messages: bytes(2),
-  /** Pairs of sequence and expiry time, for messages with a TTL. */
-  ending: packed(3),
+  /** Two varints, sequence and expiry time, for messages with a TTL. */
+  ending: bytes(3),
 });
 
-const CR = 0x0d;
-
-/** Messages that one step writes. */
+/** Messages that one step writes or reads. */
 const STEP = 10_000;
 
 /** Writes the index as it is now. Subjects are numbered in the order of their first messages, which all replicas share. */
@@ -57,17 +55,28 @@ function* indexSteps(index: SubjectIndex, highestId: number, expiries: readonly 
   return [...subjects.field(1), ...messages.field(2), ...ending.field(3)];
 }
 
-export function restoreIndex(index: SubjectIndex, { subjects, messages, ending }: Message<typeof IndexSnapshot>): void {
-  const ids = messages.length === 0 ? [] : addSubjects(index, subjects);
+/** Fills an empty index in steps. */
+export function* restoreIndex(
+  index: SubjectIndex,
+  { subjects, messages, ending }: Message<typeof IndexSnapshot>,
+): Steps {
+  const ids: number[] = [];
+  for (const name of messages.length === 0 ? [] : linesOf(subjects)) {
+    if (ids.push(index.table.take(name)) % STEP === 0) yield;
+  }
   const reader = new VarintReader();
   reader.reset(messages, 0, messages.length);
-  let sequence = 0;
-  while (!reader.done) {
+  for (let sequence = 0, count = 1; !reader.done; count++) {
     sequence += reader.readNumber();
     const id = ids[reader.readNumber()]!;
     index.addTo(id, sequence, reader.readNumber());
+    if (count % STEP === 0) yield;
   }
-  for (let i = 0; i < ending.length; i += 2) index.ending.add(ending[i]!, ending[i + 1]!, index);
+  reader.reset(ending, 0, ending.length);
+  for (let count = 1; !reader.done; count++) {
+    index.ending.add(reader.readNumber(), reader.readNumber(), index);
+    if (count % STEP === 0) yield;
+  }
 }
 
 /**
@@ -92,17 +101,6 @@ export function* removedRanges(
       reader.readNumber();
     }
     if (live - start >= least) yield [start, live];
-  }
-}
-
-/** Returns the ids of the subjects in `bytes`, in their order. */
-function addSubjects(index: SubjectIndex, bytes: Uint8Array): number[] {
-  const ids: number[] = [];
-  for (let start = 0;;) {
-    const end = bytes.indexOf(CR, start);
-    ids.push(index.table.take({ bytes, start, end: end < 0 ? bytes.length : end }));
-    if (end < 0) return ids;
-    start = end + 2;
   }
 }
 

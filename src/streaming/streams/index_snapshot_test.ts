@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
-import { concatenated, written } from "./snapshot_pieces.ts";
+import { concatenated, runAtOnce, written } from "./snapshot_pieces.ts";
 import { SubjectIndex } from "../contents/subject_index.ts";
 
 const COUNT = 35_000;
@@ -36,6 +36,6 @@ Deno.test("an index snapshot is unaffected by additions, removals and reinsertio
   assert.ok(steps > 3);
   assert.deepEqual(concatenated(step.value), expected);
   const restored = new SubjectIndex();
-  restoreIndex(restored, IndexSnapshot.decode(expected));
+  runAtOnce(restoreIndex(restored, IndexSnapshot.decode(expected)));
   assert.deepEqual(listed(restored), before);
 });

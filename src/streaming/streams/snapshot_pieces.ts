@@ -1,17 +1,21 @@
 /** Writes large protobuf fields as lists of pieces, so that no step copies or measures all of their bytes. */
-import { copyBytes } from "../../protocol/bytes.ts";
+import { type ByteRun, copyBytes } from "../../protocol/bytes.ts";
 import type { Offset } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/varint.ts";
 
 const LENGTH_DELIMITED = 2;
+const CR = 0x0d;
+const LF = 0x0a;
 const VARINT_MAX = 8;
 const SMALLEST_PIECE = 32;
 const LARGEST_PIECE = 256 * 1024;
 
 export type Pieces = readonly Uint8Array[];
 
-/** Work in steps. The generator returns the pieces after the last step. */
-export type Writing = Generator<void, Pieces, void>;
+/** Work that yields after each step. */
+export type Steps<Result = void> = Generator<void, Result, void>;
+
+export type Writing = Steps<Pieces>;
 
 /** Returns one occurrence of a length-delimited field. */
 export function fieldOf(number: number, body: Pieces): Pieces {
@@ -30,12 +34,26 @@ export function concatenated(pieces: Pieces): Uint8Array {
   return bytes;
 }
 
-/** Runs all steps at once. */
-export function written(writing: Writing): Uint8Array {
+export function runAtOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
-    const step = writing.next();
-    if (step.done) return concatenated(step.value);
+    const step = steps.next();
+    if (step.done) return step.value;
   }
+}
+
+export function written(writing: Writing): Uint8Array {
+  return concatenated(runAtOnce(writing));
+}
+
+/** Reads what {@link FieldWriter.line} wrote. No line contains CRLF. */
+export function* linesOf(bytes: Uint8Array): Iterable<ByteRun> {
+  let start = 0;
+  for (let end = 0; end < bytes.length; end++) {
+    if (bytes[end] !== CR || bytes[end + 1] !== LF) continue;
+    yield { bytes, start, end };
+    start = end + 2;
+  }
+  yield { bytes, start, end: bytes.length };
 }
 
 /** The body of a bytes field or of a packed one. */
@@ -54,8 +72,8 @@ export class FieldWriter {
   line(bytes: Uint8Array, start: Offset, end: Offset): void {
     this.#reserve(2 + end - start);
     if (this.#lines++ > 0) {
-      this.#piece[this.#end++] = 0x0d;
-      this.#piece[this.#end++] = 0x0a;
+      this.#piece[this.#end++] = CR;
+      this.#piece[this.#end++] = LF;
     }
     this.#end = copyBytes(bytes, start, end, this.#piece, this.#end);
   }

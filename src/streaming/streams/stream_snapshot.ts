@@ -1,21 +1,24 @@
 /** A channel's stream state in a snapshot. */
 import { bytes, type Message, message, packed, repeated, string, uint64 } from "../../protocol/schema.ts";
 import { runsOf, sequencesIn } from "../../protocol/sequence_runs.ts";
+import { decodeText } from "../../protocol/text.ts";
 import type { Sequence } from "../../protocol/units.ts";
+import { VarintReader } from "../../protocol/varint.ts";
 import { IndexSnapshot, restoreIndex, writeIndex } from "./index_snapshot.ts";
-import { fieldOf, FieldWriter, type Writing } from "./snapshot_pieces.ts";
+import { fieldOf, FieldWriter, linesOf, type Steps, type Writing } from "./snapshot_pieces.ts";
 import type { IdRun, MessageIds } from "../contents/mod.ts";
 import { type Channel, countUsage, type State, type Stream } from "../core/mod.ts";
 import { publishSnapshot, restorePublishState } from "./publish_snapshot.ts";
 import { restoreStream, streamNote } from "./streams.ts";
 
-const LINE_END = "\r\n";
+const IDS_PER_STEP = 5_000;
 
 /** A stream's message ids with their sequences and times. The ids are separated by CRLF, which no id contains. */
 export const IdsSnapshot = message({
-  ids: string(1),
-  sequences: packed(2),
-  times: packed(3),
+  ids: bytes(1),
+  /** One varint per id. */
+  sequences: bytes(2),
+  times: bytes(3),
   newest: string(4),
   newestSequence: uint64(5),
 });
@@ -71,28 +74,34 @@ function* idSteps(runs: readonly IdRun[], newest: Uint8Array): Writing {
   return [...ids.field(1), ...sequences.field(2), ...times.field(3), newest];
 }
 
-export function restoreIds(into: MessageIds, snapshot: Message<typeof IdsSnapshot>): void {
-  const { ids, sequences, times, newest: id, newestSequence: sequence } = snapshot;
-  const texts = sequences.length === 0 ? [] : ids.split(LINE_END);
-  texts.forEach((id, i) => into.add({ id, sequence: sequences[i]!, time: times[i]! }));
+export function* restoreIds(into: MessageIds, snapshot: Message<typeof IdsSnapshot>): Steps {
+  const { newest: id, newestSequence: sequence } = snapshot;
+  const [sequences, times] = [new VarintReader(), new VarintReader()];
+  sequences.reset(snapshot.sequences, 0, snapshot.sequences.length);
+  times.reset(snapshot.times, 0, snapshot.times.length);
+  let count = 0;
+  for (const { bytes, start, end } of sequences.done ? [] : linesOf(snapshot.ids)) {
+    into.add({ id: decodeText(bytes, start, end), sequence: sequences.readNumber(), time: times.readNumber() });
+    if (++count % IDS_PER_STEP === 0) yield;
+  }
   into.newest = { id, sequence };
 }
 
 /** `first`: the first message in the store of the node that wrote the snapshot. */
-export function restoreStreamFrom(
+export function* restoreStreamFrom(
   state: State,
   channel: Channel,
   snapshot: Message<typeof StreamSnapshot>,
   first: Sequence,
-): void {
+): Steps {
   const stream = restoreStream(state, channel, snapshot.note);
-  for (const ids of snapshot.ids) restoreIds(stream.ids, ids);
+  for (const ids of snapshot.ids) yield* restoreIds(stream.ids, ids);
   for (const sequence of sequencesIn(snapshot.deletions)) stream.deletions.add(sequence);
   for (const sequence of snapshot.exhausted) stream.exhausted.add(sequence);
   const origins = snapshot.origins === "" ? [] : JSON.parse(snapshot.origins) as [string, number][];
   for (const [origin, sequence] of origins) stream.origins.set(origin, sequence);
   restorePublishState(stream, snapshot);
-  for (const index of snapshot.indexes) if (stream.index !== undefined) restoreIndex(stream.index, index);
+  for (const index of snapshot.indexes) if (stream.index !== undefined) yield* restoreIndex(stream.index, index);
   stream.schedules?.restore(snapshot.schedules);
   if (stream.index === undefined) stream.contents.removeBefore(first);
   countUsage(state, stream);

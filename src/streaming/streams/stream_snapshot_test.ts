@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
+import { message, packed, string, uint64 } from "../../protocol/schema.ts";
 import { MessageIds } from "../contents/mod.ts";
-import { concatenated } from "./snapshot_pieces.ts";
-import { IdsSnapshot, writeIds } from "./stream_snapshot.ts";
+import { concatenated, written } from "./snapshot_pieces.ts";
+import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";
 
-Deno.test("message ids are written in steps, as they were at the start", () => {
+/** The format as released builds declare it. */
+const ReleasedIds = message({
+  ids: string(1),
+  sequences: packed(2),
+  times: packed(3),
+  newest: string(4),
+  newestSequence: uint64(5),
+});
+
+Deno.test("message ids are written and read in steps, as they were at the start", () => {
   const ids = new MessageIds();
   const sequences = Array.from({ length: 20_000 }, (_, i) => i + 1);
   const timeOf = (sequence: number) => 1_700_000_000_000 + sequence;
@@ -16,7 +26,7 @@ Deno.test("message ids are written in steps, as they were at the start", () => {
     ids.add({ id: `new${steps}`, sequence: 20_000 + steps, time: timeOf(30_000) });
   }
   assert.ok(steps > 4);
-  const expected = IdsSnapshot.encode({
+  const expected = ReleasedIds.encode({
     ids: sequences.map((sequence) => `é${sequence}`).join("\r\n"),
     sequences,
     times: sequences.map(timeOf),
@@ -24,4 +34,7 @@ Deno.test("message ids are written in steps, as they were at the start", () => {
     newestSequence: 20_000,
   });
   assert.deepEqual(concatenated(step.value), expected);
+  const restored = new MessageIds();
+  assert.equal([...restoreIds(restored, IdsSnapshot.decode(expected))].length, 4);
+  assert.deepEqual(written(writeIds(restored)), expected);
 });

@@ -5,7 +5,7 @@
 import { pieceOf, PieceReader, PiecesMissing } from "../../protocol/pieces.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../core/mod.ts";
-import { written } from "./snapshot_pieces.ts";
+import { runAtOnce, written } from "./snapshot_pieces.ts";
 import { IdsSnapshot, restoreIds, writeIds } from "./stream_snapshot.ts";
 import { SubjectIndex } from "../contents/mod.ts";
 
@@ -57,5 +57,5 @@ export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undef
 export function resume({ index, ids, schedules }: Stream, summary: StreamSummary): void {
   index!.adopt(summary.index);
   if (summary.schedules !== undefined) schedules?.restore(summary.schedules);
-  restoreIds(ids, IdsSnapshot.decode(summary.ids));
+  runAtOnce(restoreIds(ids, IdsSnapshot.decode(summary.ids)));
 }

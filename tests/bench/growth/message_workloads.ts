@@ -10,8 +10,10 @@ import type { Run, Workload } from "./workload.ts";
 const STREAM_OVERHEAD = 16;
 /** The bound of a node's Raft log with its reserve, in MB. */
 const RAFT_LOG_MAX = 145 + 16;
-/** How long compaction may take after the last write, in seconds. */
-const COMPACTION_TIMEOUT = 60;
+/** A standalone server's write-ahead log, in MB. */
+const WAL_MAX = 9;
+/** How long compaction may take after the last write, in seconds. Acks are compacted every five minutes. */
+const COMPACTION_TIMEOUT = 330;
 const CATCH_UP_LIMIT = 256;
 /** Short requests are repeated this often, after as many that warm up the compiler. */
 const REPEATS = 100;
@@ -30,7 +32,7 @@ function header(name: string, value: string): MsgHdrs {
 
 async function diskAtRest({ servers, client, figures }: Run, stream: string): Promise<void> {
   const { bytes } = await client.state(stream);
-  const max = 2 * bytes / MB + STREAM_OVERHEAD + (servers.nodes.length > 1 ? RAFT_LOG_MAX : 0);
+  const max = 2 * bytes / MB + STREAM_OVERHEAD + (servers.nodes.length > 1 ? RAFT_LOG_MAX : WAL_MAX);
   for (let waited = 0; waited < COMPACTION_TIMEOUT && servers.disk > max; waited++) await sleep(1_000);
   figures.size("disk at rest", servers.disk, "MB", max);
 }
