@@ -1,17 +1,28 @@
 import assert from "node:assert/strict";
-import type { Clock } from "../../../ports/clock.ts";
+import { VirtualClock } from "../../../../tests/support/virtual_clock.ts";
 import { CloseQueue } from "./close_queue.ts";
 
-Deno.test("a few sessions close at once, and many close in order over several turns", () => {
-  const turns: (() => void)[] = [];
-  const queue = new CloseQueue({ now: () => 0, soon: (run) => void turns.push(run) } as Clock);
+Deno.test("a few sessions close at once, and many close in order, a few at a time", async () => {
+  const clock = new VirtualClock();
+  const queue = new CloseQueue(clock);
   const closed: number[] = [];
   const all = Array.from({ length: 200 }, (_, i) => i);
   for (const i of all) queue.add(() => closed.push(i));
-  const counts = [closed.length];
-  while (turns.length > 0) {
-    turns.shift()!();
-    counts.push(closed.length);
+  const counts = new Set([closed.length]);
+  for (let i = 0; i < 10; i++) {
+    await clock.advance(1);
+    counts.add(closed.length);
   }
-  assert.deepEqual([[...new Set(counts)], closed], [[64, 128, 192, 200], all]);
+  assert.deepEqual([[...counts], closed], [[64, 128, 192, 200], all]);
+});
+
+Deno.test("a steady stream of disconnects does not postpone closing for ever", async () => {
+  const clock = new VirtualClock();
+  const queue = new CloseQueue(clock);
+  let open = 0;
+  for (let i = 0; i < 300; i++) {
+    for (let left = i === 0 ? 1_000 : 10; left > 0; left--, open++) queue.add(() => open--);
+    await clock.advance(1);
+  }
+  assert.ok(open < 500, `${open} are still open`);
 });
