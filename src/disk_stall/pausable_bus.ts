@@ -31,6 +31,7 @@ export class PausableBus implements MessageBus {
   readonly relax?: NonNullable<MessageBus["relax"]>;
   readonly caughtUp?: NonNullable<MessageBus["caughtUp"]>;
   readonly holdBack?: NonNullable<MessageBus["holdBack"]>;
+  readonly claim?: NonNullable<MessageBus["claim"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
   readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
@@ -51,6 +52,7 @@ export class PausableBus implements MessageBus {
     if (inner.relax !== undefined) this.relax = (relaxed) => inner.relax!(relaxed);
     if (inner.caughtUp !== undefined) this.caughtUp = (subject) => inner.caughtUp!(subject);
     if (inner.holdBack !== undefined) this.holdBack = (ready) => inner.holdBack!(ready);
+    if (inner.claim !== undefined) this.claim = () => inner.claim!();
     if (inner.onTopology !== undefined) {
       this.onTopology = (listener) => inner.onTopology!(() => stall.enter(listener));
     }

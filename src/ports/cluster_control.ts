@@ -30,6 +30,9 @@ export interface ClusterControl {
   /** Confirms with a quorum that this node leads, and waits until it has applied everything committed before the call. */
   confirm(): Promise<boolean>;
 
+  /** Absent if only the leader serves reads. */
+  readonly followerReads?: FollowerReads;
+
   /** Called repeatedly while the disk has been stalled since `since`. A leader steps down if the stall lasts. */
   standsStill(since: Millis): void;
 
@@ -52,6 +55,15 @@ export interface ClusterControl {
    * seen, or allows a removal that leaves too few live voters.
    */
   changeMembers(what: MemberChange, nodeId: string, force: boolean): Promise<string | undefined>;
+}
+
+export interface FollowerReads {
+  /** Whether {@link catchUp} is likely to succeed. */
+  readonly isAvailable: boolean;
+  /** Resolves to whether this follower has applied everything that was committed before the call. */
+  catchUp(): Promise<boolean>;
+  /** Sets what a leader commits before it tells a follower how far to catch up. */
+  beforeRead(prepare: () => Promise<void>): void;
 }
 
 export type Role = "Leader" | "Follower" | "Candidate" | "Shutdown";

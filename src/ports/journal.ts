@@ -9,7 +9,14 @@ import type { ClusterControl, Role } from "./cluster_control.ts";
 import type { Replica } from "./replica.ts";
 import { StoreFailed } from "./store.ts";
 
-export type { ClusterPage, DecisionObserver, FetchResult, MemberChange, Role } from "./cluster_control.ts";
+export type {
+  ClusterPage,
+  DecisionObserver,
+  FetchResult,
+  FollowerReads,
+  MemberChange,
+  Role,
+} from "./cluster_control.ts";
 export type { HealthProblems, Lack, MessageSink, MessageSource, Replica, StandaloneReplica } from "./replica.ts";
 
 /** What every journal does. */

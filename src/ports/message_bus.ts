@@ -136,6 +136,13 @@ export interface MessageBus {
   holdBack?(ready: Promise<void>): void;
 
   /**
+   * Keeps the current message from the other servers of the cluster, and returns a function that sends it to them after
+   * all. That is possible only if they all subscribe with the current subscription's subject, and the message comes from a
+   * client of this server, has no headers, and was not sent together with an earlier message that it could overtake.
+   */
+  claim?(): (() => void) | undefined;
+
+  /**
    * Calls `listener` when a batch of received messages ends: after each read with one busy connection, and at the end
    * of the turn with several. There is one listener.
    */

@@ -11,7 +11,15 @@ import {
 } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import { drawIdentity, MembershipService, type Presence } from "./members/mod.ts";
-import { EntryApplier, fullStoreText, type Proposals, RaftNode, Snapshotter, StateDigests } from "./node/mod.ts";
+import {
+  EntryApplier,
+  fullStoreText,
+  type Proposals,
+  RaftNode,
+  ReadIndex,
+  Snapshotter,
+  StateDigests,
+} from "./node/mod.ts";
 import {
   Backfill,
   BulkClient,
@@ -43,6 +51,7 @@ export interface AssemblyContext {
   readonly inheritance: Inheritance;
   /** Distinguishes this process from other processes with the same node id. */
   readonly boot: string;
+  readonly beforeRead: () => Promise<void>;
   readonly end: NodeEnd;
   readonly events: NodeEvents;
 }
@@ -70,6 +79,7 @@ export interface Assembly {
   readonly node: RaftNode;
   readonly transport: Transport;
   readonly applier: EntryApplier;
+  readonly readIndex: ReadIndex;
   readonly snapshotter: Snapshotter;
   readonly bulkService: BulkService;
   readonly membershipService: MembershipService;
@@ -158,8 +168,12 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const { nodeId } = member;
   const { losses } = directory.report;
   const alarms = new Alarms({ clock, nodeId, node, replica, divergence, membershipWatch, clocks, losses });
+  const readIndex = new ReadIndex({
+    ...{ bus: context.links.control, clock, clusterId, nodeId, incarnation: member.incarnation, boot: context.boot },
+    ...{ node, applier, prepare: context.beforeRead },
+  });
   return {
-    ...{ node, transport, applier, snapshotter, digests },
+    ...{ node, transport, applier, readIndex, snapshotter, digests },
     ...{ bulkService, membershipService, leaderProbe, membershipWatch, divergence, alarms },
     recall: (wanted, visit) => recall(client, wanted, visit),
     heard(other) {

@@ -3,7 +3,15 @@
  */
 import { sleep } from "../ports/clock.ts";
 import { FileFailed } from "../ports/files.ts";
-import type { ClusterJournal, DecisionObserver, FetchResult, MemberChange, Replica, Role } from "../ports/journal.ts";
+import type {
+  ClusterJournal,
+  DecisionObserver,
+  FetchResult,
+  FollowerReads,
+  MemberChange,
+  Replica,
+  Role,
+} from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed, Text } from "../protocol/errors.ts";
 import { JETSTREAM_VERSION, OPERATIONS_VERSION } from "../protocol/operations.ts";
@@ -49,6 +57,7 @@ export class Cluster {
   readonly #inheritance: Inheritance;
   readonly leadership: Leadership;
   observer: DecisionObserver | undefined;
+  #beforeRead: () => Promise<void> = () => Promise.resolve();
   #replica: Replica | undefined;
   #running: Assembly | undefined;
   readonly #roster: Roster;
@@ -157,6 +166,15 @@ export class Cluster {
     if (index === undefined) return false;
     await running.applier.reached(index);
     return !this.#stopped;
+  }
+
+  get followerReads(): FollowerReads {
+    const readIndex = this.#stopped ? undefined : this.#running?.readIndex;
+    return {
+      isAvailable: readIndex?.isAvailable === true && !this.#running!.node.isDiskFull,
+      catchUp: () => readIndex?.catchUp() ?? Promise.resolve(false),
+      beforeRead: (prepare) => this.#beforeRead = prepare,
+    };
   }
 
   /** Whether this node holds the lease and every other voter currently reports a full disk. */
@@ -344,6 +362,7 @@ export class Cluster {
       ...{ options: this.#options, ports: this.#ports, directory, links, roster: this.#roster, replica },
       ...{ proposals: this.#proposals, notices: this.#notices, inheritance: this.#inheritance, boot: this.#boot },
       observer: this.observer,
+      beforeRead: () => this.#beforeRead(),
       end: {
         stopped: () => this.#stopped,
         failed: (error) => this.#failed(error),
@@ -374,6 +393,7 @@ export class Cluster {
     if (this.#options.raftLogging) {
       this.#ports.log.notice(`raft: ${change.role} in term ${change.term}, leader ${JSON.stringify(change.leader)}`);
     }
+    this.#running?.readIndex.abort();
     this.leadership.roleChange(change);
   }
 
@@ -424,6 +444,7 @@ export class Cluster {
   async #tearDown(): Promise<void> {
     this.#stopped = true;
     const running = this.#running;
+    running?.readIndex.close();
     running?.leaderProbe.stop();
     running?.membershipWatch.stop();
     running?.membershipService.close();

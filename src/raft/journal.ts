@@ -9,6 +9,7 @@ import {
   type DecisionObserver,
   type DeliveryNews,
   type FetchResult,
+  type FollowerReads,
   type MemberChange,
   NotCommitted,
   type Replica,
@@ -133,6 +134,10 @@ export class RaftJournal implements ClusterJournal {
 
   confirm(): Promise<boolean> {
     return this.#cluster.confirm();
+  }
+
+  get followerReads(): FollowerReads {
+    return this.#cluster.followerReads;
   }
 
   status(): RaftJournalStatus {

@@ -42,6 +42,7 @@ const FORWARDED = [
   "relax",
   "caughtUp",
   "holdBack",
+  "claim",
   "onTopology",
 ];
 

@@ -14,7 +14,9 @@ import {
   planChannel,
   refusalBySeal,
   restoreSourcePosition,
+  runAtOnce,
   stage,
+  type Steps,
   type StreamSummary,
   unstage,
 } from "./streams/mod.ts";
@@ -64,7 +66,16 @@ import {
   skipMissing,
 } from "./consumers/mod.ts";
 import type { StoredId } from "./contents/mod.ts";
-import { encodeSnapshot, type FirstOf, recentPublishes, restoreSnapshot, SnapshotWriter } from "./snapshot.ts";
+import {
+  decodeSnapshot,
+  encodeSnapshot,
+  type FirstOf,
+  recentPublishes,
+  replaceState,
+  SnapshotWriter,
+  stateOf,
+  type StateSnapshot,
+} from "./snapshot.ts";
 import { SnapshotGuard } from "./snapshot_guard.ts";
 import { applyOperation } from "./apply.ts";
 import { Replay } from "./stream_replay.ts";
@@ -185,8 +196,14 @@ export class Machine {
 
   /** Throws if the bytes are not a valid snapshot, and leaves the state unchanged in that case. */
   restore(snapshot: Uint8Array, now: Millis): void {
+    runAtOnce(this.restoreInSteps(decodeSnapshot(snapshot), now));
+  }
+
+  /** As {@link restore}. The state changes in the last step only. */
+  *restoreInSteps(restored: StateSnapshot, now: Millis): Steps {
+    const fresh = yield* stateOf(restored);
     const context = this.#changing.everything();
-    const restored = restoreSnapshot(context.state, snapshot);
+    replaceState(context.state, fresh);
     for (const messages of recentPublishes(restored)) context.recentPublishes.add(messages, now);
   }
 

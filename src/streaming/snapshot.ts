@@ -27,6 +27,7 @@ import {
   newChannel,
   type Pieces,
   restoreStreamFrom,
+  type Steps,
   StreamSnapshot,
   writeStream,
   type Writing,
@@ -330,26 +331,30 @@ export function decodeSnapshot(snapshot: Uint8Array): StateSnapshot {
   return decoded;
 }
 
-/**
- * Replaces the contents of `state` with a snapshot, and returns the decoded snapshot. Throws like {@link
- * decodeSnapshot}, and leaves `state` unchanged in that case.
- */
-export function restoreSnapshot(state: State, snapshot: Uint8Array): StateSnapshot {
-  const decoded = decodeSnapshot(snapshot);
+/** Builds the state that a snapshot holds, in steps. Throws Malformed. */
+export function* stateOf(decoded: StateSnapshot): Steps<State> {
   const fresh = emptyState({ maxChannels: decoded.maxChannels, channels: decoded.limits.map(limitsFrom) });
   for (const client of decoded.clients) addClient(fresh, newClient(client));
-  for (const channel of decoded.channels) restoreChannel(fresh, channel);
+  for (const channel of decoded.channels) {
+    yield* restoreChannel(fresh, channel);
+    yield;
+  }
+  fresh.digest = decoded.digestScheme === DIGEST_SCHEME ? decoded.digest : UNKNOWN_DIGEST;
+  return fresh;
+}
+
+/** Moves the contents of `fresh` into `state`. */
+export function replaceState(state: State, fresh: State): void {
   state.limits = fresh.limits;
   state.subjects = fresh.subjects;
   state.usage = fresh.usage;
-  state.digest = decoded.digestScheme === DIGEST_SCHEME ? decoded.digest : UNKNOWN_DIGEST;
+  state.digest = fresh.digest;
   replace(state.clients, fresh.clients);
   replace(state.clientsByConnId, fresh.clientsByConnId);
   replace(state.channels, fresh.channels);
   replace(state.channelsByFold, fresh.channelsByFold);
   replace(state.streams, fresh.streams);
   replace(state.accounts, fresh.accounts);
-  return decoded;
 }
 
 function replace<K, V>(map: Map<K, V>, by: ReadonlyMap<K, V>): void {
@@ -357,14 +362,14 @@ function replace<K, V>(map: Map<K, V>, by: ReadonlyMap<K, V>): void {
   for (const [key, value] of by) map.set(key, value);
 }
 
-function restoreChannel(state: State, from: ChannelSnapshot): void {
+function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
   const channel = newChannel(state, from.name, from.incarnation);
   channel.last = from.last;
   channel.lastTimestamp = from.lastTimestamp;
   channel.expiredBefore = from.expiredBefore;
   channel.lastSubscriptionId = from.lastSubscriptionId;
   addChannel(state, channel);
-  for (const stream of from.streams) restoreStreamFrom(state, channel, stream, from.first);
+  for (const stream of from.streams) yield* restoreStreamFrom(state, channel, stream, from.first);
   channel.limits = channelLimits(state, channel);
   const groups = from.groups.map(({ name, lastSent, formerIds }) => {
     const group = newGroup(name, lastSent);

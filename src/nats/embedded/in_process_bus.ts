@@ -7,6 +7,7 @@ import { type Account, RecentSubject } from "./delivery/mod.ts";
 import type { BusHost, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { BusSubscription } from "./bus_subscription.ts";
+import { claim } from "./claims.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { Message } from "./message.ts";
 import type {
@@ -63,6 +64,9 @@ export class InProcessBus implements MessageBus, Target {
   readonly #message = new Message();
   /** The publisher of the current message. */
   #publisher: object | undefined;
+  /** The message whose handler is running, and the subject of that subscription. */
+  #current: Message | undefined;
+  #currentSubject = "";
   /** The last subject published to, which is known to be valid. */
   readonly #recent = new RecentSubject();
   /** The head of the message being published: `subject reply size CR LF`. */
@@ -211,6 +215,10 @@ export class InProcessBus implements MessageBus, Target {
     if (publisher !== undefined && "heldBack" in publisher) publisher.heldBack = ready;
   }
 
+  claim(): (() => void) | undefined {
+    return this.#current && claim(this.#current, this.#currentSubject, this.#account, this.#host.delivery);
+  }
+
   flush(): Promise<void> {
     if (!this.#open) return Promise.reject(new Error("the bus is closed"));
     return new Promise((resolve) => this.#host.clock.soon(resolve));
@@ -292,7 +300,10 @@ export class InProcessBus implements MessageBus, Target {
     inbound.payloadStart = message.payloadStart + message.headerSize;
     inbound.payloadEnd = message.payloadEnd;
     inbound.noResponders = message.headerSize > 0 && isNoResponders(message);
+    this.#current = message;
+    this.#currentSubject = subscription.subject;
     (subscription as BusSubscription).handler(inbound);
+    this.#current = undefined;
     return true;
   }
 

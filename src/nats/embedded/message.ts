@@ -45,6 +45,12 @@ export class Message {
   crossed = false;
   /** The original requester of a {@link crossed} message, for services that import another service. */
   requester: object | undefined = undefined;
+  /** Whether a local subscriber may keep the message from other servers, or has done so. See `MessageBus.claim`. */
+  claim: "closed" | "open" | "taken" = "closed";
+
+  get isClaimed(): boolean {
+    return this.claim === "taken";
+  }
 
   get hasReply(): boolean {
     return this.replyEnd > this.replyStart;

@@ -170,6 +170,26 @@ export class Leader implements Role {
     this.#heartbeatAt = this.#state.now;
   }
 
+  /** See {@link Raft.readIndexFor}. */
+  readIndexFor(id: NodeId, incarnation: string, term: number): number | "needs round" | undefined {
+    const state = this.#state;
+    const peer = this.peers.get(id);
+    if (peer?.incarnation !== incarnation || term !== state.term || !this.termCommitted) return undefined;
+    return majorityOf(state, this.peers, 1, (each) => each === peer ? 1 : 0) === 1 ? state.log.commit : "needs round";
+  }
+
+  /** See {@link Raft.catchUp}. */
+  catchUp(id: NodeId): boolean {
+    const state = this.#state;
+    const peer = this.peers.get(id);
+    if (peer?.state !== "replicate" || (peer.sentCommit >= state.log.commit && peer.next > state.log.commit)) {
+      return false;
+    }
+    replicate(state, peer);
+    if (peer.sentCommit < state.log.commit) sendEmpty(state, peer);
+    return true;
+  }
+
   /** Tells all members that this leader's lease has ended. */
   goodbye(): void {
     const guardTicks = Math.max(0, this.lease.quietUntil - this.#state.now);

@@ -114,6 +114,20 @@ export class Raft {
     return read;
   }
 
+  /**
+   * Returns the index for the reads that a member had received when it was in `term`, or `undefined` if this node is not
+   * its leader. If the two are a quorum, no later leader can have been elected before those reads. Otherwise
+   * {@link read} has to confirm that.
+   */
+  readIndexFor(id: NodeId, incarnation: string, term: number): number | "needs round" | undefined {
+    return this.#leader?.readIndexFor(id, incarnation, term);
+  }
+
+  /** Sends a member the committed entries and the commit index without the usual delay. Returns whether it lacked any. */
+  catchUp(id: NodeId): boolean {
+    return this.#leader?.catchUp(id) ?? false;
+  }
+
   /** Transfers the leadership to `target`, or to the best voter. A new target replaces the previous one. */
   transfer(target?: NodeId): TransferResult {
     return this.#leader?.transfer(target) ?? { kind: "refused", reason: "not leader" };

@@ -101,6 +101,10 @@ export class EntryApplier {
     return this.#applied;
   }
 
+  get isHeld(): boolean {
+    return this.#held;
+  }
+
   push(entries: readonly Entry[]): void {
     for (const entry of entries) this.#queue.push(entry);
     this.hurry();
@@ -114,7 +118,7 @@ export class EntryApplier {
     }
     const mayWait = entries.every(({ kind }) => kind === "operations" || kind === "facts");
     const isMuch = this.#queue.length - this.#next >= MAX_BATCH_ENTRIES || this.#batchedBytes >= MAX_BATCH_BYTES;
-    if (!mayWait || isMuch) return this.hurry();
+    if (!mayWait || isMuch || this.#waiting.length > 0) return this.hurry();
     // The timer is left running across batches, which is cheaper than setting it for each.
     this.#batchTimer ??= this.#clock.wakeAt(this.#clock.now() + MAX_BATCH_DELAY, () => {
       this.#batchTimer = undefined;

@@ -6,5 +6,6 @@ export { EntryApplier, fullStoreText } from "./entry_applier.ts";
 export { leadershipLost, PendingCommit, Proposals } from "./proposals.ts";
 export { encodeReplies } from "./reply_records.ts";
 export { RaftNode } from "./raft_node.ts";
+export { ReadIndex } from "./read_index.ts";
 export { Snapshotter } from "./snapshotter.ts";
 export { NO_MARKS, StateDigests } from "./state_digests.ts";

@@ -15,10 +15,11 @@ export function nodeToken(id: string): string {
   return token;
 }
 
-/** A node's subjects: `c` for votes and heartbeats, `d` for entries, `s` for snapshot and message requests. */
+/** A node's subjects for Raft's transport: `c` for votes and heartbeats, `d` for entries, `s` for snapshot and message requests. */
 export type Lane = "c" | "d" | "s";
 
-export function nodeSubject(clusterId: string, id: string, lane: Lane): string {
+/** `r` carries read indexes. */
+export function nodeSubject(clusterId: string, id: string, lane: Lane | "r"): string {
   return `_STAN.raft.${clusterId}.n.${nodeToken(id)}.${lane}`;
 }
 

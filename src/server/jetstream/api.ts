@@ -36,6 +36,12 @@ import { sendStatus } from "./statuses.ts";
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
 
+/**
+ * Together these match what `>` does. They tell the nodes that serve read indexes from older ones and from clients that
+ * watch the API, because a request can be claimed only if all its other subscribers use the same pattern.
+ */
+const MEMBER_PATTERNS = ["*", "*.>"];
+
 const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -59,12 +65,17 @@ export interface ApiRequest {
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
 export type ApiReply = object | ApiError | undefined;
 
+/** Serves a request on a follower. Resolves to `false`, without a reply, if the leader has to. */
+export type FollowerRead = () => Promise<boolean>;
+
 export interface ApiOperation {
   /** The reply's type, without the common prefix. Empty: the replies are messages and statuses. */
   readonly answer: string;
   handle(request: ApiRequest): Awaitable<ApiReply>;
   /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
   readonly isRepeatable?: true;
+  /** Set for reads that the client's own node serves where it can. The other nodes then do not receive the request. */
+  readonly onFollower?: (request: ApiRequest) => FollowerRead | undefined;
   /** Set for pulls, which have many replies: the next leader resumes them. */
   readonly lasting?: {
     /** The consumer's position, as this server knows it. */
@@ -134,9 +145,11 @@ export class Api {
 
   listen(): void {
     if (this.#subscriptions.length > 0) return;
-    const { bus, domain } = this.#deps;
-    this.#subscriptions = apiPrefixes(domain).map((prefix) =>
-      bus.subscribe(`${prefix}>`, (message) => this.receive(message, prefix))
+    const { bus, domain, clustered } = this.#deps;
+    this.#subscriptions = apiPrefixes(domain).flatMap((prefix, i) =>
+      (clustered && i === 0 ? MEMBER_PATTERNS : [">"]).map((pattern) =>
+        bus.subscribe(prefix + pattern, (message) => this.receive(message, prefix))
+      )
     );
   }
 
@@ -195,8 +208,32 @@ export class Api {
       this.total++;
       // Followers reject it as well, so none of them has buffered it.
       this.#sendRejection(route?.operation.answer ?? "error", request, rejection);
-    } else if (this.#isLeading) void this.#handle(route!.operation, request);
-    else this.#keep(route!.operation, request);
+    } else if (!this.#serveHere(route!.operation, request)) this.#dispatch(route!.operation, request);
+  }
+
+  #dispatch(operation: ApiOperation, request: ApiRequest): void {
+    if (this.#isLeading) void this.#handle(operation, request);
+    else this.#keep(operation, request);
+  }
+
+  /** Returns whether this node has claimed the request. It then either replies or passes it on, but never both. */
+  #serveHere(operation: ApiOperation, request: ApiRequest): boolean {
+    if (operation.onFollower === undefined || !this.#deps.clustered) return false;
+    const read = this.#isLeading ? undefined : operation.onFollower(request);
+    const release = this.#isLeading || read !== undefined ? this.#deps.bus.claim?.() : undefined;
+    if (release === undefined) return false;
+    const passOn = () => {
+      release();
+      this.#dispatch(operation, request);
+    };
+    if (read === undefined) void this.#handle(operation, request, () => (release(), this.#keep(operation, request)));
+    else {
+      void read().then((isServed) => isServed ? this.total++ : passOn(), (error) => {
+        this.#rejectionOf(error, request);
+        passOn();
+      });
+    }
+    return true;
   }
 
   #keep(operation: ApiOperation, request: ApiRequest): void {
@@ -207,7 +244,8 @@ export class Api {
     else this.#held.keepPull(latin1(request.reply), { ...held, position: lasting.position(request) });
   }
 
-  async #handle(operation: ApiOperation, request: ApiRequest): Promise<void> {
+  /** `deposed` is called if the request is left to the next leader. */
+  async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
     const { publisher, journal, settle, clustered } = this.#deps;
     if (this.#held.takeAnswered(operation, request)) return;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
@@ -223,7 +261,9 @@ export class Api {
       await settle();
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
-      if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) return;
+      if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {
+        return deposed?.();
+      }
       const answer = await operation.handle(request);
       if (answer === undefined) return;
       this.#held.reply(operation, request, isApiError(answer), () => this.#send(operation.answer, request, answer));

@@ -1,13 +1,17 @@
 /** One dispatch pass of a consumer: reads its next messages from the store and offers them in order, until one is refused. */
+import type { Clock } from "../../ports/clock.ts";
 import { StoreFailed } from "../../ports/store.ts";
-import { type Awaitable, isLater, type Offset, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, isLater, type Millis, type Offset, type Sequence } from "../../protocol/units.ts";
 import { type Consumer, type Machine, priorDeliveries } from "../../streaming/mod.ts";
 import type { MessageReader, Outbound } from "../replica/mod.ts";
+
+/** Scattered messages, such as redeliveries, take one read each. A pass yields to other work after this long. */
+const READ_TIME_MAX: Millis = 10;
 
 export type PassEnd =
   /** Every message of the pass was sent or had been removed. */
   | { readonly kind: "complete" }
-  /** The pass used up its bytes, the consumer changed, or the lease expired: another pass is due. */
+  /** The pass used up its bytes or its time, the consumer changed, or the lease expired: another pass is due. */
   | { readonly kind: "interrupted" }
   /** No receiver takes the next message. */
   | { readonly kind: "refused" }
@@ -17,6 +21,7 @@ export interface PassDependencies {
   readonly machine: Machine;
   readonly reader: MessageReader;
   readonly outbound: Outbound;
+  readonly clock: Pick<Clock, "now">;
   /** The bytes after which a pass yields to other work. */
   readonly maxBytes: number;
 }
@@ -48,8 +53,10 @@ export class DispatchPass {
 
   /** Synchronous unless the store is not. */
   run(): Awaitable<PassEnd> {
-    while (this.#end === undefined && this.#next < this.#sequences.length) {
-      if (this.bytes >= this.#deps.maxBytes) return { kind: "interrupted" };
+    const { clock, maxBytes } = this.#deps;
+    const until = clock.now() + READ_TIME_MAX;
+    for (let reads = 1; this.#end === undefined && this.#next < this.#sequences.length; reads++) {
+      if (this.bytes >= maxBytes || (reads % 16 === 0 && clock.now() > until)) return { kind: "interrupted" };
       const read = this.#readRun();
       if (isLater(read)) return read.then(() => this.run());
     }

@@ -117,6 +117,11 @@ export class AccountJetStream {
     return this.#api;
   }
 
+  /** Commits the deletions that acks have made due. */
+  removeAcknowledged(): Promise<void> {
+    return this.#settled.flush();
+  }
+
   /** Handles an API request that arrived before this service had subscribed. */
   receive(message: Inbound, prefix: string): void {
     this.#api.receive(message, prefix);

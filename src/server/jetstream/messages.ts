@@ -7,12 +7,14 @@ import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf } from "./
 import { contentsOf } from "./contents.ts";
 import { counterAfterDeletion } from "./counter_recovery.ts";
 import { getDirectly } from "./direct_gets.ts";
+import { FollowerGets } from "./follower_gets.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { findMessage, isContradictory, readGetRequest, selectsNothing } from "./wanted_message.ts";
 
 export function messageOperations(deps: StreamDependencies): ApiOperations {
+  const followerGets = new FollowerGets(deps);
   return {
     "STREAM.MSG.GET": {
       answer: "stream_msg_get_response",
@@ -31,7 +33,12 @@ export function messageOperations(deps: StreamDependencies): ApiOperations {
       answer: "stream_msg_delete_response",
       handle: (request) => onStream(deps, request, (channel) => remove(deps, channel, request)),
     },
-    "DIRECT.GET": { answer: "", isRepeatable: true, handle: (request) => getDirectly(deps, request) },
+    "DIRECT.GET": {
+      answer: "",
+      isRepeatable: true,
+      handle: (request) => getDirectly(deps, request),
+      onFollower: (request) => followerGets.prepare(request),
+    },
   };
 }
 

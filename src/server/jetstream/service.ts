@@ -67,6 +67,10 @@ export class JetStream {
     deps.accounts?.onChange(() => this.#followAccounts());
     const capacity = { ...deps, ...this.#scopeOf(STREAMING_ACCOUNT) };
     deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacity, stream, size);
+    deps.journal.followerReads?.beforeRead(async () => {
+      await deps.publisher.flush();
+      await Promise.all(this.#services.values().map((service) => service.removeAcknowledged()));
+    });
     deps.publisher.answerPlain({
       settled: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.settled(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),

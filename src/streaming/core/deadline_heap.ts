@@ -8,6 +8,8 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 
 /** Stale entries that are tolerated beyond the number of pending messages. */
 const STALE_MAX = 1_024;
+/** Dropping more stale entries in one call would stall the server. */
+const DROPPED_AT_ONCE = 2_048;
 
 export class DeadlineHeap {
   readonly #pending: ReadonlyMap<Sequence, Millis>;
@@ -30,16 +32,16 @@ export class DeadlineHeap {
     this.#push(sequence, deadline);
   }
 
-  /** The earliest live deadline; `Infinity` if there is none. */
+  /** The earliest live deadline; `Infinity` if there is none. Many stale entries give an earlier time instead. */
   get next(): Millis {
-    while (this.size > 0 && !this.#isLive(0)) this.#pop();
+    for (let left = DROPPED_AT_ONCE; left > 0 && this.size > 0 && !this.#isLive(0); left--) this.#pop();
     return this.#deadlines[0] ?? Infinity;
   }
 
   /** Removes at most `limit` messages whose deadline has passed, and returns them in stream order. */
   takeExpired(now: Millis, limit: number): Sequence[] {
     const expired = new Set<Sequence>();
-    while (expired.size < limit && this.next <= now) {
+    while (expired.size < limit && this.next <= now && this.#isLive(0)) {
       expired.add(this.#sequences[0]!);
       this.#pop();
     }

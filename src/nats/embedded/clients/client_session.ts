@@ -32,6 +32,8 @@ const nothing = new Uint8Array(0);
 
 export class ClientSession extends Client {
   readonly #message = new Message();
+  /** The last read with a message that nobody claimed. */
+  #unclaimedRead = -1;
   readonly #recent = new RecentSubject();
 
   constructor(id: number, connection: Connection, server: ClientHost, nonce: string) {
@@ -177,9 +179,12 @@ export class ClientSession extends Client {
     const { buffer, subjectStart, subjectEnd } = message;
     const line = message === this.#message ? parser.line : 0;
     const interested = this.#recent.find(account, buffer, subjectStart, subjectEnd, line);
+    message.claim = message.headerSize === 0 && this.#unclaimedRead !== this.reads ? "open" : "closed";
     const delivered = message.headerSize > 0
       ? this.#deliverWithHeaders(interested, message)
       : this.server.delivery.fromClient(account.name, interested, message);
+    if (!message.isClaimed) this.#unclaimedRead = this.reads;
+    message.claim = "closed";
     if (!delivered && message.hasReply) this.#unheard(message, interested);
   }
 

@@ -31,7 +31,7 @@ export class Delivery {
   fromClient(account: string, matched: Interested, message: Message): boolean {
     const interested = this.guard?.narrow(account, matched, message) ?? matched;
     let delivered = this.#toLocals(interested.locals, message);
-    if (interested.remotes.length === 0 && interested.groups.length === 0) return delivered;
+    if ((interested.remotes.length === 0 && interested.groups.length === 0) || message.isClaimed) return delivered;
     this.#linkCount = 0;
     for (let i = 0; i < interested.remotes.length; i++) {
       const remote = interested.remotes[i]!;

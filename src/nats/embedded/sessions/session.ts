@@ -61,6 +61,8 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
   /** Set by a recipient that cannot take more messages. The session is not read until it resolves. */
   heldBack: Promise<void> | undefined = undefined;
   stuckWrite = 0;
+  /** Counts the reads from the connection. */
+  protected reads = 0;
   protected readonly parser: FrameParser;
   protected readonly pings: SessionPings;
   readonly #startedAt: Millis;
@@ -306,6 +308,7 @@ export abstract class Session<Host extends SessionHost = SessionHost> implements
       if (this.#closed) return;
       if (count === 0) return this.server.closes.add(() => this.close("Client Closed"));
       const begun = clock.now();
+      this.reads++;
       buffer.filled += count;
       let used = this.#push(buffer, 0, buffer.isFull);
       while (this.#waitFor !== undefined) {
