@@ -4,28 +4,36 @@ import { writeGoNode } from "../go_cluster/mod.ts";
 import type { StoppedNode } from "../raft/mod.ts";
 import { FileFailed, type Files } from "../ports/files.ts";
 import { StoreFailed } from "../ports/store.ts";
-import { choiceOf, loadPlugins, type System } from "../compose/mod.ts";
+import { choiceOf, loadPlugins, machineLimits, type System } from "../compose/mod.ts";
 import { inspectServer } from "../store/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
+import type { InheritedState } from "../ports/predecessor.ts";
 import { type Command, CommandFailed } from "./command.ts";
 import { OverlayFiles } from "./overlay_files.ts";
 import { readServer } from "./read_server.ts";
+import { streamsAtRisk } from "./streams_at_risk.ts";
+import { optionIn } from "./typed_options.ts";
 
+const DISCARD = "discard-streams";
 const STREAMS_NOT_EXPORTED = "the definitions of JetStream streams, consumers and buckets are not exported. Their " +
   "messages become plain channels under the channel limits, also if this server takes over again. Only the " +
   "directory named above still has the definitions";
+const STREAMS_AS_CHANNELS =
+  "the Go server treats JetStream streams and buckets as plain channels under the channel limits";
 
 export const exportGo: Command = {
   name: "export-go",
-  usage: "<the server's own options>",
+  usage: `[--${DISCARD}] <the server's own options>`,
   summary: "Convert a stopped server's data so that the Go server starts on it with the same command line",
   details: [
     "Stop all nodes, run this on each with the node's usual options, then start the Go servers. The previous Raft log is",
     "moved aside and its path is printed. A standalone server needs no conversion; its store is only checked.",
+    `--${DISCARD}: go on although the channel limits can delete messages of JetStream streams.`,
   ],
   async run(args, io) {
-    const parsed = parseCommandLine(args, { read: io.read, env: io.environment });
+    const isDiscard = (argument: string) => optionIn(argument)?.name === DISCARD && !argument.includes("=");
+    const discards = args.some(isDiscard);
+    const parsed = parseCommandLine(args.filter((each) => !isDiscard(each)), { read: io.read, env: io.environment });
     if (parsed.kind === "signal") throw new CommandFailed("-sl is not a start-up option");
     if (parsed.kind === "exit") throw new CommandFailed((parsed.stderr || parsed.stdout).trim());
     const { options } = parsed;
@@ -36,22 +44,24 @@ export const exportGo: Command = {
         true,
       );
     }
-    if (options.streaming.cluster.clustered) io.print(await exportNode(options, io.systemWith(io.files)));
+    if (options.streaming.cluster.clustered) io.print(await exportNode(options, io.systemWith(io.files), discards));
     else if (store === "SQL") io.print(await checkDatabase(options, io.systemWith(io.files)));
-    else io.print(await checkAlone(options, io.systemWith(new OverlayFiles(io.files))));
+    else io.print(await checkAlone(options, io.systemWith(new OverlayFiles(io.files)), discards));
     return 0;
   },
 };
 
 /** Both servers use the same store format, so a standalone store is only checked. */
-async function checkAlone(options: Options, system: System): Promise<string> {
+async function checkAlone(options: Options, system: System, discards: boolean): Promise<string> {
   refuseNode(system.files, options.streaming.dir);
   const { state, warnings } = await readServer(options, system);
+  const refusal = discards ? undefined : refusalOfStreams(state, options);
+  if (refusal !== undefined) throw refusal;
   const lost = lostMessages(system.files, options.streaming.dir, state.channels.map(({ name }) => name));
   return text([
     `nothing has to be written: the Go server starts on ${options.streaming.dir} as it is ` +
     `(${state.channels.length} channels, ${state.clients.length} clients were read)`,
-    ...[...warnings, ...lost].map((each) => `note: ${each}`),
+    ...[...warnings, ...lost, ...hasStreams(state) ? [STREAMS_AS_CHANNELS] : []].map((each) => `note: ${each}`),
   ]);
 }
 
@@ -62,7 +72,10 @@ async function checkDatabase(options: Options, system: System): Promise<string> 
   } catch (error) {
     throw error instanceof StartFailed || error instanceof StoreFailed ? new CommandFailed(error.message) : error;
   }
-  return text(["nothing has to be written: the Go server goes on with the database as it is"]);
+  return text([
+    "nothing has to be written: the Go server goes on with the database as it is",
+    ...options.nats.jetstream ? [`note: ${STREAMS_AS_CHANNELS}`] : [],
+  ]);
 }
 
 /** Without -clustered the export would omit the node's clients and subscriptions. */
@@ -80,20 +93,24 @@ function nodeWithoutCluster(place: string, nodeId: string): CommandFailed {
   );
 }
 
-async function exportNode(options: Options, system: System): Promise<string> {
+async function exportNode(options: Options, system: System, discards: boolean): Promise<string> {
   const { clusterId, store, cluster } = options.streaming;
   const dir = store === "FILE" ? options.streaming.dir : "";
   const { files, clock } = system;
   const now = Number(clock.wall() / 1_000_000n);
   let written: { readonly node: StoppedNode; readonly target: string } | undefined;
+  let refusal: CommandFailed | undefined;
   const unfinished = cluster.logPath === "" ? undefined : finishExport(files, `${cluster.logPath}/${clusterId}`);
   if (unfinished !== undefined) return unfinished;
   const { warnings, state, node } = await readServer(options, system, ({ node }) => {
     if (node === undefined || node.isGo) return;
+    refusal = discards ? undefined : refusalOfStreams(node.state, options);
+    if (refusal !== undefined) return;
     const logPath = cluster.logPath === "" ? `${clusterId}/${node.nodeId}` : cluster.logPath;
     written = { node, target: `${logPath}/${clusterId}` };
     writeGoNode(files, fresh(written.target), { clusterId, ...node }, now);
   });
+  if (refusal !== undefined) throw refusal;
   if (written === undefined) return text([`nothing has to be written: ${node!.directory} is a Go server's still`]);
   // After each step one server's directory is complete. The next run finishes an interrupted export.
   const { target, node: { directory, learners } } = written;
@@ -102,11 +119,9 @@ async function exportNode(options: Options, system: System): Promise<string> {
   files.rename(fresh(target), target);
   files.syncDirectory(parentFolder(target));
   removeEmpty(files, dir, parentFolder(directory));
-  const hasStreams = options.nats.jetstream ||
-    state.channels.some(({ name }) => name.startsWith(STREAM_CHANNEL_PREFIX));
   const notes = [
     ...warnings,
-    ...(hasStreams ? [STREAMS_NOT_EXPORTED] : []),
+    ...(hasStreams(state) ? [STREAMS_NOT_EXPORTED] : []),
     ...lostMessages(files, dir, state.channels.map(({ name }) => name)),
     ...learners.map((id) => `node ${id} had no vote yet; the Go server knows no such members, and gives it one`),
   ];
@@ -117,6 +132,19 @@ async function exportNode(options: Options, system: System): Promise<string> {
     ...notes.map((each) => `note: ${each}`),
     "start the Go servers with their old command lines once this is done on all nodes",
   ]);
+}
+
+function hasStreams({ channels }: InheritedState): boolean {
+  return channels.some(({ stream }) => stream !== undefined);
+}
+
+function refusalOfStreams({ channels }: InheritedState, options: Options): CommandFailed | undefined {
+  const streams = streamsAtRisk(channels, machineLimits(options));
+  return streams.length === 0 ? undefined : new CommandFailed([
+    "the Go server treats streams as plain channels, and these channel limits can delete their messages:",
+    ...streams.map((line) => `  ${line}`),
+    `Nothing was exported. Back the streams up, then lift these limits, delete the streams, or add --${DISCARD}`,
+  ].join("\n"));
 }
 
 /** Finishes an export that was interrupted between its last two steps. */

@@ -1,14 +1,14 @@
 /**
- * Converts a cluster node's store for a standalone start, as in an emergency. The newest messages, and all clients and
- * subscriptions, are only in the Raft log, so they are applied to the store first.
+ * Converts a cluster node's store for a standalone start, as in an emergency. The newest messages, and all clients,
+ * subscriptions, streams and consumers, are only in the Raft log, so they are applied to the store first.
  */
 import type { Options } from "../config/mod.ts";
 import { silentLog } from "../ports/log.ts";
 import { StoreFailed } from "../ports/store.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
-import type { Registry, StorePlugin, System } from "./registry.ts";
+import { choiceOf } from "./plugin_list.ts";
+import type { Registry, System } from "./registry.ts";
 import { readStoppedServer, type Serve, type StoppedServer } from "./stopped_server.ts";
 
 /**
@@ -42,12 +42,12 @@ export async function leaveCluster(
       { cause: error },
     );
   }
-  await keepRecords(found, options, system, plugin);
+  await keepRecords(found, options, system, plugins);
   const { channels, clients } = found.state;
-  if (options.nats.jetstream || channels.some(({ name }) => name.startsWith(STREAM_CHANNEL_PREFIX))) {
+  if (channels.some(({ stream }) => stream !== undefined)) {
     log.warn(
-      "The definitions of JetStream streams and consumers stay in the Raft log. Without the cluster their messages are " +
-        "plain channels under the channel limits; -cluster_force_members keeps them on a single node",
+      "Once a stream is created here, or an indexed stream stores a message, this store cannot return to a cluster " +
+        "except through a backup; -cluster_force_members serves a single node that others can join",
     );
   }
   log.notice(
@@ -78,17 +78,22 @@ async function readNode(
   return found;
 }
 
-/** Writes clients and subscriptions to the store, where a standalone server keeps them. */
+/** Writes clients, subscriptions, streams and consumers to the store, where a standalone server keeps them. */
 async function keepRecords(
   { state }: StoppedServer,
   options: Options,
   system: System,
-  plugin: StorePlugin,
+  plugins: Registry,
 ): Promise<void> {
-  const store = await plugin.open(withStreaming(options, {}), system);
+  // A store evicts by its limits when it opens, and does not know yet which of its channels are streams.
+  const none = { maxMessages: 0, maxBytes: 0, maxAge: 0n, channels: [] };
+  const unlimited = withStreaming(options, { limits: { ...options.streaming.limits, ...none } });
+  const { store: kind, encryption } = choiceOf(options);
+  const plain = await plugins.get("store", kind).open(unlimited, system);
+  const store = encryption === undefined ? plain : plugins.get("encryption", encryption).wrap(plain, unlimited, system);
   try {
     const { info, clients, channels } = (await store.recover())!;
-    for (const { name, subscriptions } of state.channels) {
+    for (const { name, subscriptions, stream } of state.channels) {
       const channel = channels.get(name);
       if (channel === undefined) continue;
       const { subscriptions: records } = channel.store;
@@ -98,6 +103,14 @@ async function keepRecords(
         for (const sequence of pending) records.addPending(subscription.id, sequence);
       }
       await records.flush();
+      const { notes } = channel.store;
+      const wanted = stream?.records() ?? new Map<string, string>();
+      if (notes === undefined && wanted.size > 0) throw new StartFailed(`the ${kind} store cannot hold streams`);
+      // An earlier standalone run may have left records, which the cluster has not kept up to date.
+      for (const key of [...channel.notes?.keys() ?? []]) if (!wanted.has(key)) notes?.delete(key);
+      for (const [key, text] of wanted) notes!.set(key, text);
+      await notes?.flush();
+      channel.store.messages.summary?.remove();
     }
     for (const { id } of clients) await store.deleteClient(id);
     for (const client of state.clients) await store.addClient(client);

@@ -2,6 +2,7 @@
  * The state that a Go server left on this node: the part of its cluster's state that is not in the store. It is
  * read-only until this server's cluster has taken it over.
  */
+import type { StreamConfig } from "../protocol/jetstream/mod.ts";
 import type { ClientInfo, SubscriptionState } from "../protocol/stored_records.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import type { MessageVisitor } from "./store.ts";
@@ -26,6 +27,16 @@ export interface InheritedChannel {
   readonly lastTimestamp: Nanos;
   readonly subscriptions: readonly { readonly state: SubscriptionState; readonly pending: readonly Sequence[] }[];
   readonly highestSubscriptionId: number;
+  /** Set if the channel is a stream of this server. The Go server has no such state. */
+  readonly stream?: {
+    readonly config: StreamConfig;
+    readonly indexed: boolean;
+    /** What the store holds, as channel limits count it. */
+    readonly messages: number;
+    readonly bytes: number;
+    /** Returns the stream and its consumers as a standalone server's metadata records. The server must have stopped. */
+    records(): ReadonlyMap<string, string>;
+  };
 }
 
 /** Clients, channels and subscriptions; messages are in the stores. */

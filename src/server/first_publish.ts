@@ -1,28 +1,34 @@
 /** Runs a durable preparation step before a server stores its first message. */
 import { type Journal, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
+import type { Operation } from "../protocol/operations.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
+import type { State } from "../streaming/mod.ts";
 
 /**
- * Calls `prepare` before the first commit with messages. While it fails, e.g. on a full disk, publishes are refused.
+ * Calls `prepare` before the first commit with an operation that `needsIt`, by default one with messages. While it fails, e.g.
+ * on a full disk, such commits are refused.
  */
-export function beforeFirstPublish(journal: Journal, prepare: () => Awaitable<void>): void {
+export function beforeFirstPublish(
+  journal: Journal,
+  prepare: () => Awaitable<void>,
+  needsIt: (operation: Operation) => boolean = ({ kind }) => kind === "publish",
+): void {
   const commit = journal.commit.bind(journal);
   /** Commits that arrive meanwhile wait for it too. */
   let preparing: Promise<void> | undefined;
+  let isPrepared = false;
+  const commitPrepared = (operations: readonly Operation[]) => {
+    isPrepared = true;
+    return commit(operations);
+  };
   journal.commit = (operations) => {
-    if (preparing === undefined && !operations.some(({ kind }) => kind === "publish")) return commit(operations);
+    if (isPrepared || (preparing === undefined && !operations.some(needsIt))) return commit(operations);
     try {
       const prepared = preparing ?? prepare();
-      if (!isLater(prepared)) {
-        journal.commit = commit;
-        return commit(operations);
-      }
+      if (!isLater(prepared)) return commitPrepared(operations);
       preparing = prepared;
-      return prepared.then(() => {
-        journal.commit = commit;
-        return commit(operations);
-      }, (error: unknown) => {
+      return prepared.then(() => commitPrepared(operations), (error: unknown) => {
         preparing = undefined;
         throw refusal(error);
       });
@@ -30,6 +36,16 @@ export function beforeFirstPublish(journal: Journal, prepare: () => Awaitable<vo
       throw refusal(error);
     }
   };
+}
+
+/**
+ * Whether a cluster could not take over what the operation stores on a standalone server. It can commit the newer messages of
+ * a channel again, but not those of an indexed stream, which has gaps, nor a stream that its log does not have.
+ */
+export function isBeyondCluster({ channels }: State, operation: Operation): boolean {
+  if (operation.kind === "publish") return channels.get(operation.channel)?.stream?.index !== undefined;
+  return operation.kind === "begin load" ||
+    (operation.kind === "set stream" && channels.get(operation.channel)?.stream === undefined);
 }
 
 function refusal(error: unknown): unknown {

@@ -40,6 +40,12 @@ function checkInfo(info: ServerInfo, settings: RecoverySettings, log: Log): void
       `cluster ID "${settings.clusterId}" does not match recovered value of "${info.clusterId}"`,
     );
   }
+  if (settings.clustered && info.nodeId === "" && info.mode === "apart") {
+    throw new StartFailed(
+      "this store has JetStream streams that were written while it ran without -clustered, and a cluster would lose them. " +
+        "Start it standalone, back it up and restore into a new cluster; to do without them, start with an empty store",
+    );
+  }
   if (settings.clustered && info.nodeId === "") {
     throw new StartFailed("stan: cannot restart server in clustered mode if it was not previously clustered");
   }

@@ -2,20 +2,21 @@
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
-import { type Channel, recordOf, type State, type Subscription } from "../../streaming/mod.ts";
+import { type Channel, recordOf, standaloneRecords, type State, type Subscription } from "../../streaming/mod.ts";
 
 /** Each channel's first sequence comes from its store. */
-export function recordsOf({ clients, channels }: State, stores: ReadonlyMap<string, ChannelStore>): InheritedState {
+export function recordsOf(state: State, stores: ReadonlyMap<string, ChannelStore>): InheritedState {
+  const { clients, channels } = state;
   return {
     clients: [...clients.values()].map(({ id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut }) => {
       return { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut };
     }),
-    channels: [...channels.values()].map((channel) => channelRecord(channel, stores.get(channel.name))),
+    channels: [...channels.values()].map((channel) => channelRecord(state, channel, stores.get(channel.name))),
   };
 }
 
-function channelRecord(channel: Channel, store: ChannelStore | undefined) {
-  const { name, incarnation, last, lastTimestamp, lastSubscriptionId, expiredBefore } = channel;
+function channelRecord(state: State, channel: Channel, store: ChannelStore | undefined) {
+  const { name, incarnation, last, lastTimestamp, lastSubscriptionId, expiredBefore, stream } = channel;
   return {
     name,
     id: incarnation,
@@ -28,6 +29,13 @@ function channelRecord(channel: Channel, store: ChannelStore | undefined) {
       pending: [...subscription.pending.keys()].sort((a, b) => a - b),
     })),
     highestSubscriptionId: lastSubscriptionId,
+    ...(stream && {
+      stream: {
+        ...{ config: stream.config, indexed: stream.index !== undefined },
+        ...{ messages: store?.messages.count ?? 0, bytes: store?.messages.bytes ?? 0 },
+        records: () => standaloneRecords(state, channel),
+      },
+    }),
   };
 }
 

@@ -1,0 +1,51 @@
+/** Converts a stream that a cluster holds in its log to the metadata records in which a standalone server stores it. */
+import { STREAM_KEY } from "../protocol/jetstream/mod.ts";
+import { runsOf } from "../protocol/sequence_runs.ts";
+import {
+  type Channel,
+  Context,
+  recordSchedules,
+  redeliveriesKey,
+  restateAll,
+  type State,
+  storeConsumer,
+} from "./core/mod.ts";
+import { recordAllDeleted, recordOrigins, removeAcked, streamNote } from "./streams/mod.ts";
+
+const STANDALONE = { heartbeatInterval: 0, heartbeatTimeout: 0, heartbeatFailCount: 0, clustered: false };
+
+/** Returns what `recoverState` needs besides the subscriptions. It changes the state, whose server must have stopped. */
+export function standaloneRecords(state: State, channel: Channel): Map<string, string> {
+  const { name, incarnation, consumers } = channel;
+  const stream = channel.stream!;
+  const { index, schedules, exhausted, origins } = stream;
+  const context = new Context(state, STANDALONE);
+  const records = new Map([[STREAM_KEY, streamNote(stream)]]);
+  for (const consumer of consumers.values()) {
+    storeConsumer(context, consumer);
+    for (const [sequence, count] of consumer.group.redeliveries) {
+      records.set(redeliveriesKey(consumer.sub, sequence), String(count));
+    }
+  }
+  recordOrigins(context, channel, origins.keys());
+  recordAllDeleted(context, channel);
+  if (exhausted.size > 0) {
+    const runs = runsOf([...exhausted].sort((a, b) => a - b));
+    removeAcked(context, { kind: "settle messages", channel: name, incarnation, removed: [], exhausted: runs });
+  }
+  if (schedules !== undefined) {
+    const all = schedules.unrecorded = new Set();
+    index!.visitSequences(0, (sequence) => {
+      if (schedules.get(sequence) !== undefined) all.add(sequence);
+      return true;
+    });
+    recordSchedules(context, channel);
+  }
+  restateAll(context, channel);
+  for (const effect of context.take()) {
+    if (effect.kind !== "note") continue;
+    if (effect.text === undefined) records.delete(effect.key);
+    else records.set(effect.key, effect.text);
+  }
+  return records;
+}
