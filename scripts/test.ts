@@ -27,6 +27,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/deployment_test.ts",
   "tests/scenarios/docs_test.ts",
   "tests/scenarios/emergency_test.ts",
+  "tests/scenarios/streams_without_cluster_test.ts",
   "tests/scenarios/jetstream_api/backup_transfers_test.ts",
   "tests/scenarios/fault_tolerance_test.ts",
   "tests/scenarios/force_members_test.ts",

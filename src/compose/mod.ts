@@ -6,6 +6,7 @@
  *
  * `built_ins.ts` and `stopped_server.ts` are imported directly, because they load more than a start needs.
  */
+export { machineLimits } from "./channel_limits.ts";
 export { choiceOf, loadPlugins, STORES } from "./plugin_list.ts";
 export { listenFailure, readTextFile } from "./plugins/texts.ts";
 export {

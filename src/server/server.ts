@@ -23,7 +23,7 @@ import {
   type Replica,
   Timers,
 } from "./replica/mod.ts";
-import { beforeFirstPublish } from "./first_publish.ts";
+import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
 import type { LeaderRole } from "./leader_role.ts";
 import type { Deliverer, Publisher, RefusalCounts } from "./requests/mod.ts";
@@ -151,6 +151,11 @@ export class StreamingServer {
     const { clustered } = this.#deps.settings;
     if (!clustered && this.#info.nodeId !== "" && this.#info.mode !== "apart") {
       beforeFirstPublish(this.journal, () => this.#note({ mode: "apart" }));
+    }
+    if (!clustered && this.#info.nodeId !== "") {
+      // Without a node id the store is refused by every clustered start.
+      const leave = () => this.#note({ mode: "apart", nodeId: "" });
+      beforeFirstPublish(this.journal, leave, (operation) => isBeyondCluster(this.machine.state, operation));
     }
     await this.journal.start(this.#replica);
     // The messages that were stored in standalone mode now belong to the cluster.

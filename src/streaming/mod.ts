@@ -103,6 +103,7 @@ export {
   summaryOf,
 } from "./streams/mod.ts";
 export { ChannelContents, type StreamContents, SubjectPatterns } from "./contents/mod.ts";
+export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export type { Replay } from "./stream_replay.ts";
 export { DIGEST_SCHEME } from "./digest.ts";

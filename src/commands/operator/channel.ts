@@ -31,7 +31,8 @@ const info: Verb = {
   words: [1, 1],
   async run(call) {
     const { channel } = await look(call);
-    call.tell(channel, lines({ ...channel }));
+    const { stream, ...fields } = channel;
+    call.tell(channel, lines({ ...fields, ...(stream && { stream: stream.name }) }));
   },
 };
 

@@ -56,6 +56,11 @@ export function forgetDeleted(context: Context, channel: Channel, first: Sequenc
   for (const span of new Set(stream.deletions.takeBefore(first).map(spanOf))) record(context, channel, span);
 }
 
+/** Writes the records of all deleted sequences. */
+export function recordAllDeleted(context: Context, channel: Channel): void {
+  for (const span of new Set(channel.stream!.deletions.sorted.map(spanOf))) record(context, channel, span);
+}
+
 function spanOf(sequence: Sequence): number {
   return Math.floor(sequence / RECORD_SPAN);
 }

@@ -28,7 +28,7 @@ export {
   restoreExhausted,
   retainArrival,
 } from "./interest_retention.ts";
-export { deleteMessage, forgetDeleted, isLeft, restoreDeleted } from "./message_deletion.ts";
+export { deleteMessage, forgetDeleted, isLeft, recordAllDeleted, restoreDeleted } from "./message_deletion.ts";
 export { copyMark, recordOrigins, restoreOrigins, restoreSourcePosition } from "./mirror_positions.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";
 export { counterBefore, loadCounter, restoreCounter } from "./counters.ts";
