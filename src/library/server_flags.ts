@@ -261,6 +261,10 @@ export interface ServerFlags {
   readonly jetstream?: boolean | undefined;
   /** The same as `jetstream`. */
   readonly js?: boolean | undefined;
+  /** Import a nats-server's streams from `store_dir`: `auto` (on the first start), `on`, `partial` or `off`. */
+  readonly js_import?: string | undefined;
+  /** Streams that the import leaves out, as `STREAM` or `ACCOUNT/STREAM`. */
+  readonly js_import_skip?: readonly string[] | undefined;
   /** Enable TLS for clients; false disables the file's `tls` block. */
   readonly tls?: boolean | undefined;
   /** Server certificate. */

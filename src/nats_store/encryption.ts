@@ -1,8 +1,8 @@
-// deno-lint-ignore-file no-import-prefix
 /**
  * nats-server's encryption at rest. Each stream, consumer and block has a key file: a nonce, and a seed that is sealed with
  * a key derived from the server's secret. The size of the key file tells the cipher.
  */
+// deno-lint-ignore-file no-import-prefix
 import { createDecipheriv, createHmac } from "node:crypto";
 import { gcm } from "npm:@noble/ciphers@2.5.0/aes.js";
 import { xchacha20, xchacha20poly1305 } from "npm:@noble/ciphers@2.5.0/chacha.js";
