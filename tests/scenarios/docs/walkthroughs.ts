@@ -104,6 +104,7 @@ export const walkthroughs: readonly Walkthrough[] = [
     sections: ["Batches and counters", "Atomic batches", "Fast batches", "Counters", "A source with your own consumer"],
   },
   edgeHostWalkthrough(),
+  { page: "docs/accounts.md", sections: ["Configuring accounts", "Administration"] },
   { page: "docs/schedules.md", sections: ["A delayed message"] },
   {
     page: "docs/upgrading.md",
