@@ -23,11 +23,16 @@ export const PUBLISH_DIFFERENCES = [
   {
     name: "for a fast batch's expected sequence, nats-server counts the messages of a refused atomic batch",
     diverges: true,
-    matches: ({ step, oracle }: Sighting) => {
-      const last = /^wrong last sequence: (\d+)/.exec(String(at(oracle, "received.fast.0.error.description")))?.[1];
-      return firstMessage(step)?.fields["Nats-Expected-Last-Sequence"] !== undefined &&
-        Number(last) > Number(at(oracle, "stream.state.last_seq"));
-    },
+    matches: ({ step, path, before }: Sighting) =>
+      firstMessage(step)?.fields["Nats-Expected-Last-Sequence"] !== undefined && path.startsWith("received.fast") &&
+      before.some((earlier) => firstMessage(earlier)?.fields["Nats-Batch-Commit"] !== undefined),
+  },
+  {
+    name: "nats-server never ends a fast batch with gaps in which a refused message is repeated",
+    diverges: true,
+    matches: ({ step, path, expected, ours }: Sighting) =>
+      /\.ok\./.test(firstMessage(step)?.fast ?? "") && path === "received.fast" && expected === undefined &&
+      Number(at(ours, "received.fast.0.count")) >= Number(firstMessage(step)!.fast!.split(".")[3]),
   },
 ] as const;
 

@@ -28,6 +28,9 @@ export interface Destination {
   readonly time: Millis;
 }
 
+/** The conditions of a message that has none. */
+export const UNCONDITIONAL: PublishConditions = {};
+
 const parts = new MessageParts();
 
 export function messageAt(to: Destination, messages: PackedMessages, i: number, isCopy = false): StagedMessage {
@@ -46,7 +49,7 @@ function describe(
   isCopy: boolean,
 ): StagedMessage {
   parts.find(bytes, start, end);
-  const conditions = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? {};
+  const conditions = readPublishConditions(bytes, parts.headersStart, parts.headersEnd) ?? UNCONDITIONAL;
   if (stream.index === undefined) return { place, bytes, start, end, isCopy, conditions, arrival: undefined };
   const { rollup, ttl } = isCopy ? conditionsOfCopy(stream, conditions) : conditions;
   const subject = { bytes, start: parts.subjectStart, end: parts.subjectEnd };

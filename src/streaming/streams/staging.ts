@@ -18,7 +18,7 @@ import { isOfInterest, retainArrival } from "./interest_retention.ts";
 import type { Copied } from "./mirror_positions.ts";
 import { type Arrival, isStrict, lackOfRoom, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
-import { packKept, type StagedMessage } from "./staged_message.ts";
+import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
 
 export class Staging {
   readonly channel: Channel;
@@ -65,7 +65,8 @@ export class Staging {
     const refusal = refusalToSchedule(this.stream, arrival);
     const duplicateOf = conditions.id === undefined ? undefined : this.stream.ids.find(conditions.id);
     if (duplicateOf !== undefined) return { duplicateOf };
-    return refusal ?? refusalToStore(conditions, this.endFor(message)) ?? this.#lackOfRoom(arrival) ??
+    const unmet = conditions === UNCONDITIONAL ? undefined : refusalToStore(conditions, this.endFor(message));
+    return refusal ?? unmet ?? this.#lackOfRoom(arrival) ??
       this.#count(message);
   }
 
