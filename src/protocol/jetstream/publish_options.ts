@@ -33,7 +33,7 @@ export function publishOptionsProblem(config: StreamConfig): ApiError | undefine
 
 function counterProblem(config: StreamConfig): ApiError | undefined {
   if (config.allow_msg_counter !== true) return undefined;
-  if (config.discard === "new") return invalidStream("counter stream cannot use discard new");
+  if (config.discard === "new" && !config.sealed) return invalidStream("counter stream cannot use discard new");
   if (config.allow_msg_ttl === true) return invalidStream("counter stream cannot use message TTLs");
   if (config.allow_msg_schedules === true) return invalidStream("counter stream cannot use message schedules");
   return config.retention === "limits" ? undefined : invalidStream("counter stream can only use limits retention");

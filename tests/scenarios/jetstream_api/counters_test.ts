@@ -118,3 +118,9 @@ virtualTest("a loaded counter continues on every node", threeNodes, async ({ cli
   assert.equal(await add(client, "hits.a", 1), "8");
   assert.match(atob((await client.api("STREAM.MSG.GET.hits", { seq: 3 })).message.hdrs), /Sources: {"es":{"a":"7"}}/);
 });
+
+virtualTest("a counter stream can be sealed", standalone, async ({ client }) => {
+  await client.createStream(HITS);
+  assert.equal((await client.api("STREAM.UPDATE.hits", { ...HITS, sealed: true, discard: "new" })).config.sealed, true);
+  assert.equal(await add(client, "hits.a", 1), 10109);
+});
