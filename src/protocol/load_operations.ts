@@ -110,6 +110,8 @@ const RECORD_OVERHEAD = 48;
 export class LoadRecordWriter {
   #bytes = new Uint8Array(0);
   #view = new DataView(this.#bytes.buffer);
+  /** The buffer of the previous batch. */
+  #spare = new Uint8Array(0);
   size = 0;
 
   /** `capacity`: the bytes to allocate for each batch. */
@@ -128,10 +130,11 @@ export class LoadRecordWriter {
     this.size = at;
   }
 
-  /** Returns the records so far, which the caller then owns, and begins a new batch. */
+  /** Returns the records so far and begins a new batch. They stay valid until the next call. */
   take(): Uint8Array {
     const records = this.#bytes.subarray(0, this.size);
-    this.#bytes = new Uint8Array(0);
+    [this.#bytes, this.#spare] = [this.#spare, this.#bytes];
+    this.#view = new DataView(this.#bytes.buffer);
     this.size = 0;
     return records;
   }
@@ -180,4 +183,4 @@ export class LoadRecordReader {
 }
 
 /** From this many missing sequences on, a store leaves a gap, which costs a flush. Fewer get a placeholder each. */
-export const SKIPPED_GAP_MIN = 1_024;
+export const SKIPPED_GAP_MIN = 256;
