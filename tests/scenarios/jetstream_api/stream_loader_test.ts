@@ -146,3 +146,21 @@ virtualTest("a consumer that is refused fails the whole load", threeNodes, async
   assert.match(refusal!.description, /consumer "b": multiple non-filtered consumers/);
   assert.equal(await cluster.harness.agreed((node) => node.server!.machine.state.channels.size), 0);
 });
+
+virtualTest("a node that missed a load gets the stream and its gaps from a snapshot", threeNodes, async (cluster) => {
+  const { client, harness } = cluster;
+  const [absent] = harness.followers;
+  absent!.kill();
+  const sequences = [2, 3, 900, 50_000_000];
+  const messages = sequences.map((sequence) => message(sequence, "sparse.a"));
+  assert.equal(await load(cluster, { config: { name: "sparse", subjects: ["sparse.*"] }, messages }), undefined);
+  for (let i = 0; i < 100; i++) await client.json("sparse.b");
+  const node = harness.restart(absent!);
+  await harness.pass(5_000);
+  assert.ok(node.log.lines.some((line) => line.includes("installed snapshot")));
+  const stored = new Set<number>();
+  await node.server!.recorder.channels.get("$JS.sparse")!.messages.read(1, 50_000_000, Infinity, (sequence) => {
+    return stored.add(sequence).size < 10_000;
+  });
+  assert.deepEqual(sequences.filter((sequence) => stored.has(sequence)), sequences);
+});
