@@ -17,7 +17,10 @@ export interface IndexWatcher {
   added(sequence: Sequence, subject: ByteRun): void;
   /** The number of consumers that it tells. */
   readonly size?: number;
-  /** The message is about to be removed. Returns the number of consumers that this concerns. */
+  /**
+   * The message is about to be removed. A watcher that returns the number of consumers that this concerns may get
+   * {@link restored} in place of the further calls for a large removal.
+   */
   removing(sequence: Sequence, subject: Subject): number | void;
   /** The index changed in a way that was not reported message by message. */
   restored(): void;
@@ -46,8 +49,8 @@ export class SubjectIndex implements StreamContents {
   table: SubjectTable;
   readonly watchers = new Set<IndexWatcher>();
   ending = new MessageExpiries();
-  /** How many more removals may be reported to consumers one by one. */
-  #reportsLeft = Infinity;
+  /** During a bulk removal: the reports beyond one per message, and the watcher that no longer gets any. */
+  #bulk: { reports: number; muted?: IndexWatcher } | undefined;
   isComplete = true;
   size = 0;
   bytes = 0;
@@ -268,10 +271,12 @@ export class SubjectIndex implements StreamContents {
     if (!rows.find(sequence)) return undefined;
     const { subject: id, size, next } = rows;
     const name = table.name(id);
-    if (this.#reportsLeft > 0) {
-      for (const watcher of this.watchers) {
-        this.#reportsLeft -= Math.max(0, (watcher.removing(sequence, new Subject(this, id)) ?? 0) - 1);
-      }
+    const bulk = this.#bulk;
+    for (const watcher of this.watchers) {
+      if (watcher === bulk?.muted) continue;
+      const consumers = watcher.removing(sequence, new Subject(this, id)) ?? 0;
+      if (bulk === undefined || consumers <= 1) continue;
+      if ((bulk.reports += consumers - 1) > RECOUNT_COST * (watcher.size ?? 1)) bulk.muted ??= watcher;
     }
     if (sequence !== rows.first) this.removals?.push(sequence);
     const count = table.count(id) - 1;
@@ -315,11 +320,10 @@ export class SubjectIndex implements StreamContents {
    * all consumers count again, they do that instead.
    */
   #inBulk(remove: () => void): void {
-    this.#reportsLeft = RECOUNT_COST * this.watchers.values().reduce((sum, { size = 1 }) => sum + size, 0) + 1;
+    const bulk: { reports: number; muted?: IndexWatcher } = this.#bulk = { reports: 0 };
     remove();
-    const isReported = this.#reportsLeft > 0;
-    this.#reportsLeft = Infinity;
-    if (!isReported) { for (const watcher of this.watchers) watcher.restored(); }
+    this.#bulk = undefined;
+    bulk.muted?.restored();
   }
 
   #clear(): void {

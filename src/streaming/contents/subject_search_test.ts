@@ -85,3 +85,13 @@ Deno.test("a large removal tells many consumers to count again, and few consumer
     assert.equal(reports, expected[0] + 1);
   }
 });
+
+Deno.test("a watcher that keeps state of its own hears of every removal, however many consumers there are", () => {
+  const index = new SubjectIndex();
+  for (let sequence = 1; sequence <= 6_000; sequence++) index.add(sequence, "a", 1);
+  let [removals, restores] = [0, 0];
+  index.watchers.add({ size: 100, added() {}, removing: () => 100, restored() {} });
+  index.watchers.add({ size: 1, added() {}, removing: () => void removals++, restored: () => restores++ });
+  index.removeBefore(5_001);
+  assert.deepEqual([removals, restores], [5_000, 0]);
+});
