@@ -2,6 +2,7 @@
 import { type Clock, Pauses } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
+import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
 import { contentsOf } from "./contents.ts";
@@ -76,7 +77,10 @@ async function listSubjects(clock: Clock, { stream }: StreamChannel, details: In
   }
   // A list that fits into one page shows nats-server's page size.
   const shown = total === 0 ? 0 : total <= limit ? SUBJECTS_MAX : limit;
-  return { paging: { total, offset, limit: shown }, entries: entries.slice(0, limit) };
+  // If all subjects matched at the start, the index does not check those that were added during a pause.
+  const isWanted = subjectFilter(pattern ?? ">");
+  const page = entries.slice(0, limit).filter(([name]) => isWanted(name));
+  return { paging: { total, offset, limit: shown }, entries: page };
 }
 
 /** The maximum number of deleted sequences in one reply. */
