@@ -1,5 +1,5 @@
 /** Takes a snapshot when the log has grown, and installs another node's snapshot when this node is too far behind. */
-import { type Clock, sleep } from "../../ports/clock.ts";
+import { type Clock, Pauses, sleep } from "../../ports/clock.ts";
 import type { MessageSource, Replica } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Random } from "../../ports/random.ts";
@@ -180,7 +180,8 @@ export class Snapshotter {
       const state = await replica.snapshot();
       await replica.settle();
       if (this.#deps.stopped()) return;
-      await directory.snapshots.write({ mark, state }, this.#deps.pinned);
+      const pauses = new Pauses(this.#deps.clock);
+      await directory.snapshots.write({ mark, state }, this.#deps.pinned, () => pauses.pause());
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;

@@ -8,7 +8,7 @@ import { BulkReply, type BulkRequest, decodeRequest } from "./bulk_format.ts";
 import type { ChannelLifetimes } from "./channel_lifetimes.ts";
 import { DIGEST_BYTES, digestOf } from "./message_digest.ts";
 import { BUSY_PIECE_BYTES, Pace } from "./pace.ts";
-import { encodeSnapshot, type Snapshots } from "./snapshots.ts";
+import type { Snapshots } from "./snapshots.ts";
 
 export interface BulkServiceDependencies {
   readonly bus: MessageBus;
@@ -141,10 +141,10 @@ export class BulkService {
   }
 
   #imageOf(index: number, term: number): Uint8Array | undefined {
-    const { snapshots, clusterId } = this.#deps;
+    const { snapshots } = this.#deps;
     if (this.#image?.index === index && this.#image.term === term) return this.#image.bytes;
     if (!snapshots.has(index, term)) return undefined;
-    const bytes = encodeSnapshot(clusterId, snapshots.read(index, term));
+    const bytes = snapshots.image(index, term);
     this.#image = { index, term, bytes };
     return bytes;
   }

@@ -20,6 +20,8 @@ const MAGIC = new TextEncoder().encode("STANSNAP");
 const FORMAT = 1;
 const HEAD_BYTES = 20;
 const VERIFY_BYTES = 256 * 1024;
+/** The checksum of this many bytes takes a few milliseconds. */
+const CHECKSUM_STEP = 2 * 1024 * 1024;
 const NAME = /^(\d+)-(\d+)\.snapshot$/;
 
 export interface Snapshot {
@@ -29,16 +31,26 @@ export interface Snapshot {
 
 /** Encodes a snapshot as it is sent, and as it is stored without encryption. */
 export function encodeSnapshot(clusterId: string, snapshot: Snapshot, sealed = false): Uint8Array {
-  return joined([encodeHeader(clusterId, snapshot, sealed), snapshot.state]);
+  return joined([encodeHeader(clusterId, snapshot, sealed, crc32c(snapshot.state)), snapshot.state]);
+}
+
+/** The CRC-32C of a state, with a pause after each step. */
+async function checksumInSteps(state: Uint8Array, pause: () => Promise<void>): Promise<number> {
+  let sum = 0;
+  for (let at = 0; at < state.length; at += CHECKSUM_STEP) {
+    if (at > 0) await pause();
+    sum = crc32c(state, at, Math.min(state.length, at + CHECKSUM_STEP), sum);
+  }
+  return sum;
 }
 
 /** Returns the bytes that precede the state. */
-function encodeHeader(clusterId: string, { mark, state }: Snapshot, sealed: boolean): Uint8Array {
+function encodeHeader(clusterId: string, { mark, state }: Snapshot, sealed: boolean, stateSum: number): Uint8Array {
   const head = new ByteWriter();
   head.text(clusterId);
   writeMark(head, mark);
   head.number(state.length);
-  head.u32(crc32c(state));
+  head.u32(stateSum);
   head.byte(sealed ? 1 : 0);
   const headBytes = head.take();
   const whole = new ByteWriter();
@@ -122,22 +134,39 @@ export class Snapshots {
     }
   }
 
+  /** Returns a snapshot as it is sent. Throws as {@link read} does. */
+  image(index: number, term: number): Uint8Array {
+    const { clusterId, seal } = this.options;
+    if (seal === undefined) {
+      const bytes = this.#readAll(this.path(index, term));
+      if (!decodeSnapshot(bytes, clusterId).sealed) return bytes;
+    }
+    return encodeSnapshot(clusterId, this.read(index, term));
+  }
+
   has(index: number, term: number): boolean {
     return this.files.exists(this.path(index, term));
   }
 
   /**
    * Writes a snapshot durably without blocking on the fsync, then deletes all but the newest few and the `pinned` one.
-   * Rejects with FileFailed, or with Malformed if the file reads back differently; nothing has changed then.
+   * Rejects with FileFailed, or with Malformed if the file reads back differently; nothing has changed then. `pause` lets other work run while a large state is checksummed.
    */
-  async write(snapshot: Snapshot, pinned: () => { index: number; term: number } | undefined): Promise<void> {
+  async write(
+    snapshot: Snapshot,
+    pinned: () => { index: number; term: number } | undefined,
+    pause = () => Promise.resolve(),
+  ): Promise<void> {
     const { mark } = snapshot;
     const seal = this.options.seal;
     const stored = seal === undefined ? snapshot : { mark, state: seal.seal(snapshot.state) };
     const path = this.path(mark.index, mark.term);
     const fresh = `${path}.new`;
     try {
-      const parts = [encodeHeader(this.options.clusterId, stored, seal !== undefined), stored.state];
+      const sum = stored.state.length > CHECKSUM_STEP
+        ? await checksumInSteps(stored.state, pause)
+        : crc32c(stored.state);
+      const parts = [encodeHeader(this.options.clusterId, stored, seal !== undefined, sum), stored.state];
       await this.#writeAll(fresh, parts);
       // The log is compacted on the strength of this file.
       this.#verify(fresh, parts);

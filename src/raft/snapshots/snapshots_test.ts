@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/memory_files.ts";
-import { Snapshots } from "./snapshots.ts";
+import { payloadChecksum } from "../wire/mod.ts";
+import { encodeSnapshot, Snapshots } from "./snapshots.ts";
 
 const state = new Uint8Array([1, 2, 3]);
 
@@ -38,4 +39,13 @@ Deno.test("a snapshot left by a killed process is made durable before it is used
   const left = files.afterKill();
   assert.deepEqual(indexes(left), [20, 10]);
   assert.deepEqual(indexes(left.afterCrash(() => 0)), [20, 10]);
+});
+
+Deno.test("a large snapshot is checksummed in steps, and is sent as it is stored", async () => {
+  const snapshots = new Snapshots(new MemoryFiles(), "/snapshots", { clusterId: "test", keep: 1 });
+  const large = { mark: markOf(7), state: new Uint8Array(5 * 1024 * 1024).fill(3, 1000) };
+  let pauses = 0;
+  await snapshots.write(large, () => undefined, () => Promise.resolve(void pauses++));
+  assert.equal(pauses, 2);
+  assert.equal(payloadChecksum(snapshots.image(7, 1)), payloadChecksum(encodeSnapshot("test", large)));
 });
