@@ -8,6 +8,7 @@ import type { Offset } from "../../protocol/units.ts";
 import { Checksum, crcProblem, IEEE, RecordScanner, VERSION_SIZE, versionProblem } from "./format/mod.ts";
 import { listChannelFolders } from "./channel_folder.ts";
 import { join } from "./context.ts";
+import { SEGMENT_NAMES } from "./wal/mod.ts";
 
 /** A problem in a file, and its location. */
 export interface Damage {
@@ -52,6 +53,11 @@ export function inspectNode(files: Files, directory: string, crcPolynomial: numb
   // Earlier releases and the Go server do not record the mode, but a cluster node stores no clients here.
   const isNode = info.mode === "" ? !hasRecords(files, join(directory, "clients.dat")) : info.mode === "clustered";
   return isNode ? info : undefined;
+}
+
+/** Whether a crash has left a write-ahead log. */
+export function hasWriteAheadLog(files: Files, directory: string): boolean {
+  return SEGMENT_NAMES.some((name) => files.exists(join(directory, name)));
 }
 
 function hasRecords(files: Files, path: string): boolean {

@@ -5,4 +5,5 @@
  */
 export { guardedFiles } from "./guarded_files.ts";
 export { replayLog } from "./replay.ts";
+export { SEGMENT_NAMES } from "./segment.ts";
 export { type Append, WriteAheadLog } from "./write_ahead_log.ts";
