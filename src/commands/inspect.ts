@@ -5,7 +5,7 @@ import type { Files } from "../ports/files.ts";
 import type { InheritedChannel } from "../ports/predecessor.ts";
 import { shellWord } from "../protocol/shell_word.ts";
 import type { ServerInfo } from "../protocol/stored_records.ts";
-import { inspectServer, listChannels } from "../store/mod.ts";
+import { hasWriteAheadLog, inspectServer, listChannels } from "../store/mod.ts";
 import { type Command, CommandFailed, type CommandIo } from "./command.ts";
 import { examineImport, importLines, type ImportReport } from "./inspect_import.ts";
 import { shown } from "./operator/table.ts";
@@ -185,7 +185,7 @@ async function examine(place: Place, io: CommandIo): Promise<Report> {
   if (parsed.kind !== "run") throw new Error("the command line that was made up cannot be read");
   try {
     const found = await readServer(parsed.options, io.systemWith(new OverlayFiles(io.files)));
-    return { ...common, ...reportOf(found) };
+    return { ...common, ...reportOf(found, hasWriteAheadLog(io.files, directory)) };
   } catch (error) {
     if (!(error instanceof CommandFailed)) throw error;
     const start = `${nodeId === "" ? "" : `node ${nodeId}: `}${error.message}`;
@@ -199,7 +199,7 @@ function argumentsFor({ directory, clusterId, nodeId, logPath }: Place, io: Comm
   return ["-store", "file", "-dir", directory, "-cid", clusterId, ...encryption, ...cluster];
 }
 
-function reportOf({ state, node, warnings }: ReadServer): Omit<Report, "directory" | "cluster_id"> {
+function reportOf({ state, node, warnings }: ReadServer, hasLog: boolean): Omit<Report, "directory" | "cluster_id"> {
   const common = {
     starts: true,
     clients: state.clients.map(({ id }) => id).sort(),
@@ -207,7 +207,10 @@ function reportOf({ state, node, warnings }: ReadServer): Omit<Report, "director
     damage: warnings,
   };
   if (node === undefined) {
-    return { ...common, written_by: "either server", start: "either server starts on it as it is" };
+    const start = hasLog
+      ? "this server starts on it and replays its write-ahead log; after a power loss, the Go server must not start before that"
+      : "either server starts on it as it is";
+    return { ...common, written_by: "either server", start };
   }
   const { nodeId: id, directory, members, term, last } = node;
   const told = { id, raft_directory: directory, members, term, last_index: last.index, last_term: last.term };

@@ -23,7 +23,14 @@ export {
   openFileStore,
   type OpenFileStoreOptions,
 } from "./file/mod.ts";
-export { type Damage, type Inspection, inspectNode, inspectServer, listChannels } from "./file/inspect.ts";
+export {
+  type Damage,
+  hasWriteAheadLog,
+  type Inspection,
+  inspectNode,
+  inspectServer,
+  listChannels,
+} from "./file/inspect.ts";
 export {
   type DatabaseSource,
   type Dialect,
