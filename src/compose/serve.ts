@@ -5,14 +5,12 @@
 import { BUILD, type Options, VERSION } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
-import type { RecoveredState, Store } from "../ports/store.ts";
+import type { Store } from "../ports/store.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/mod.ts";
 import type { Page } from "../protocol/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable, Millis } from "../protocol/units.ts";
-import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import {
   clusterLines,
   FaultTolerance,
@@ -34,7 +32,8 @@ import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
 import { type Choice, choiceOf, loadPlugins } from "./plugin_list.ts";
-import type { JournalPlugin, Nats, Registry, StoreOwner, StorePlugin, System } from "./registry.ts";
+import { ownerOf } from "./recorded_owner.ts";
+import type { JournalPlugin, Nats, Registry, StorePlugin, System } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
 import { storeWarnings } from "./store_warnings.ts";
 
@@ -390,18 +389,6 @@ class Serving implements RunningServer {
     this.#host.system.log.fatal(reason);
     this.#host.onFatal(reason, code);
   }
-}
-
-/** A store without data that has never joined a cluster has no owner, so a misconfigured new node can be corrected. */
-function ownerOf(recovered: RecoveredState | undefined, lifecycle: Lifecycle): StoreOwner {
-  const { account = "", clusterIdentity = "" } = recovered?.info ?? {};
-  const channels = [...recovered?.channels.keys() ?? []];
-  const others = new Set(channels.map(accountOfChannel));
-  return {
-    account: channels.length > 0 || clusterIdentity !== "" ? account : "",
-    hasStreams: channels.some((name) => name.startsWith(STREAM_CHANNEL_PREFIX)),
-    hasOwnStreams: (name) => lifecycle.server?.machine.state.accounts.has(name) ?? others.has(name),
-  };
 }
 
 function systemOf(system: System, part: PausablePart | undefined): System {

@@ -9,6 +9,13 @@ import type { Turn } from "./output/mod.ts";
 /** `api`: subscriptions to `$JS.…` receive nothing and announce no interest. `all`: the bus is disconnected. */
 export type Suspension = "none" | "api" | "all";
 
+export interface BusPlacement {
+  /** Makes the bus a branch of `root` in another account. */
+  readonly branch?: { readonly root: InProcessBus; readonly account: Account };
+  /** The prefix of the reply subjects of its requests. */
+  readonly inboxes?: string | undefined;
+}
+
 export interface BusHost {
   readonly clock: Clock;
   readonly turn: Turn;

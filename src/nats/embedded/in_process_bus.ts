@@ -4,7 +4,7 @@
  */
 import { copyBytes } from "../../protocol/bytes.ts";
 import { type Account, RecentSubject } from "./delivery/mod.ts";
-import type { BusHost, Suspension } from "./bus_host.ts";
+import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
@@ -36,13 +36,6 @@ const none: Uint8Array = new Uint8Array(0);
 interface Waiting {
   readonly subscription: BusSubscription;
   readonly inbound: Inbound;
-}
-
-export interface BusPlacement {
-  /** Makes the bus a branch of `root` in another account. */
-  readonly branch?: { readonly root: InProcessBus; readonly account: Account };
-  /** The prefix of the reply subjects of its requests. */
-  readonly inboxes?: string | undefined;
 }
 
 export class InProcessBus implements MessageBus, Target {
