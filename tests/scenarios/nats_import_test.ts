@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { jetstream } from "@nats-io/jetstream";
 import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
+import { headers } from "@nats-io/transport-node";
+import { eventually } from "../support/deadline.ts";
 import { api, dumpStreams } from "../support/jetstream_dump.ts";
 import { assertServes, contentsOf, OldDirectory } from "../support/nats_import.ts";
 import { STORE_KEY } from "../support/nats_server_stores.ts";
@@ -19,6 +21,29 @@ for (const name of ["2.9", "2.10", "2.14", "2.15", "2.9-killed", "2.14-killed", 
     assert.deepEqual(contentsOf(old.root), before);
   });
 }
+
+scenario("mirrors, sources, counters and every kind of consumer go on where they were", async (fixture) => {
+  const old = new OldDirectory(fixture, "2.15-features");
+  const nc = await (await old.start()).connect();
+  await assertServes(nc, old.store);
+  const increment = headers();
+  increment.set("Nats-Incr", "+1");
+  assert.equal(
+    (await nc.request("count.a", "", { headers: increment, timeout: 20_000 })).json<{ val: string }>().val,
+    "8",
+  );
+  assert.equal((await api(nc, "CONSUMER.INFO.IDLE.paused")).paused, true);
+  await jetstream(nc).publish("origin.1", "next");
+  const { ALL, MIRROR } = old.store.accounts.$G!.streams;
+  for (const [name, { state }] of [["ALL", ALL!], ["MIRROR", MIRROR!]] as const) {
+    const copied = async () => (await api(nc, `STREAM.MSG.GET.${name}`, { last_by_subj: "stored.1" })).message;
+    const { seq } = await eventually(
+      () => copied().then((last) => atob(last.data) === "next" ? last : undefined),
+      name,
+    );
+    assert.equal(seq, state.last_seq + 1);
+  }
+});
 
 scenario("each account gets its own streams", async (fixture) => {
   const old = new OldDirectory(fixture, "2.14-accounts");

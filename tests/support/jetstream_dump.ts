@@ -48,6 +48,8 @@ export async function dumpStreams(nc: NatsConnection): Promise<Dump> {
     const { created, config, state: { messages, bytes, first_seq, last_seq } } = await api(nc, `STREAM.INFO.${name}`);
     const consumers: Record<string, DumpedConsumer> = {};
     for (const info of (await api(nc, `CONSUMER.LIST.${name}`)).consumers ?? []) {
+      // The temporary consumers of mirrors and sources come and go.
+      if (info.config.durable_name === undefined && /^JS_(MIRROR|SRC)_/.test(info.name)) continue;
       const { created, delivered: { consumer_seq: delivered }, num_ack_pending, num_pending } = info;
       const config = pick(info.config, CONSUMER_SETTINGS);
       consumers[info.name] = { created, config, delivered, num_ack_pending, num_pending };
@@ -115,5 +117,7 @@ export async function dumpDeliveries(nc: NatsConnection, dump: Dump): Promise<Re
 }
 
 function pick(config: Record<string, unknown>, keys: readonly string[]): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(config).filter(([key, value]) => keys.includes(key) && Boolean(value)));
+  return Object.fromEntries(
+    Object.entries(config).filter(([key, value]) => keys.includes(key) && Boolean(value) && String(value) !== ""),
+  );
 }

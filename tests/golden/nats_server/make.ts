@@ -39,6 +39,7 @@ const RECIPES: Record<string, Recipe> = {
   "2.10-aes": { version: "2.10", fill: orders, cipher: "aes" },
   "2.15-chacha": { version: "2.15", fill: orders, cipher: "chacha" },
   "2.14-accounts": { version: "2.14", fill: perAccount, accounts: ["SHOP", "BANK"], cipher: "chacha" },
+  "2.15-features": { version: "2.15", fill: features },
   "2.14-cluster": { version: "2.14", fill: replicated, servers: 3 },
 };
 
@@ -125,6 +126,63 @@ async function everything(nc: NatsConnection, version: string): Promise<void> {
   const objects = await new Objm(nc).create("files");
   for (const size of [2_000, 5_000]) {
     await objects.putBlob({ name: "report", options: { max_chunk_size: 1_024 } }, new Uint8Array(size).fill(7));
+  }
+}
+
+/** Mirrors, sources, the stream options of 2.10 to 2.14, and every kind of consumer. */
+async function features(nc: NatsConnection): Promise<void> {
+  const send = (subject: string, text: string, name: string, value: string) => {
+    const given = headers();
+    given.set(name, value);
+    return jetstream(nc).publish(subject, text, { headers: given });
+  };
+  await create(nc, "ORIGIN", {
+    ...{ subjects: ["origin.*"], first_seq: 5_000_000_000, metadata: { team: "a" }, allow_direct: true },
+    ...{ subject_transform: { src: "origin.*", dest: "stored.$1" }, republish: { src: "stored.>", dest: "seen.>" } },
+    ...{ allow_atomic: true },
+  });
+  await create(nc, "TTL", { subjects: ["ttl.*"], allow_msg_ttl: true });
+  await create(nc, "MIRROR", { mirror: { name: "ORIGIN" }, mirror_direct: true });
+  await create(nc, "ALL", { sources: [{ name: "ORIGIN" }, { name: "TTL" }] });
+  await create(nc, "COUNTER", { subjects: ["count.*"], allow_msg_counter: true });
+  await create(nc, "LATER", { subjects: ["later.*"], allow_msg_schedules: true });
+  await publish(nc, 6, (i) => `origin.${i % 2}`);
+  await send("ttl.a", "kept", "Nats-TTL", "400000h");
+  await send("ttl.b", "expired", "Nats-TTL", "1s");
+  for (const step of ["+5", "+2"]) await send("count.a", "", "Nats-Incr", step);
+  const schedule = headers();
+  schedule.set("Nats-Schedule", "@at 2100-01-01T00:00:00Z");
+  schedule.set("Nats-Schedule-Target", "later.due");
+  await jetstream(nc).publish("later.a", "scheduled", { headers: schedule });
+  await consume(nc, "ORIGIN", { durable_name: "all", ack_policy: "all" }, 2);
+  await consume(nc, "ORIGIN", { durable_name: "last", deliver_policy: "last" }, 0);
+  await consume(nc, "ORIGIN", { durable_name: "new", deliver_policy: "new" }, 0);
+  await consume(nc, "ORIGIN", { durable_name: "from", deliver_policy: "by_start_sequence", opt_start_seq: 5e9 + 3 }, 0);
+  await consume(
+    nc,
+    "ORIGIN",
+    { durable_name: "several", filter_subjects: ["stored.0", "stored.2"], backoff: [SECOND] },
+    1,
+  );
+  await publish(nc, 1, () => "origin.1");
+  await consume(
+    nc,
+    "ORIGIN",
+    { durable_name: "each", deliver_policy: "last_per_subject", filter_subject: "stored.*" },
+    0,
+  );
+  const others = {
+    push: { durable_name: "push", deliver_subject: "pushed", deliver_group: "g", idle_heartbeat: 5 * SECOND },
+    paused: { durable_name: "paused", pause_until: "2100-01-01T00:00:00Z" },
+    pinned: { durable_name: "pinned", priority_groups: ["a"], priority_policy: "pinned_client" },
+    named: { name: "named", inactive_threshold: 3_600 * SECOND },
+  };
+  await create(nc, "IDLE", { subjects: ["idle"] });
+  for (const [name, config] of Object.entries(others)) {
+    await api(nc, `CONSUMER.CREATE.IDLE.${name}`, {
+      stream_name: "IDLE",
+      config: { ack_policy: "explicit", ...config },
+    });
   }
 }
 
