@@ -127,6 +127,8 @@ export class DeadLetters {
     const subject = subjectOf(subscription);
     if (subject === undefined) return undefined;
     const consumer = subscription.group?.consumer;
+    const isForStream = consumer?.config.dead_letter !== undefined ||
+      machine.state.channels.get(subject)?.stream?.index !== undefined;
     let copy: Uint8Array | undefined;
     await reader.read(channel, sequence, sequence, 1, (_sequence, buffer, start, end) => {
       const { fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
@@ -142,7 +144,7 @@ export class DeadLetters {
       parts.find(fields, 0, fields.length);
       const letter = { channel, sequence, deliveries, ...namesOf(subscription), ...names };
       const before = fields.subarray(parts.headersStart, parts.headersEnd);
-      copy = withHeaders(fields, letterHeaders(letter, before, consumer?.config.dead_letter !== undefined));
+      copy = withHeaders(fields, letterHeaders(letter, before, isForStream));
       return false;
     });
     if (copy === undefined) {

@@ -82,6 +82,27 @@ virtualTest("a key goes on when its message reaches max_deliver or leaves the st
   assert.equal((await consumer.api("INFO")).num_pending, 0);
 });
 
+virtualTest("a key goes on if its leader fails before it reports the successor", threeNodes, async (servers) => {
+  const { client, harness } = servers;
+  const config = {
+    max_deliver: 1,
+    ack_wait: 20 * SECOND,
+    metadata: { ...BY_SUBJECT.metadata, "nss.dead_letter": "d" },
+  };
+  const consumer = await ordered(servers, config);
+  await publishTo(servers, "s.dead", "s.dead", "s.deleted", "s.deleted");
+  await consumer.ack((await consumer.fetch())[0], "-NAK");
+  // Followers apply the dead letter and the deletion, but learn nothing of what the leader does after them.
+  (await harness.leader()).journal!.report = () => {};
+  await client.createStream({ name: "d" });
+  await servers.clock.advance(6_000);
+  await client.api("STREAM.MSG.DELETE.S", { seq: 3 });
+  await harness.failOver();
+  await servers.clock.advance(20_000);
+  assert.deepEqual(sequencesOf(await consumer.fetch()).sort(), [2, 4]);
+  assert.equal(await client.countIn("d"), 1);
+});
+
 virtualTest("after a reset, the ack of an earlier delivery skips no message", standalone, async (servers) => {
   const consumer = await ordered(servers);
   await publishTo(servers, "s.a", "s.a", "s.b");
