@@ -1,4 +1,4 @@
-/** Histories with consumer resets and with consumers with the ack policy `flow_control`. */
+/** Histories with consumer resets, the ack policy `flow_control`, and late acks. */
 import { SeededRandom } from "../support/seeded_random.ts";
 import type { Fields, History, Step } from "./history.ts";
 
@@ -52,4 +52,32 @@ function flowAcksOf(random: SeededRandom): Fields {
     ...[{ deliver_subject: null }, { ack_wait: HOUR }, { backoff: [HOUR] }, { max_deliver: 2 }] as Fields[],
   ]);
   return { ack_policy: "flow_control", deliver_subject: "push.F", ...change };
+}
+
+/** Messages of an interest stream or a work queue reach `max_deliver`, and then get late acks. */
+export function lateAckHistory(seed: number, length: number): History {
+  const random = new SeededRandom(seed);
+  const retention = random.pick(["interest", "interest", "workqueue"]);
+  const consumers = retention === "workqueue" ? CONSUMERS.slice(0, 1) : CONSUMERS;
+  const create = (consumer: string): Step[] => {
+    const fields = { ack_policy: "explicit", ack_wait: HOUR, max_deliver: 2, deliver_subject: `push.${consumer}` };
+    return [{ kind: "subscribe", consumer }, { kind: "create consumer", consumer, fields }];
+  };
+  const steps: Step[] = [
+    { kind: "create stream", fields: { subjects: ["a.*"], retention } },
+    ...consumers.flatMap(create),
+  ];
+  while (steps.length < length) {
+    const consumer = random.pick(consumers);
+    const ack = (body: string): Step => ({
+      kind: "ack",
+      consumer,
+      back: random.below(2),
+      repeat: body === "+ACK",
+      body,
+    });
+    if (random.chance(0.2)) steps.push({ kind: "publish", messages: [{ subject: "a.x", size: 5, fields: {} }] });
+    else steps.push(ack(random.pick(["-NAK", "-NAK", "+ACK"])));
+  }
+  return steps;
 }

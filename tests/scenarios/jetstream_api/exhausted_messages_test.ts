@@ -59,3 +59,15 @@ virtualTest("num_redelivered is 0 after an update of max_deliver to 1", standalo
   assert.equal((await consumer.api("INFO")).num_redelivered, 1);
   assert.equal((await consumer.configure({ max_deliver: 1 })).num_redelivered, 0);
 });
+
+virtualTest(
+  "an interest stream removes an exhausted message when its consumer is deleted",
+  standalone,
+  async (servers) => {
+    const [a] = await delivered(servers, ["a"]);
+    await a!("-NAK");
+    assert.equal(await servers.client.countIn("S"), 1);
+    await servers.client.api("CONSUMER.DELETE.S.a");
+    assert.equal(await servers.client.countIn("S"), 0);
+  },
+);
