@@ -74,7 +74,7 @@ export class AckedMessageRemover {
   #operationsOf(channel: Channel, settled: Settled): Operation[] {
     // A message that was acknowledged meanwhile, or that a dead letter has replaced, need not stay.
     const exhausted = [...settled.exhausted].filter((sequence) =>
-      channel.consumers.values().some(({ dispatch }) => dispatch.exhausted.get(sequence) === true)
+      channel.consumers.values().some(({ dispatch }) => dispatch.exhausted.get(sequence) === "exhausted")
     );
     const { name, incarnation, stream } = channel;
     if (this.#deps.machine.state.channels.get(name) !== channel || !stream!.index!.isComplete) return [];

@@ -5,32 +5,39 @@
 import type { Sequence } from "../../protocol/units.ts";
 import type { Consumer } from "./state.ts";
 
+/** An ack is `late` if the message was no longer pending. */
+export type Exhaustion = "exhausted" | "acked" | "acked late";
+
 /** Entries of removed messages that are tolerated beyond the number of retained ones. */
 const STALE_MAX = 1_024;
 
 /** Records that the message reached the consumer's `max_deliver`. */
 export function markExhausted(consumer: Consumer, sequence: Sequence): void {
   const { stream } = consumer.sub.channel;
-  if (stream!.index !== undefined && stream!.config.retention !== "limits") record(consumer, sequence, true);
+  if (stream!.index !== undefined && stream!.config.retention !== "limits") record(consumer, sequence, "exhausted");
 }
 
 /** Records an ack. Returns whether the message has reached the `max_deliver` of any consumer. */
 export function markAckOfExhausted(consumer: Consumer, sequence: Sequence): boolean {
-  const isRetained = consumer.sub.channel.stream!.exhausted.has(sequence) || consumer.dispatch.exhausted.has(sequence);
-  if (isRetained) record(consumer, sequence, false);
-  return isRetained;
+  const known = consumer.dispatch.exhausted.get(sequence);
+  if (known === undefined && !consumer.sub.channel.stream!.exhausted.has(sequence)) return false;
+  if (known === undefined || known === "exhausted") {
+    record(consumer, sequence, consumer.sub.pending.has(sequence) ? "acked" : "acked late");
+  }
+  return true;
 }
 
 /** Whether the consumer has, or under an earlier leader may have, left the message unacknowledged after `max_deliver`. */
 export function mayHaveExhausted({ dispatch, sub }: Consumer, sequence: Sequence): boolean {
-  return dispatch.exhausted.get(sequence) ??
-    (sequence <= (dispatch.takeover?.last ?? 0) && sub.channel.stream!.exhausted.has(sequence));
+  const known = dispatch.exhausted.get(sequence);
+  if (known !== undefined) return known === "exhausted";
+  return sequence <= (dispatch.takeover?.last ?? 0) && sub.channel.stream!.exhausted.has(sequence);
 }
 
-function record({ dispatch: { exhausted }, sub }: Consumer, sequence: Sequence, isUnacknowledged: boolean): void {
+function record({ dispatch: { exhausted }, sub }: Consumer, sequence: Sequence, state: Exhaustion): void {
   const { index } = sub.channel.stream!;
   if (exhausted.size > 2 * index!.size + STALE_MAX) {
     for (const each of exhausted.keys()) if (!index!.has(each)) exhausted.delete(each);
   }
-  exhausted.set(sequence, isUnacknowledged);
+  exhausted.set(sequence, state);
 }

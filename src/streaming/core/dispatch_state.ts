@@ -1,5 +1,6 @@
 /** The leader-only state of a consumer. It is replaced whenever leadership changes or the consumer is reset. */
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import type { Exhaustion } from "./consumer_exhaustion.ts";
 import { DeadlineHeap } from "./deadline_heap.ts";
 import type { KeyOrder } from "./key_order.ts";
 
@@ -19,8 +20,8 @@ export class DispatchState {
   pendingFloor: Sequence = 0;
   /** Set if the consumer orders by key, once the leader has found the keys of its pending messages. */
   keys: KeyOrder | undefined;
-  /** See `consumer_exhaustion.ts`. The value is `false` once this consumer has acknowledged the message. */
-  readonly exhausted = new Map<Sequence, boolean>();
+  /** See `consumer_exhaustion.ts`. */
+  readonly exhausted = new Map<Sequence, Exhaustion>();
   /** With ack policy `none`: the cursor has moved since it was last recorded. */
   hasUnrecordedCursor = false;
   /** Whether the stored ack state is current, has changed since the last checkpoint tick, or had changed before it. */

@@ -84,6 +84,9 @@ function isNeeded(channel: Channel, sequence: Sequence, subject: Subject): boole
     // A consumer has not processed the messages before its start.
     return !takers.some((each) => sequence >= startOf(each.config) && isDoneBy(each, sequence, subject));
   }
+  // Only a late ack releases an exhausted message. It outlives its consumer, so that an operator can still read it.
+  const isAckedLate = ({ dispatch }: Consumer) => dispatch.exhausted.get(sequence) === "acked late";
+  if (stream!.exhausted.has(sequence) && !takers.some(isAckedLate)) return true;
   return !takers.every((each) => isDoneBy(each, sequence, subject));
 }
 

@@ -61,13 +61,17 @@ virtualTest("num_redelivered is 0 after an update of max_deliver to 1", standalo
 });
 
 virtualTest(
-  "an interest stream removes an exhausted message when its consumer is deleted",
+  "an exhausted message outlives its consumer, a restart and another consumer's ack",
   standalone,
   async (servers) => {
-    const [a] = await delivered(servers, ["a"]);
+    const [a, b] = await delivered(servers, ["a", "b"]);
     await a!("-NAK");
-    assert.equal(await servers.client.countIn("S"), 1);
     await servers.client.api("CONSUMER.DELETE.S.a");
-    assert.equal(await servers.client.countIn("S"), 0);
+    await servers.restart();
+    await b!();
+    assert.equal(await servers.client.countIn("S"), 1);
+    await servers.client.api("CONSUMER.DELETE.S.b");
+    await servers.restart();
+    assert.equal(await servers.client.countIn("S"), 1);
   },
 );
