@@ -185,7 +185,7 @@ function restoreDeliveries(context: Context, consumer: Consumer, record: Consume
   const exhausted = record.exhausted.filter(isHeld).flatMap((sequence) => [sequence, sequence]);
   if (exhausted.length > 0 && channel.stream!.config.retention !== "limits") {
     const { name, incarnation } = channel;
-    for (const sequence of exhausted) consumer.dispatch.exhausted.set(sequence, true);
+    for (const sequence of exhausted) consumer.dispatch.exhausted.set(sequence, "exhausted");
     removeAcked(context, { kind: "settle messages", channel: name, incarnation, removed: [], exhausted });
   }
   if (pending.length === 0) return;
