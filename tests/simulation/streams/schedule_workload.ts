@@ -36,8 +36,8 @@ export class ScheduleWorkload implements Workload {
 
   async start(): Promise<void> {
     const { spawn } = this.#environment;
-    const retention = this.#isQueue ? "workqueue" : "limits";
-    await this.#client.createStream(STREAM, { subjects: ["timers.>"], retention, allow_msg_schedules: true });
+    const options = this.#isQueue ? { retention: "workqueue", compression: "s2" } : {};
+    await this.#client.createStream(STREAM, { subjects: ["timers.>"], allow_msg_schedules: true, ...options });
     await this.#client.createConsumer(STREAM, CONSUMER, {
       ack_policy: "explicit",
       ack_wait: 1e9,
