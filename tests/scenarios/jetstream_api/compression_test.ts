@@ -8,15 +8,18 @@ import { RawClient } from "./virtual_jetstream.ts";
 
 const TEXT = '{"item":"book","count":1}'.repeat(800);
 
-function bytesOnDisk(files: MemoryFiles, stream: string): number {
-  const slices = files.tree("/").filter(({ path }) => path.includes(`/$JS.${stream}/`) && /msgs.*\.dat$/.test(path));
+function bytesOnDisk(files: MemoryFiles, channel: string): number {
+  const slices = files.tree("/").filter(({ path }) => path.includes(`/${channel}/`) && /msgs.*\.dat$/.test(path));
   assert.ok(slices.length > 0);
   return slices.reduce((sum, { size }) => sum + size, 0);
 }
 
 Deno.test("a compressed stream takes less space, and shows clients the same as any other", async () => {
   const server = await new StandaloneStreams().start();
-  const configs = { A: { name: "A", subjects: ["a"], compression: "s2" }, B: { name: "B", subjects: ["b.>", "b"] } };
+  const configs = {
+    A: { name: "A", subjects: ["a.>", "a"], compression: "s2" },
+    B: { name: "B", subjects: ["b.>", "b"] },
+  };
   assert.equal((await server.set("CREATE", configs.A)).config.compression, "s2");
   await server.set("CREATE", configs.B);
   const publish = async (count: number) => {
@@ -36,14 +39,16 @@ Deno.test("a compressed stream takes less space, and shows clients the same as a
   ];
   assert.deepEqual(await seen("A"), await seen("B"));
   await server.stop();
-  assert.ok(bytesOnDisk(server.disk, "A") < bytesOnDisk(server.disk, "B") / 5);
+  assert.ok(bytesOnDisk(server.disk, "$JS.A") < bytesOnDisk(server.disk, "$JS.B") / 5);
 });
 
 Deno.test("a stream in a STAN channel is not compressed, and says so", async () => {
   const server = await new StandaloneStreams().start();
-  await server.set("CREATE", { name: "orders" });
-  assert.equal((await server.set("UPDATE", { name: "orders", compression: "s2" })).config.compression, "none");
+  const { config } = await server.set("CREATE", { name: "orders", compression: "s2" });
+  assert.equal(config.compression, "none");
+  await server.request("orders", TEXT);
   await server.stop();
+  assert.ok(bytesOnDisk(server.disk, "orders") > TEXT.length);
 });
 
 Deno.test("every node compresses, also what it gets with a snapshot, and can serve it", async () => {
@@ -68,7 +73,7 @@ Deno.test("every node compresses, also what it gets with a snapshot, and can ser
     for (const seq of [1, 30, 60]) {
       assert.equal(atob((await client.api("STREAM.MSG.GET.A", { seq })).message.data), TEXT + (seq - 1));
     }
-    for (const { files } of harness.nodes.values()) assert.ok(bytesOnDisk(files, "A") < 60 * TEXT.length / 5);
+    for (const { files } of harness.nodes.values()) assert.ok(bytesOnDisk(files, "$JS.A") < 60 * TEXT.length / 5);
   } finally {
     harness.stop();
   }
