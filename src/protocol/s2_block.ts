@@ -18,6 +18,11 @@ const REPEAT_BASES = [4, 256, 65_536];
 /** The last position of each hash. Entries of earlier blocks are harmless, because every candidate is compared. */
 const positions = new Uint16Array(1 << HASH_BITS);
 
+/** Makes the next block independent of the blocks that were encoded before it. */
+export function resetEncoder(): void {
+  positions.fill(0);
+}
+
 /** The space that {@link encodeBlock} needs for an input of this length. */
 export function maxEncodedLength(length: number): number {
   return 32 + length + Math.ceil(length / 6);

@@ -56,3 +56,4 @@ export { ScheduleErrors, scheduleProblem } from "./schedule_admission.ts";
 export { producedHeaders, PURGE, readScheduleHeaders, type ScheduleHeaders } from "./schedule_headers.ts";
 export { firstDueTime, nextDueTime, parseSchedulePattern, parseScheduleTime } from "./schedule_pattern.ts";
 export { formatInZone, UTC } from "./time_zones.ts";
+export { wantsCompression } from "./stream_compression.ts";

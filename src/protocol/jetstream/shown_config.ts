@@ -7,14 +7,14 @@ import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
 
 /**
- * The configuration that is in effect. No store compresses, whatever the request asked for. Unlike nats-server's, it has
+ * The configuration that is in effect. Unlike nats-server's, it has
  * `subjects` and `duplicate_window` even if they are empty, because programs written for earlier releases read them.
  */
-export function shownStreamConfig(config: StreamConfig): object {
+export function shownStreamConfig(config: StreamConfig, mayCompress = true): object {
   const { republish } = config;
   return {
     ...config,
-    compression: "none",
+    compression: mayCompress ? config.compression : "none",
     allow_msg_ttl: config.allow_msg_ttl === true,
     republish: republish && { ...republish, src: republish.src || ">" },
     consumer_limits: config.consumer_limits ?? {},

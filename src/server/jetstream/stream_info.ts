@@ -42,7 +42,7 @@ export async function streamInfo(
   const list = details.subjects === undefined ? undefined : await listSubjects(stores.clock, channel, details);
   return {
     ...list?.paging,
-    config: shownStreamConfig(config),
+    config: shownStreamConfig(config, stores.recorder.compresses(channel.name)),
     created: apiTime(created),
     state: {
       messages: count,

@@ -5,6 +5,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { PartlyStored } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
+import { wantsCompression } from "../../protocol/jetstream/mod.ts";
 import { limitsOf } from "../../protocol/limits.ts";
 import {
   type CreateChannel,
@@ -107,7 +108,9 @@ export class OperationApplier {
 
   #limit(channel: string): void {
     const known = this.#machine.state.channels.get(channel);
-    if (known !== undefined) this.#recorder.limit(channel, known.limits, known.stream !== undefined);
+    if (known === undefined) return;
+    this.#recorder.limit(channel, known.limits, known.stream !== undefined);
+    this.#recorder.setCompression(channel, wantsCompression(known.stream, this.#machine.isClustered));
   }
 
   /** Applies operations from position `i` on. */

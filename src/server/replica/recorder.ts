@@ -7,6 +7,7 @@ import { type CreateChannel, MARKS, type Original } from "../../protocol/operati
 import type { SubscriptionState } from "../../protocol/stored_records.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { copyKey, type Repair, type Subscription } from "../../streaming/mod.ts";
+import { CompressedLog, withCompression } from "./compressed_log.ts";
 import { noRemovals, type Removals } from "./removals.ts";
 import { type Committed, firstDifference } from "./stored_comparison.ts";
 
@@ -58,7 +59,7 @@ export class Recorder {
   createChannel({ channel, last = 0 }: CreateChannel): Awaitable<void> {
     if (this.#channels.has(channel)) return;
     const keep = (store: ChannelStore) => {
-      this.#channels.set(channel, store);
+      this.#channels.set(channel, withCompression(store));
       if (last > 0) store.messages.skipTo(last + 1);
     };
     const failed = (error: unknown) => this.#recordFailure(channel, error);
@@ -152,6 +153,17 @@ export class Recorder {
     if (store === undefined) return;
     store.messages.setLimits(isStream ? { ...limits, maxMessages: 0, maxBytes: 0 } : limits);
     this.#limits.set(store, limits);
+  }
+
+  /** Sets whether the channel's new messages are compressed. Those of a STAN channel never are. */
+  setCompression(channel: string, isOn: boolean): void {
+    const messages = this.#channels.get(channel)?.messages;
+    if (messages instanceof CompressedLog) messages.compresses = isOn;
+  }
+
+  compresses(channel: string): boolean {
+    const messages = this.#channels.get(channel)?.messages;
+    return messages instanceof CompressedLog && messages.compresses;
   }
 
   /** Records the intent to move a message, so that recovery can complete a move that a crash interrupted. */

@@ -6,6 +6,7 @@ import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { ServerInfo } from "../../protocol/stored_records.ts";
 import { serverInfo } from "../../protocol/subjects.ts";
 import { emptyState, recoverState, type State } from "../../streaming/mod.ts";
+import { recoveredWithCompression } from "./compressed_log.ts";
 import type { Recorder } from "./recorder.ts";
 
 export interface RecoverySettings {
@@ -21,7 +22,7 @@ export async function readStore(
   log: Log,
 ): Promise<{ recovered: RecoveredState | undefined; info: ServerInfo }> {
   const fresh = serverInfo(settings.clusterId, settings.discoverPrefix, "");
-  const recovered = await recover(store, fresh, log);
+  const recovered = recoveredWithCompression(await recover(store, fresh, log));
   if (recovered === undefined) {
     log.notice("No recovered state");
     return { recovered, info: fresh };

@@ -1,6 +1,7 @@
 /** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
 import type { MessageSink, MessageSource } from "../../ports/journal.ts";
 import type { MessageLog } from "../../ports/store.ts";
+import { wantsCompression } from "../../protocol/jetstream/mod.ts";
 import { UNLIMITED } from "../../protocol/limits.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { type ChannelSnapshot, removedRanges } from "../../streaming/mod.ts";
@@ -46,6 +47,7 @@ export async function restoreMessages(
     await recorder.createChannel({ kind: "create channel", channel: channel.name });
     // The snapshot already states which messages the limits retained.
     recorder.limit(channel.name, UNLIMITED);
+    recorder.setCompression(channel.name, channel.streams.some(({ note }) => wantsCompression(JSON.parse(note), true)));
     await fill(channel, source, recorder);
     recorder.evictBefore(channel.name, beginning(channel));
   }
