@@ -1,7 +1,6 @@
 /**
  * Runs the official JavaScript client's own JetStream, KV and object store tests in place. `NATS_JS_TESTS` names a
- * folder with the sources (`nats.js`), an `import_map.json` for them, and `bin/nats-server`, which starts the server of
- * the checkout that `SOURCES` names. Without that variable nothing runs. Tests for later NATS releases skip themselves.
+ * folder that `scripts/prepare_nats_js_tests.sh` has made. Without that variable nothing runs.
  */
 import assert from "node:assert/strict";
 
@@ -10,11 +9,8 @@ const sources = decodeURIComponent(new URL("../..", import.meta.url).pathname);
 
 /** Tests that fail, and why. */
 const EXCEPTIONS: ReadonlyMap<string, string> = new Map([
-  [
-    "jsm - account limits",
-    "with an operator, streaming needs credentials of a user, which their configuration has not",
-  ],
-  ["jsm - stream update properties", "a standalone server does not say that it keeps each message three times"],
+  ["jsm - stream compression", "a stream on one literal subject is shared with STAN clients, and is not compressed"],
+  ["jsm - stream update properties", "a standalone server refuses three replicas"],
 ]);
 
 interface Results {

@@ -7,8 +7,8 @@ import { userMetadata } from "./stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./stream_config.ts";
 
 /**
- * The configuration that is in effect. Unlike nats-server's, it has
- * `subjects` and `duplicate_window` even if they are empty, because programs written for earlier releases read them.
+ * The configuration that is in effect. Unlike nats-server's, it has `subjects` and `duplicate_window` even if they are
+ * empty, because programs written for earlier releases read them.
  */
 export function shownStreamConfig(config: StreamConfig, mayCompress = true): object {
   const { republish } = config;

@@ -52,7 +52,7 @@ virtualTest("a reset does not reach messages that the deliver policy excludes", 
     const consumer = await TestConsumer.create(servers, "S", config.deliver_policy, config);
     const { error } = await consumer.api("RESET", { seq: 2 });
     assert.deepEqual(error, { code: 400, err_code: 10204, description: `invalid reset: ${reason}` });
-    assert.equal((await consumer.api("RESET", { seq: 3 })).reset_seq, reason === "not allowed" ? undefined : 3);
+    assert.equal((await consumer.api("RESET", { seq: 3 })).reset_seq, reason === "not allowed" ? 0 : 3);
     assert.equal((await consumer.api("RESET")).reset_seq, reason === "not allowed" ? 4 : 3);
   }
   assert.equal((await servers.client.api("CONSUMER.RESET.S.missing")).error.err_code, 10014);

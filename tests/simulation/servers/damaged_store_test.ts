@@ -108,8 +108,8 @@ const DAMAGES: [what: string, damage: (files: MemoryFiles) => void, says: RegExp
   ],
   [
     "the newest slices are lost, of which the log holds some",
-    (files) => [7, 8].forEach((slice) => remove(files, slice)),
-    /disagreed: the store lacks messages that snapshot \d+ names: channel "foo": messages 121 to \d+/,
+    (files) => [6, 7, 8].forEach((slice) => remove(files, slice)),
+    /disagreed: the store lacks messages that snapshot \d+ names: channel "foo": messages 101 to \d+/,
     /done: what the store lacks is fetched from other nodes before this one may lead/,
   ],
   [
