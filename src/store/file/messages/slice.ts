@@ -207,7 +207,7 @@ export class Slice implements Extent {
     // A write that fails may have written a part, which a rollback must truncate.
     this.physicalEnd = Math.max(this.physicalEnd, block.base + until);
     file.writeAt(bytes, at);
-    toLog?.push({ file, bytes, at });
+    toLog?.push({ handle: this.data, bytes, at });
     const { options: { sync }, wal } = this.#context;
     if (sync && wal === undefined && bytes.length <= SMALL_WRITE) this.#growData(block.base + until);
     block.writtenData = until;
@@ -257,9 +257,8 @@ export class Slice implements Extent {
     this.index.unsynced = true;
     const bytes = entryBytes(block.entries, block.writtenEntries * WORDS, until - block.writtenEntries);
     if (this.#context.options.sync && toLog === undefined) this.#allocate(at, at + bytes.length);
-    const { file } = this.index;
-    file.writeAt(bytes, at);
-    toLog?.push({ file, bytes, at });
+    this.index.file.writeAt(bytes, at);
+    toLog?.push({ handle: this.index, bytes, at });
     block.writtenEntries = until;
   }
 

@@ -87,7 +87,7 @@ export abstract class RecordLog implements Flushable {
     if (at === VERSION_SIZE || this.#writing.length > 0 || !handle.isDurable) return false;
     if (wal?.accepts(bytes.length) !== true) return false;
     this.write(this.#buffer);
-    wal.add({ file: handle.file, bytes, at });
+    wal.add({ handle, bytes, at });
     handle.unsynced = false;
     return wal.commit(alone);
   }

@@ -29,6 +29,7 @@ export class Segment {
   readonly #directory: string;
   readonly #files: Files;
   #file: OpenFile | undefined;
+  #isCreated = false;
   #allocated: Offset = 0;
   #syncsInFlight = 0;
   #isClosed = false;
@@ -45,16 +46,18 @@ export class Segment {
   }
 
   write(frame: Uint8Array): void {
-    const file = this.#file ?? this.#create();
+    const file = this.open();
     const at = this.end;
     this.end += frame.length;
     file.writeAt(frame, at);
     if (this.end > this.#allocated) this.#grow(file);
   }
 
-  #create(): OpenFile {
-    this.#file = this.#files.open(this.path, { mode: "empty" });
-    this.#files.syncDirectory(this.#directory);
+  /** Creates the file durably, unless that is done. */
+  open(): OpenFile {
+    this.#file ??= this.#files.open(this.path, { mode: "empty" });
+    if (!this.#isCreated) this.#files.syncDirectory(this.#directory);
+    this.#isCreated = true;
     return this.#file;
   }
 

@@ -13,11 +13,11 @@
  * Commits go to one segment while the other is checkpointed. No commit waits for a checkpoint: when the log is full or cannot
  * be written, {@link WriteAheadLog.accepts} returns `false` and callers fsync their own files.
  */
-import { FileFailed, type Files, type OpenFile } from "../../../ports/files.ts";
+import { FileFailed, type Files } from "../../../ports/files.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Awaitable, Millis, Offset } from "../../../protocol/units.ts";
-import type { DiskWriter } from "../disk/mod.ts";
+import type { DiskWriter, FileHandle } from "../disk/mod.ts";
 import { anchorAt, FrameBuffer } from "./frame.ts";
 import { SyncFailed, syncPathNow, syncPaths } from "./path_sync.ts";
 import { Segment, SEGMENT_NAMES } from "./segment.ts";
@@ -35,7 +35,8 @@ const encoder = new TextEncoder();
 
 /** Bytes that have been written to the end of a store file. */
 export interface Append {
-  readonly file: OpenFile;
+  /** Opening another file may have closed this one since the write. */
+  readonly handle: FileHandle;
   readonly bytes: Uint8Array;
   readonly at: Offset;
 }
@@ -86,18 +87,29 @@ export class WriteAheadLog {
     segment.generation = { number: ++this.#generations, salt: this.#dependencies.random.below(0x1_0000_0000) };
   }
 
-  /** Whether appends of this size to one file may be logged now. */
+  /** Whether appends of this size to one file may be logged now. Throws StoreFailed `io`. */
   accepts(size: number): boolean {
     return size <= MAX_APPEND && this.#resumesAt === undefined &&
-      this.#active.end + this.#frame.size + size <= this.#dependencies.segmentSize;
+      this.#active.end + this.#frame.size + size <= this.#dependencies.segmentSize && this.#openActive();
+  }
+
+  /** Without a free file descriptor a commit could neither create its segment nor fsync the logged files instead. */
+  #openActive(): boolean {
+    try {
+      this.#active.open();
+      return true;
+    } catch (error) {
+      if (!(error instanceof FileFailed && error.code === "too-many-open")) this.#suspend(this.#active, error);
+      return false;
+    }
   }
 
   /** Adds an append to the next commit. Throws FileFailed. */
-  add({ file, bytes, at }: Append): void {
-    let logged = this.#active.logged.get(file.path);
+  add({ handle, bytes, at }: Append): void {
+    let logged = this.#active.logged.get(handle.path);
     if (logged === undefined) {
-      logged = { name: this.#nameOf(file.path), anchor: anchorAt(file, at), end: at };
-      this.#active.logged.set(file.path, logged);
+      logged = { name: this.#nameOf(handle.path), anchor: anchorAt(handle.file, at), end: at };
+      this.#active.logged.set(handle.path, logged);
     }
     logged.end = at + bytes.length;
     this.#frame.append(logged.name, at, bytes, logged.anchor);
