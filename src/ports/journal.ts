@@ -82,12 +82,13 @@ export type DeliveryNews = Pick<DeliveryFact, "sent" | "acknowledged" | "redeliv
  * - `unknown`: the leadership was lost while the operation was in flight; it may be stored.
  * - `store`: not stored, because the store is full.
  * - `busy`: not stored, because too much is uncommitted; a retry may succeed soon.
+ * - `too-large`: not stored, because a cluster cannot replicate an entry of this size.
  * - `stopped`: not stored, because this standalone server is shutting down.
  */
 export class NotCommitted extends Error {
   override readonly name = "NotCommitted";
   constructor(
-    readonly code: "not-leader" | "unknown" | "store" | "busy" | "stopped",
+    readonly code: "not-leader" | "unknown" | "store" | "busy" | "too-large" | "stopped",
     message: string,
     options?: { cause?: unknown },
   ) {

@@ -25,6 +25,7 @@ import type { Millis } from "../protocol/units.ts";
 import { DEFAULT_LIMITS, type ProposalRefusal } from "./core/mod.ts";
 import { RaftDirectory } from "./disk/mod.ts";
 import { encodeReplies, PendingCommit, Proposals } from "./node/mod.ts";
+import { MAX_ENTRY_BYTES } from "./wire/mod.ts";
 import { Cluster } from "./cluster.ts";
 import { DeliveryReports } from "./delivery_reports.ts";
 import { type CheckedOptions, checkOptions, type RaftOptions } from "./raft_options.ts";
@@ -87,6 +88,8 @@ export class RaftJournal implements ClusterJournal {
     if (this.#stopped) return Promise.reject(new NotCommitted("not-leader", Text.notLeader));
     const batches = inBatches(operations);
     const payloads = batches.map(encodeOperations);
+    const oversized = payloads.find(({ length }) => length > MAX_ENTRY_BYTES);
+    if (oversized !== undefined) return Promise.reject(tooLarge(oversized.length));
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
@@ -204,6 +207,11 @@ function refusal(reason: ProposalRefusal): NotCommitted {
     return new NotCommitted("store", "no space left for the cluster log or the store, or the store's database is away");
   }
   return new NotCommitted("busy", "too many requests are waiting to be replicated");
+}
+
+function tooLarge(bytes: number): NotCommitted {
+  const text = `the request needs a log entry of ${bytes} bytes, and a cluster replicates at most ${MAX_ENTRY_BYTES}`;
+  return new NotCommitted("too-large", text);
 }
 
 /** Splits the operations so that each entry fits into one append. A single operation is never split. */

@@ -17,6 +17,7 @@ import {
   consumerKey,
   emptyState,
   isCounted,
+  latestCheckpoint,
   LegacyRemovals,
   readCheckpoints,
   readScheduleRecords,
@@ -102,9 +103,10 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
 
 function recoverStream(state: State, channel: Channel, notes: ReadonlyMap<string, string>): void {
   const note = notes.get(STREAM_KEY)!;
-  // A store without messages does not know the sequence that the stream starts with.
+  // A store without messages does not know the sequence that the stream starts or continues with.
   const { first_seq: firstSequence = 1 } = (JSON.parse(note) as Pick<Stream, "config">).config;
-  if (channel.last === 0 && firstSequence > 1) channel.expiredBefore = (channel.last = firstSequence - 1) + 1;
+  const lastKnown = channel.last > 0 ? 0 : Math.max(firstSequence - 1, latestCheckpoint(notes)?.last ?? 0);
+  if (lastKnown > 0) channel.expiredBefore = (channel.last = lastKnown) + 1;
   const stream = restoreStream(state, channel, note);
   restoreDeleted(stream, notes, channel.last);
   restoreExhausted(stream, notes);

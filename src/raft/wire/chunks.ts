@@ -16,6 +16,8 @@ const CHUNK_MARK = 0xffffffff;
 const OVERHEAD_BYTES = 512;
 /** The largest NATS message (`max_pending`, 64 MiB) plus its envelopes. */
 const MAX_MESSAGE_BYTES = 65 * 1024 * 1024;
+/** Leaves room for the head of an append. A larger entry would never reach a follower, and would block all later ones. */
+export const MAX_ENTRY_BYTES = MAX_MESSAGE_BYTES - 64 * 1024;
 
 /** Whether these bytes are a chunk rather than a whole message. */
 export function isChunk(bytes: Uint8Array, start = 0): boolean {

@@ -4,6 +4,7 @@
  */
 export { ByteReader, ByteWriter } from "./bytes.ts";
 export { checksumOf, crc32c, payloadChecksum } from "./checksums.ts";
+export { MAX_ENTRY_BYTES } from "./chunks.ts";
 export { SignedBus } from "./signed_bus.ts";
 export {
   addSubject,

@@ -172,7 +172,7 @@ export class MirrorWriter implements MessageSink {
       outcomes = await this.#deps.journal.commit(operations);
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
-      return error.code === "store" ? notStored(error.message) : undefined;
+      return error.code === "store" || error.code === "too-large" ? notStored(error.message) : undefined;
     }
     const { name, republish } = stream.config;
     const republishing = republish && new Republishing(this.#deps.bus, name, republish);

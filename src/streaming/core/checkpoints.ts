@@ -225,3 +225,10 @@ export function readCheckpoints(log: CheckpointLog, notes: ReadonlyMap<string, s
   isTorn ||= lasts.some((last) => last > log.latest!.last);
   return { removed: new RemovedRuns(firsts, lasts), isTorn };
 }
+
+/** Returns the last complete checkpoint in a channel's metadata records. */
+export function latestCheckpoint(notes: ReadonlyMap<string, string>): Checkpoint | undefined {
+  const log = new CheckpointLog();
+  readCheckpoints(log, notes);
+  return log.latest;
+}

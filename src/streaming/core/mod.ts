@@ -19,6 +19,7 @@ export {
   CheckpointLog,
   checkpointRemovals,
   isSettled,
+  latestCheckpoint,
   readCheckpoints,
   restateAll,
 } from "./checkpoints.ts";

@@ -1,7 +1,7 @@
 /** What a standalone server's metadata records prove about the end of a stream. */
 import { STREAM_KEY, type StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { CheckpointLog, readCheckpoints } from "../core/mod.ts";
+import { latestCheckpoint } from "../core/mod.ts";
 import { restoredUpTo } from "./mirror_positions.ts";
 
 /**
@@ -11,7 +11,5 @@ import { restoredUpTo } from "./mirror_positions.ts";
 export function mayEndInTornBatch(notes: ReadonlyMap<string, string>, last: Sequence): boolean {
   const { config } = JSON.parse(notes.get(STREAM_KEY) ?? "{}") as { readonly config?: StreamConfig };
   if (config?.allow_atomic !== true) return false;
-  const checkpoints = new CheckpointLog();
-  readCheckpoints(checkpoints, notes);
-  return checkpoints.latest?.last !== last && restoredUpTo(notes) < last;
+  return latestCheckpoint(notes)?.last !== last && restoredUpTo(notes) < last;
 }
