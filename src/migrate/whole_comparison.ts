@@ -58,7 +58,7 @@ async function hashed(server: Target, stream: string, clock: Clock): Promise<Has
   };
   const snapshot = await SnapshotReader.open(server, stream, clock);
   try {
-    const { last, isLive = () => true } = await readArchive(() => snapshot.next(), stream, { created: 0n, add }, 0n);
+    const { last, isLive = () => true } = await readArchive(() => snapshot.next(), stream, { created: 0n, add });
     return { sequences: sequences.filter(isLive), hashes: hashes.filter((_, i) => isLive(sequences[i]!)), last };
   } catch (cause) {
     throw cause instanceof BadArchive ? new CopyFailed("impossible", cause.message, { cause }) : cause;

@@ -16,6 +16,3 @@ export interface ArchiveEnd {
   /** A tar holds the records of deleted messages too, and says only at its end which these are. */
   readonly isLive?: (sequence: Sequence) => boolean;
 }
-
-/** The most bytes that the files of all consumers may have together. They are held in memory. */
-export const CONSUMERS_BYTES_MAX = 256 * 1024 * 1024;

@@ -23,7 +23,7 @@ async function read(chunks: Iterable<Uint8Array>) {
   const all: LoadedMessage[] = [];
   const add = ({ subject, headers, payload, ...rest }: LoadedMessage) =>
     void all.push({ ...rest, subject: subject.slice(), headers: headers.slice(), payload: payload.slice() });
-  const end = await readArchive(() => Promise.resolve(queue.shift()), "S", { created: 0n, add }, 1n);
+  const end = await readArchive(() => Promise.resolve(queue.shift()), "S", { created: 0n, add });
   return { ...end, messages: all.filter(({ sequence }) => end.isLive?.(sequence) ?? true) };
 }
 

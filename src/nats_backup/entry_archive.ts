@@ -12,7 +12,8 @@ import {
 } from "../protocol/jetstream/mod.ts";
 import { Malformed, VarintReader } from "../protocol/varint.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
-import { type ArchiveEnd, type ArchiveSink, CONSUMERS_BYTES_MAX } from "./archive_sink.ts";
+import type { ArchiveEnd, ArchiveSink } from "./archive_sink.ts";
+import { MetadataBudget } from "./metadata_budget.ts";
 
 export const ENTRY_ARCHIVE_MAGIC = "NATSARC1";
 /** Five varints. */
@@ -24,19 +25,15 @@ const reader = new VarintReader();
 
 export async function readEntryArchive(input: ArchiveInput, sink: ArchiveSink): Promise<ArchiveEnd> {
   input.take(ENTRY_ARCHIVE_MAGIC.length);
-  const { last, lastTimestamp, consumerCount } = parsed(await readEntry(input), (name, fields) => {
+  const budget = new MetadataBudget();
+  const { last, lastTimestamp, consumerCount } = parsed(await readEntry(input), budget, (name, fields) => {
     if (name !== "state.json") throw new BadArchive("the archive does not begin with state.json");
     const time = parseApiTime(fields.text("last_ts") ?? "") ?? 0n;
     const consumerCount = fields.whole("consumer_count") ?? 0;
     return { last: fields.sequence("last_seq") ?? 0, lastTimestamp: time > 0n ? time : 0n, consumerCount };
   });
   const consumers: LoadedConsumer[] = [];
-  for (let bytes = 0; consumers.length < consumerCount;) {
-    const entry = await readEntry(input);
-    bytes += entry.subject.length + entry.payload.length;
-    if (bytes > CONSUMERS_BYTES_MAX) throw new BadArchive(`the consumers have more than ${CONSUMERS_BYTES_MAX} bytes`);
-    consumers.push(parsed(entry, consumerOf));
-  }
+  while (consumers.length < consumerCount) consumers.push(parsed(await readEntry(input), budget, consumerOf));
   for (;;) {
     const entry = availableEntry(input) ?? await readEntry(input);
     if (entry.subject.length === 0 && entry.sequence === 0) return { last, lastTimestamp, consumers };
@@ -88,7 +85,13 @@ function takeEntry(input: ArchiveInput, head: ReturnType<typeof headOf>): Loaded
   };
 }
 
-function parsed<T>({ subject, payload }: LoadedMessage, read: (name: string, fields: JsonFields) => T): T {
+function parsed<T>(
+  { subject, payload }: LoadedMessage,
+  budget: MetadataBudget,
+  read: (name: string, fields: JsonFields) => T,
+): T {
+  budget.takeName(subject);
+  budget.takeJson(payload);
   const name = decoder.decode(subject);
   try {
     return read(name, new JsonFields(JSON.parse(decoder.decode(payload))));

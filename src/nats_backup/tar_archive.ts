@@ -18,7 +18,8 @@ import {
 import { areEqual } from "../protocol/bytes.ts";
 import type { Nanos, Sequence } from "../protocol/units.ts";
 import { type ArchiveInput, BadArchive } from "./archive_input.ts";
-import { type ArchiveEnd, type ArchiveSink, CONSUMERS_BYTES_MAX } from "./archive_sink.ts";
+import type { ArchiveEnd, ArchiveSink } from "./archive_sink.ts";
+import { MetadataBudget } from "./metadata_budget.ts";
 import { tarEntries, type TarEntry } from "./tar.ts";
 
 const CHECKSUM_SIZE = 8;
@@ -42,7 +43,7 @@ class StreamFiles {
   readonly #sink: ArchiveSink;
   readonly #tombstones = new SequenceSet();
   readonly #consumers = new Map<string, { meta?: Meta; state?: ConsumerState }>();
-  #consumerBytes = 0;
+  readonly #budget = new MetadataBudget();
   #hasMeta = false;
   #index: StreamIndex | undefined;
   /** 2.9 writes each block's index before the block. */
@@ -72,7 +73,7 @@ class StreamFiles {
     else if (extension === "idx") this.#takeBlockIndex(Number(number), await read());
     else if (consumer !== undefined) this.#takeConsumerFile(consumer, file!, await read());
     else if (path === "msgs/index.db") this.#takeIndex(await read());
-    else if (path === "meta.inf") this.#takeMeta(readMeta(await read()));
+    else if (path === "meta.inf") this.#takeMeta(await read());
     else if (path === "errors.txt") {
       const text = new TextDecoder().decode((await read()).subarray(0, SHOWN_ERROR_MAX));
       throw new BadArchive(`the backup had failed: ${JSON.stringify(text)}`);
@@ -94,7 +95,9 @@ class StreamFiles {
     return { last: this.#last, lastTimestamp: this.#lastTimestamp, consumers, isLive };
   }
 
-  #takeMeta({ config: { name }, created }: Meta): void {
+  #takeMeta(bytes: Uint8Array): void {
+    this.#budget.takeJson(bytes);
+    const { config: { name }, created } = readMeta(bytes);
     if (name !== this.#stream) throw new CorruptFile(`it is of the stream ${JSON.stringify(name)}`);
     this.#hasMeta = true;
     if (created > 0n) this.#sink.created = created;
@@ -139,10 +142,9 @@ class StreamFiles {
   }
 
   #takeConsumerFile(name: string, file: string, bytes: Uint8Array): void {
-    this.#consumerBytes += bytes.length + name.length;
-    if (this.#consumerBytes > CONSUMERS_BYTES_MAX) {
-      throw new CorruptFile(`the consumers have more than ${CONSUMERS_BYTES_MAX} bytes`);
-    }
+    this.#budget.takeName(name);
+    if (file === "meta.inf") this.#budget.takeJson(bytes);
+    else this.#budget.takeVarints(bytes);
     const consumer = this.#consumers.get(name) ?? {};
     this.#consumers.set(name, consumer);
     if (file === "meta.inf") consumer.meta = readMeta(bytes);

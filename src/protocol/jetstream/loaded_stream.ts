@@ -37,6 +37,7 @@ export interface LoadedConsumerState {
 export interface LoadedConsumer<Config = unknown> {
   readonly name: string;
   readonly config: Config;
+  /** 0 if it is unknown. */
   readonly created: Nanos;
   /** Absent: the consumer starts as its deliver policy says. */
   readonly state?: LoadedConsumerState | undefined;
@@ -80,9 +81,11 @@ function readConsumer(
   { name, config: given }: Pick<LoadedConsumer, "name" | "config">,
   stream: StreamConfig,
 ): ConsumerConfig | ApiError {
+  let reset: Sequence | undefined;
   try {
     const problem = consumerNamesProblem(name || ".", "", new JsonFields(given), false);
     if (problem !== undefined) return problem;
+    reset = new JsonFields(given).sequence("reset_seq");
   } catch (error) {
     if (error instanceof WrongField) return invalidJson(error);
     throw error;
@@ -90,10 +93,11 @@ function readConsumer(
   const { ack_policy: policy, sourcing } = given as Partial<ConsumerConfig>;
   // The durable consumer of a mirror or source has an ack policy that only servers may set.
   const isSourcing = policy === "flow_control" && sourcing === true;
-  const request = { ...given as object, name, ...(isSourcing && { ack_policy: "explicit" }) };
+  const request = { ...given as object, name, reset_seq: null, ...(isSourcing && { ack_policy: "explicit" }) };
   // A restore may lower the stream's replicas below a consumer's.
   const config = readConsumerConfig(request, { ...stream, num_replicas: Infinity });
-  return isSourcing && !("err_code" in config) ? { ...config, ack_policy: "flow_control" } : config;
+  if ("err_code" in config) return config;
+  return { ...config, ...(isSourcing && { ack_policy: "flow_control" }), ...(reset ? { reset_seq: reset } : {}) };
 }
 
 export function restoreFailed(reason: string): ApiError {

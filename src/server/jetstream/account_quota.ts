@@ -128,12 +128,26 @@ export function withinConsumerLimit(
 ): Promise<ApiError | undefined> {
   const limits = limitsOf(deps);
   const limit = limits.get(tierName(limits, config.num_replicas || stream!.config.num_replicas))?.max_consumers ?? -1;
-  const counts = ({ direct, sourcing }: ConsumerConfig) => direct !== true && sourcing !== true;
-  if (limit <= 0 || consumers.has(config.name!) || !counts(config)) return commit();
+  if (limit <= 0 || consumers.has(config.name!) || !isCounted(config)) return commit();
   return deps.mutations.run(stream!.config.name, async () => {
-    const count = [...consumers.values()].filter(({ config }) => counts(config)).length;
+    const count = [...consumers.values()].filter(({ config }) => isCounted(config)).length;
     return count >= limit ? ApiErrors.maximumConsumers : await commit();
   });
+}
+
+/** Returns why the account cannot have a restored stream with these consumers. */
+export function refusalOfConsumers(
+  deps: QuotaDependencies,
+  stream: StreamConfig,
+  consumers: readonly ConsumerConfig[],
+): ApiError | undefined {
+  const limits = limitsOf(deps);
+  const limit = limits.get(tierName(limits, stream.num_replicas))?.max_consumers ?? -1;
+  return limit > 0 && consumers.filter(isCounted).length > limit ? ApiErrors.maximumConsumers : undefined;
+}
+
+function isCounted({ direct, sourcing }: ConsumerConfig): boolean {
+  return direct !== true && sourcing !== true;
 }
 
 /** What some streams use, in the terms of the account info response. Bytes count every replica. */

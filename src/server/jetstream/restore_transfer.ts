@@ -77,8 +77,7 @@ export class RestoreTransfer {
 
   async #fill(load: StreamLoad): Promise<void> {
     const { BadArchive, readArchive } = await import("../../nats_backup/mod.ts");
-    const { clock } = this.#deps;
-    const pauses = new Pauses(clock);
+    const pauses = new Pauses(this.#deps.clock);
     const sink = {
       set created(time: bigint) {
         load.created = time;
@@ -87,7 +86,7 @@ export class RestoreTransfer {
       add: (message: LoadedMessage) => load.add(message)?.then(() => pauses.pause()),
     };
     try {
-      await load.finish(await readArchive(() => this.#next(), this.#config.name, sink, clock.wall()));
+      await load.finish(await readArchive(() => this.#next(), this.#config.name, sink));
     } catch (error) {
       throw error instanceof BadArchive ? new LoadRefused(restoreFailed(error.message)) : error;
     }

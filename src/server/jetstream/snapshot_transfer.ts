@@ -124,7 +124,9 @@ export class SnapshotTransfer {
     }
     await this.#send(compressed(writer.endMessages(messages.last, messages.lastTimestamp)));
     for (const { name, config, created, state } of this.#consumers) {
-      await this.#send(compressed(writer.consumer(name, shownConsumerConfig(config), apiTime(created), state)));
+      // A work queue retains the messages before a reset. nats-server ignores the field.
+      const stored = { ...shownConsumerConfig(config), reset_seq: config.reset_seq };
+      await this.#send(compressed(writer.consumer(name, stored, apiTime(created), state)));
     }
     await this.#send(compressed(writer.end()));
     if (this.#filled > 0) await this.#sendChunk();

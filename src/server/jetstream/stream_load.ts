@@ -20,6 +20,7 @@ import { isRefusal } from "../../protocol/outcomes.ts";
 import { runsOf } from "../../protocol/sequence_runs.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { commit } from "../requests/mod.ts";
+import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
 import { SourcePositions } from "./source_positions.ts";
 import { refusalToGrow } from "./stream_capacity.ts";
@@ -37,6 +38,11 @@ const REMOVED_AT_ONCE = 50_000;
 const SEQUENCE_MAX = 2 ** 52;
 /** Timestamps never decrease within a stream, unless a clock was ahead by more than this. */
 const CLOCK_STEP_MIN: Nanos = 60_000_000_000n;
+/** The limits of nats-server's blocks. They also keep a batch below the size of a Raft message. */
+const SUBJECT_BYTES_MAX = 0xffff;
+const MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
+/** All consumers are in one log entry, which must fit into a Raft message. */
+const CONSUMERS_BYTES_MAX = 60 * 1024 * 1024;
 const NONE = new Uint8Array(0);
 
 /** The load cannot go on. */
@@ -88,9 +94,8 @@ export class StreamLoad {
   /** Copies the message. Returns a promise if the caller has to wait before it adds the next one. */
   add(message: LoadedMessage): Promise<void> | undefined {
     const { sequence, subject } = message;
-    if (!Number.isInteger(sequence) || sequence <= this.#last || sequence > SEQUENCE_MAX) {
-      return Promise.reject(new LoadRefused(restoreFailed(`sequence ${sequence} cannot follow ${this.#last}`)));
-    }
+    const problem = problemOf(message, this.#last);
+    if (problem !== undefined) return Promise.reject(new LoadRefused(restoreFailed(problem)));
     const own = this.#subject;
     const fits = own === undefined ||
       (sequence === this.#last + 1 && sameBytes(own, 0, own.length, subject, 0, subject.length));
@@ -102,22 +107,30 @@ export class StreamLoad {
   async finish({ last, lastTimestamp, consumers, isLive = () => true }: LoadEnd): Promise<void> {
     const checked = checkLoad(this.#config, consumers);
     if ("err_code" in checked) throw new LoadRefused(checked);
+    const configs = checked.consumers.map(({ config }) => config);
+    const refusal = refusalOfConsumers(this.#deps, this.#config, configs);
+    if (refusal !== undefined) throw new LoadRefused(refusal);
     // A store knows its last sequence only from a record.
     if (last > this.#last) {
       await this.add({ sequence: last, timestamp: lastTimestamp, subject: NONE, headers: NONE, payload: NONE });
     }
     if (this.#channel === undefined) await this.#begin(Math.max(1, this.#config.first_seq ?? 1));
+    if (this.#subject !== undefined && configs.some((each) => each.order_by !== undefined)) await this.#addIndex();
     await this.#drain();
     await this.#removeAllBut((sequence) => !this.#fillers.has(sequence) && isLive(sequence));
     const records: ConsumerRecord[] = [];
     for (const consumer of checked.consumers) records.push(await this.#recordOf(consumer));
+    const text = JSON.stringify(records);
+    if (new TextEncoder().encode(text).length > CONSUMERS_BYTES_MAX) {
+      throw new LoadRefused(restoreFailed(`the consumers have more than ${CONSUMERS_BYTES_MAX} bytes of state`));
+    }
     const { name: channel, incarnation } = this.#channel!;
     const { mirror } = this.#config;
     const origins = mirror === undefined ? [...this.#sources.positions] : [[sourceKey(mirror), this.#last]];
     await this.#deps.recorder.settle();
     await this.#commit([{
       ...{ kind: "finish load", channel, incarnation, config: JSON.stringify(this.#config) },
-      ...{ origins: JSON.stringify(this.#last === 0 ? [] : origins), consumers: JSON.stringify(records) },
+      ...{ origins: JSON.stringify(this.#last === 0 ? [] : origins), consumers: text },
     }]);
     await this.#deps.recorder.settle();
   }
@@ -246,14 +259,20 @@ export class StreamLoad {
     const fresh = {
       name,
       config,
-      created: String(created),
+      created: String(created || this.#deps.clock.wall()),
       delivered: 0,
       floor: [0, 0],
       pending: [],
       exhausted: [],
     } as const;
     const hasPosition = state !== undefined && (state.delivered.consumer > 0 || state.delivered.stream > 0);
-    if (!hasPosition) return { ...fresh, cursor: await this.#cursorOf(config, created) };
+    if (!hasPosition) {
+      // A state of zeros can mean the first message. The creation time tells only if it is known and no filter applies.
+      const { deliver_policy: policy, filter_subject: filter, filter_subjects: filters } = config;
+      const isAtStart = (policy === "new" && created === 0n) ||
+        (policy === "last" && state !== undefined && (filter ?? filters) !== undefined);
+      return { ...fresh, cursor: isAtStart ? 0 : await this.#cursorOf(config, created) };
+    }
     const { delivered, ackFloor } = state;
     if (delivered.consumer === 0 && config.deliver_policy === "last_per_subject") return { ...fresh, cursor: "last" };
     const counts = new Map(state.redelivered.map(({ sequence, count }) => [sequence, count]));
@@ -295,6 +314,24 @@ export class StreamLoad {
     const refusal = (await commit(this.#deps, operations)).find(isRefusal);
     if (refusal !== undefined) throw new LoadRefused(errorOf(refusal, restoreFailed));
   }
+}
+
+/** Returns why the message cannot be loaded after the sequence `last`. */
+function problemOf({ sequence, subject, headers, payload }: LoadedMessage, last: Sequence): string | undefined {
+  if (!Number.isInteger(sequence) || sequence <= last || sequence > SEQUENCE_MAX) {
+    return `sequence ${sequence} cannot follow ${last}`;
+  }
+  // White space would end the subject in the protocol line that delivers it, and the rest would be read as a command.
+  if (subject.length > SUBJECT_BYTES_MAX || subject.some(isWhiteSpace)) {
+    return `message ${sequence} has an invalid subject`;
+  }
+  const size = subject.length + headers.length + payload.length;
+  if (size > MESSAGE_BYTES_MAX) return `message ${sequence} has ${size} bytes, and the maximum is ${MESSAGE_BYTES_MAX}`;
+  return undefined;
+}
+
+function isWhiteSpace(byte: number): boolean {
+  return byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 }
 
 /** Returns the configuration that decides how a stream is stored. Sealing sets `discard: new`, which has no effect. */

@@ -1,5 +1,6 @@
 /** The JetStream limits of an account in the configuration file. */
 import assert from "node:assert/strict";
+import { ArchiveWriter, uncompressed } from "../../../src/nats_backup/mod.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 import { account, accounts, codeOf, Tenant } from "./support.ts";
@@ -22,6 +23,20 @@ scenario("concurrent requests do not exceed the limits on streams and consumers"
     assert.deepEqual(replies.map(codeOf), [0, 0, 10026, 10026]);
     assert.equal(codeOf(await tenant.addConsumer("w", "x", { description: "updated" })), 0);
     assert.equal(codeOf(await tenant.addConsumer("x", "other")), 0);
+  }
+});
+
+scenario("a restore does not exceed the limit on consumers", async (fixture) => {
+  const { tenants } = await start(fixture, "{ max_consumers: 1 }");
+  const [config, created, zero] = [{ name: "S" }, "2024-01-01T00:00:00Z", { consumer: 0, stream: 0 }];
+  const state = { delivered: zero, ackFloor: zero, pending: [], redelivered: [] };
+  const writer = new ArchiveWriter("S");
+  const consumers = ["a", "b"].flatMap((name) => writer.consumer(name, { durable_name: name }, created, state));
+  const archive = uncompressed([...writer.begin(config, created), ...consumers, ...writer.end()], true);
+  for (const tenant of tenants) {
+    const { deliver_subject: subject } = await tenant.api("STREAM.RESTORE.S", { config });
+    await tenant.connection.request(subject, archive);
+    assert.equal(codeOf(await tenant.request(subject, "")), 10026);
   }
 });
 

@@ -3,71 +3,11 @@ import assert from "node:assert/strict";
 import { ArchiveWriter, readArchive, uncompressed } from "../../../src/nats_backup/mod.ts";
 import type { LoadedMessage } from "../../../src/protocol/jetstream/mod.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
-import { type Json, standalone, threeNodes, type VirtualJetStream, virtualTest } from "./virtual_jetstream.ts";
+import { Download, END, upload } from "./backup_clients.ts";
+import { standalone, threeNodes, virtualTest } from "./virtual_jetstream.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-let clients = 0;
-
-/** A backup in progress. It acknowledges chunks only when asked to. */
-class Download {
-  readonly chunks: Uint8Array[] = [];
-  status: string | undefined;
-  readonly #bus;
-  readonly #servers;
-  readonly #unacknowledged: Uint8Array[] = [];
-
-  constructor(servers: VirtualJetStream, readonly inbox = `download.${++clients}`) {
-    this.#servers = servers;
-    this.#bus = servers.net.connect(inbox);
-    this.#bus.subscribe(inbox, ({ buffer, replyStart, replyEnd, headersStart, payloadStart, payloadEnd }) => {
-      if (payloadEnd === payloadStart) {
-        this.status ??= decoder.decode(buffer.subarray(headersStart, payloadStart)).slice(9).trim();
-      } else {
-        this.chunks.push(buffer.slice(payloadStart, payloadEnd));
-        this.#unacknowledged.push(buffer.slice(replyStart, replyEnd));
-      }
-    });
-  }
-
-  async begin(stream: string, options: object = {}): Promise<this> {
-    const reply = await this.#servers.client.api(`STREAM.SNAPSHOT.${stream}`, {
-      deliver_subject: this.inbox,
-      ...options,
-    });
-    assert.equal(reply.error, undefined);
-    await this.#servers.clock.until(() => this.chunks.length > 0, 10_000, "a chunk");
-    return this;
-  }
-
-  async finish(): Promise<this> {
-    while (this.status === undefined) {
-      for (const reply of this.#unacknowledged.splice(0)) this.#bus.publish(reply, new Uint8Array(0));
-      await this.#servers.clock.advance(2);
-    }
-    return this;
-  }
-}
-
-/** Sends the chunks, and returns the first reply that is not empty. */
-async function upload(
-  { client, net, clock }: VirtualJetStream,
-  config: Json,
-  chunks: readonly Uint8Array[],
-): Promise<Json> {
-  const { deliver_subject: subject, ...begun } = await client.api(`STREAM.RESTORE.${config.name}`, { config });
-  if (subject === undefined) return begun;
-  const bus = net.connect(`upload.${++clients}`);
-  for (const chunk of chunks) {
-    let reply: Awaited<ReturnType<typeof bus.request>> | undefined;
-    void bus.request(subject, chunk, 5_000).then((each) => reply = each);
-    await clock.until(() => reply !== undefined, 10_000, "the reply to a chunk");
-    assert.equal(reply?.kind, "reply");
-    if (reply.payload.length > 0) return JSON.parse(decoder.decode(reply.payload));
-  }
-}
-
-const END = new Uint8Array(0);
 
 /** Incompressible messages of 100 kB, in chunks of 64 KiB. */
 function archiveOf(name: string, count: number): Uint8Array[] {
@@ -169,7 +109,7 @@ virtualTest("a key that is overwritten during a backup is in the backup", standa
   const { chunks } = await download.finish();
   const keys = new Set<string>();
   const add = ({ subject }: LoadedMessage) => void keys.add(decoder.decode(subject));
-  await readArchive(() => Promise.resolve(chunks.shift()), "big", { created: 0n, add }, 0n);
+  await readArchive(() => Promise.resolve(chunks.shift()), "big", { created: 0n, add });
   assert.equal(keys.size, 60);
 });
 
