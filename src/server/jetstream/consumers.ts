@@ -26,7 +26,7 @@ import { commit } from "../requests/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "./account_quota.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
 import { consumerInfo, type ConsumerUse } from "./consumer_info.ts";
-import { invalidReset, refusalToReset } from "./consumer_reset.ts";
+import { invalidReset, refusalToReset, resetCommits } from "./consumer_reset.ts";
 import type { ConsumerServices } from "./consumer_services.ts";
 import { contentsOf } from "./contents.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "./errors.ts";
@@ -365,13 +365,12 @@ async function reset(
     return invalidReset(consumerInUse(shown));
   }
   const sequence = asked || ackFloorOf(shown).sequence + 1;
-  const start: Start = { kind: "sequence", sequence };
-  const refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
-    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset") ??
-    await commitOn(deps, [
-      settingOf(deps, channel, { name, group, config: { ...config, reset_seq: sequence } }),
-      { kind: "restart consumer", channel: channel.name, consumer: name, start, renumbers: true },
-    ]);
+  const setting = settingOf(deps, channel, { name, group, config: { ...config, reset_seq: sequence } });
+  let refusal = (asked === 0 ? undefined : refusalToReset(config, asked, startByTime)) ??
+    refusalByVersion(deps.journal, EXTENDED_STREAMS_VERSION, "a consumer reset");
+  for (const operations of resetCommits(channel, shown, sequence, setting, deps.machine.isClustered)) {
+    refusal ??= await commitOn(deps, operations);
+  }
   if (refusal !== undefined) return refusal;
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;

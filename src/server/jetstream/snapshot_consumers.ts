@@ -48,12 +48,10 @@ function stateOf(channel: StreamChannel, consumer: ShownConsumer, clock: Clock):
     return { sequence, consumerSequence, timestamp: wall - BigInt(Math.round(age)) };
   });
   const delivered = pending.reduce((most, each) => Math.max(most, each.consumerSequence), consumer.delivered);
+  const isUnnumbered = !channel.consumers.has(consumer.name) || (delivered === 0 && config.reset_seq !== undefined);
   return {
     // nats-server ignores the position of a consumer that has delivered nothing.
-    delivered: {
-      consumer: channel.consumers.has(consumer.name) ? delivered : Math.max(delivered, cursor),
-      stream: cursor,
-    },
+    delivered: { consumer: isUnnumbered ? Math.max(delivered, cursor) : delivered, stream: cursor },
     ackFloor: { consumer: floor.number, stream: floorSequence },
     pending,
     redelivered: [

@@ -52,8 +52,9 @@ export function count(
   const { increment, counterSources } = message.conditions;
   const { data } = contentOf(message);
   const own = data.length === 0 ? undefined : readCounter(data, counterSources);
-  // The message was stored before, and comes from a backup or from a store that is ahead of the log.
-  if (source === undefined && (message.isCopy || own !== undefined)) return { message, counter: own };
+  // The message comes from a backup, or from a store that is ahead of the log. A dead letter has a value but no increment.
+  const wasStored = message.isCopy || (own !== undefined && increment !== undefined);
+  if (source === undefined && wasStored) return { message, counter: own };
   if (increment === undefined) return PublishErrors.incrementMissing;
   if (present === undefined) return PublishErrors.counterBroken;
   if (source === undefined) {
