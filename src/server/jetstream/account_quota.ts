@@ -146,6 +146,19 @@ export function refusalOfConsumers(
   return limit > 0 && consumers.filter(isCounted).length > limit ? ApiErrors.maximumConsumers : undefined;
 }
 
+/** Returns why a client's restore exceeds `max_ack_pending` or the storage limit. Its messages are counted already. */
+export function refusalOfRestored(
+  deps: QuotaDependencies,
+  stream: StreamConfig,
+  consumers: readonly ConsumerConfig[],
+): ApiError | undefined {
+  for (const config of consumers.filter(isCounted)) {
+    const limited = withinAckLimit(deps, stream, config, false);
+    if ("err_code" in limited) return limited;
+  }
+  return refusalOfGrowth(deps, stream, 0);
+}
+
 function isCounted({ direct, sourcing }: ConsumerConfig): boolean {
   return direct !== true && sourcing !== true;
 }

@@ -15,6 +15,7 @@ import {
 } from "../../protocol/jetstream/mod.ts";
 import { isJetStreamCommand } from "../../protocol/reserved_subjects.ts";
 import { replyTo } from "../requests/mod.ts";
+import { refusalOfRestored } from "./account_quota.ts";
 import type { ConsumerDependencies } from "./consumers.ts";
 import { type StreamChannel, streamInfo } from "./stream_info.ts";
 import { LoadRefused, type StreamLoad } from "./stream_load.ts";
@@ -86,7 +87,8 @@ export class RestoreTransfer {
       add: (message: LoadedMessage) => load.add(message)?.then(() => pauses.pause()),
     };
     try {
-      await load.finish(await readArchive(() => this.#next(), this.#config.name, sink));
+      const end = await readArchive(() => this.#next(), this.#config.name, sink);
+      await load.finish({ ...end, admit: (consumers) => refusalOfRestored(this.#deps, this.#config, consumers) });
     } catch (error) {
       throw error instanceof BadArchive ? new LoadRefused(restoreFailed(error.message)) : error;
     }

@@ -23,7 +23,8 @@ export interface ScheduledMessage {
   /** The header block, followed by the data. */
   readonly payload: Uint8Array;
   readonly headersLength: number;
-  readonly repeats: boolean;
+  /** The bytes that count against storage limits. A message that only replaces its schedule has none. */
+  readonly growth: number;
 }
 
 /** Why a schedule produces no message now. */
@@ -70,12 +71,13 @@ export async function scheduledMessage(
   const due = nextDueTime(pattern, schedule.due, now);
   const next = due === undefined ? PURGE : formatInZone(due, pattern.kind === "cron" ? pattern.zone : UTC);
   const block = producedHeaders(content.headers, bytes.subarray(start, end), headers, next);
+  const copied = content.headers.length + content.data.length - own.headers.length - own.data.length;
   return {
     schedule: sequence,
     subject: transformedSubject(config, encoder.encode(headers.target)),
     payload: joined([block, content.data]),
     headersLength: block.length,
-    repeats: due !== undefined,
+    growth: due === undefined ? Math.max(0, copied) : block.length + content.data.length,
   };
 }
 

@@ -41,6 +41,13 @@ interface Firing {
   readonly messages: readonly ScheduledMessage[];
 }
 
+/** What a round may still fire, and what it has added to the storage so far. */
+interface Budget {
+  schedules: number;
+  bytes: number;
+  growth: number;
+}
+
 export class Scheduler {
   readonly #deps: SchedulerDependencies;
   /** The names of the channels with waiting schedules, least recently served first. */
@@ -138,7 +145,7 @@ export class Scheduler {
   async #round(time: Nanos): Promise<void> {
     const { machine } = this.#deps;
     const now = millisOf(time);
-    const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE };
+    const budget = { schedules: SCHEDULES_AT_ONCE, bytes: BYTES_AT_ONCE, growth: 0 };
     const prepared: Firing[] = [];
     for (const name of [...this.#waiting]) {
       if (!this.#isLeading || budget.schedules === 0 || budget.bytes <= 0) break;
@@ -157,7 +164,7 @@ export class Scheduler {
     firings.forEach((firing, i) => this.#committed(firing, publishes[i]!, outcomes[i]!));
   }
 
-  async #prepare(channel: Channel, now: Millis, budget: { schedules: number; bytes: number }): Promise<Firing> {
+  async #prepare(channel: Channel, now: Millis, budget: Budget): Promise<Firing> {
     const stream = channel.stream!;
     const messages: ScheduledMessage[] = [];
     for (const sequence of stream.schedules!.due(now, budget.schedules)) {
@@ -170,9 +177,12 @@ export class Scheduler {
       }
       budget.bytes -= message.payload.length;
       // A message that replaces its schedule is stored even at the limit, or a full work queue would never drain.
-      const refusal = message.repeats ? refusalToGrow(this.#deps, stream, message.payload.length) : undefined;
-      if (refusal === undefined) messages.push(message);
-      else this.#postpone(channel, sequence, now + INTERVAL_MAX, refusal.description);
+      const growth = budget.growth + message.growth;
+      const refusal = message.growth > 0 ? refusalToGrow(this.#deps, stream, growth) : undefined;
+      if (refusal === undefined) {
+        budget.growth = growth;
+        messages.push(message);
+      } else this.#postpone(channel, sequence, now + INTERVAL_MAX, refusal.description);
     }
     return { channel, messages };
   }

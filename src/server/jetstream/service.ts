@@ -66,7 +66,9 @@ export class JetStream {
     this.#serviceOf(STREAMING_ACCOUNT);
     deps.accounts?.onChange(() => this.#followAccounts());
     const capacity = { ...deps, ...this.#scopeOf(STREAMING_ACCOUNT) };
-    deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacity, stream, size);
+    const capacityOf = (account: string) =>
+      account === STREAMING_ACCOUNT ? capacity : { storeLimits: deps.storeLimits, ...this.#scopeOf(account) };
+    deps.publisher.refusalToGrow = (stream, size) => refusalToGrow(capacityOf(stream.account), stream, size);
     deps.journal.followerReads?.beforeRead(async () => {
       await deps.publisher.flush();
       await Promise.all(this.#services.values().map((service) => service.removeAcknowledged()));

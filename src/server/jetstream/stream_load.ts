@@ -23,10 +23,10 @@ import { commit } from "../requests/mod.ts";
 import { refusalOfConsumers } from "./account_quota.ts";
 import { errorOf } from "./errors.ts";
 import { SourcePositions } from "./source_positions.ts";
-import { refusalToGrow } from "./stream_capacity.ts";
+import { refusalToGrow, refusalToReserve } from "./stream_capacity.ts";
 import { channelNameFor } from "./stream_channel_name.ts";
 import type { StreamChannel } from "./stream_info.ts";
-import { messagesOf, type StreamDependencies } from "./streams.ts";
+import { messagesOf, serialized, type StreamDependencies } from "./streams.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** What a missing sequence adds to the weight of a batch, because the store writes a placeholder for it. */
@@ -60,6 +60,8 @@ export interface LoadEnd {
   readonly consumers: readonly LoadedConsumer[];
   /** Whether a message that was added belongs to the stream. Absent: all do. */
   readonly isLive?: ((sequence: Sequence) => boolean) | undefined;
+  /** Called when the messages are stored. Returns why the stream must not become visible. */
+  readonly admit?: ((consumers: readonly ConsumerConfig[]) => ApiError | undefined) | undefined;
 }
 
 /** Every method rejects with LoadRefused or NotCommitted, and must have resolved before the next one is called. */
@@ -104,7 +106,7 @@ export class StreamLoad {
   }
 
   /** Makes the stream whole, durable and visible. */
-  async finish({ last, lastTimestamp, consumers, isLive = () => true }: LoadEnd): Promise<void> {
+  async finish({ last, lastTimestamp, consumers, isLive = () => true, admit }: LoadEnd): Promise<void> {
     const checked = checkLoad(this.#config, consumers);
     if ("err_code" in checked) throw new LoadRefused(checked);
     const configs = checked.consumers.map(({ config }) => config);
@@ -118,6 +120,8 @@ export class StreamLoad {
     if (this.#subject !== undefined && configs.some((each) => each.order_by !== undefined)) await this.#addIndex();
     await this.#drain();
     await this.#removeAllBut((sequence) => !this.#fillers.has(sequence) && isLive(sequence));
+    const overLimit = admit?.(configs);
+    if (overLimit !== undefined) throw new LoadRefused(overLimit);
     const records: ConsumerRecord[] = [];
     for (const consumer of checked.consumers) records.push(await this.#recordOf(consumer));
     const text = JSON.stringify(records);
@@ -181,10 +185,15 @@ export class StreamLoad {
       ...config,
       ...{ name: loadingName(config.name), subjects: [], sealed: true, allow_direct: false, mirror_direct: false },
     };
-    await this.#commit([
-      { kind: "create channel", channel, last: first - 1 },
-      { kind: "begin load", channel, config: JSON.stringify(loading), created: this.created, indexed },
-    ]);
+    await serialized(this.#deps, async () => {
+      // Other streams may have been created since the load was admitted. From here on it counts as one of them.
+      const refusal = refusalToReserve(this.#deps, this.#config);
+      if (refusal !== undefined) throw new LoadRefused(refusal);
+      await this.#commit([
+        { kind: "create channel", channel, last: first - 1 },
+        { kind: "begin load", channel, config: JSON.stringify(loading), created: this.created, indexed },
+      ]);
+    });
     this.#channel = state.channels.get(channel) as StreamChannel | undefined;
     if (this.#channel === undefined) throw new LoadRefused(restoreFailed(`channel "${channel}" was deleted`));
     this.#subject = indexed ? undefined : new TextEncoder().encode(channel);

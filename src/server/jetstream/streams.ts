@@ -246,8 +246,12 @@ function set(
   channel: string,
   isNew: boolean,
 ): Promise<ApiError | undefined> {
-  const propose = () => proposeStream(deps, config, channel, isNew);
-  return limitsOf(deps) === UNLIMITED_ACCOUNT ? propose() : deps.mutations.run(ALL_STREAMS, propose);
+  return serialized(deps, () => proposeStream(deps, config, channel, isNew));
+}
+
+/** In an account with limits, runs the tasks that reserve room for streams one at a time. */
+export function serialized<T>(deps: StreamDependencies, task: () => Promise<T>): Promise<T> {
+  return limitsOf(deps) === UNLIMITED_ACCOUNT ? task() : deps.mutations.run(ALL_STREAMS, task);
 }
 
 async function proposeStream(

@@ -101,9 +101,10 @@ export class DeadLetters {
     const earlierProblem = this.#problem;
     const proposed: Letter[] = [];
     const publishes: Publish[] = [];
+    const growth = new Map<string, number>();
     for (const [letter, copy] of copies) {
       const publish = isPending(letter) ? this.#publish(letter, copy) : undefined;
-      if (publish === undefined) continue;
+      if (publish === undefined || !this.#reserve(letter, publish, growth)) continue;
       proposed.push(letter);
       publishes.push(publish);
     }
@@ -166,6 +167,24 @@ export class DeadLetters {
     }
     const original = { channel: source.name, incarnation: source.incarnation, sequence, subscriptionId };
     return { kind: "publish", channel, time: clock.wall(), messages: packStored([copy]), original };
+  }
+
+  /**
+   * Returns whether the storage limits admit a consumer's own dead letter. `growth` has the bytes of this commit by
+   * account. A letter from a work queue replaces its original, so it is always admitted and a full queue can drain.
+   */
+  #reserve(letter: Letter, { channel, messages }: Publish, growth: Map<string, number>): boolean {
+    const { machine, publisher } = this.#deps;
+    const { channel: source, group } = letter.subscription;
+    if (group?.consumer?.config.dead_letter === undefined || source.stream!.config.retention === "workqueue") {
+      return true;
+    }
+    const target = machine.state.channels.get(channel)!.stream!;
+    const bytes = (growth.get(target.account) ?? 0) + messages.bytes.length;
+    const refusal = publisher.refusalToGrow?.(target, bytes);
+    if (refusal === undefined) growth.set(target.account, bytes);
+    else this.#failed(letter, refusal.description);
+    return refusal === undefined;
   }
 
   /** A consumer's own dead letters go to the stream that captures their subject. */

@@ -62,7 +62,7 @@ export class Publisher {
   /** The number of publishes accepted since the start. */
   inMessages = 0;
   inBytes = 0;
-  /** Applies JetStream's storage limits to STAN publishes to a channel that is a stream. */
+  /** Applies JetStream's storage limits to STAN publishes and dead letters that go to a stream. */
   refusalToGrow: ((stream: Stream, size: number) => ApiError | undefined) | undefined;
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
   readonly latency = new Histogram();
