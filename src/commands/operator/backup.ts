@@ -32,6 +32,7 @@ export const backup = singleCommand({
     "  --channels a,b.*  Only these channels: comma-separated names or patterns",
     "  --fast            Do not throttle; this can delay publishers",
     "If some messages are lost or unreadable, the backup contains all others and the exit code is 3.",
+    "It is also 3 if streams of other accounts are omitted; log in to the system account to include them.",
   ],
   options: { channels: "value", fast: "flag" },
   words: [1, 1],

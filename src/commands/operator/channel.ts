@@ -96,7 +96,7 @@ const messages: Verb = {
 const requeue: Verb = {
   name: "requeue",
   usage: "<channel> [--up-to <sequence>]",
-  summary: "Append dead letters to their original channels, where every subscription receives them",
+  summary: "Append dead letters to their original channels or streams, where every subscription receives them",
   options: { "up-to": "value" },
   words: [1, 1],
   async run(call) {
