@@ -28,6 +28,7 @@ export const skippedCommands: Readonly<Record<string, string>> = {
   "git -C nats-streaming-deno archive": "tests/install covers it",
   "go install": "it installs a third-party program",
   "deno task bench": "it takes minutes",
+  "NATS_SERVER=/path/to/nats-server deno task bench": "it takes minutes",
   "npm install -g": "tests/install covers it",
   "deno install -g": "tests/install covers it",
   "deno run -A $SOURCES": "tests/install covers it",
