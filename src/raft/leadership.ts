@@ -28,6 +28,11 @@ export interface LeadershipDependencies {
 /** The timeout of a leadership transfer. A new leader that has served no client uses the shorter one below. */
 const HAND_OVER_TIMEOUT: Millis = 2000;
 const YIELD_TIMEOUT: Millis = 250;
+/**
+ * A follower buffers publishes for this long after it is told to skip them. One that was paused or partitioned may still
+ * receive copies of the publishes that it catches up on, and recognizes them only if it has counted their decisions.
+ */
+const SKIP_DELAY: Millis = 5000;
 
 export class Leadership {
   readonly #deps: LeadershipDependencies;
@@ -35,6 +40,8 @@ export class Leadership {
   #servedTerm = 0;
   /** Whether the replica was told that only the preferred successor buffers publishes. */
   #skipsPublishes = false;
+  /** When the replica stops buffering publishes; `undefined` unless the leader has named another successor. */
+  #skipsFrom: Millis | undefined;
   #roleChanged: (() => void)[] = [];
   #handingOver: Promise<void> | undefined;
 
@@ -63,10 +70,17 @@ export class Leadership {
   /** Called after each turn. `leading` is true once this node leads and has applied its term's first entry. */
   turned(leading: boolean): void {
     const { term, skipsPublishes } = this.#deps.running()!.node.raft;
-    if (skipsPublishes !== this.#skipsPublishes) this.#deps.replica()?.spare(this.#skipsPublishes = skipsPublishes);
+    this.#updateSkipping(skipsPublishes);
     if (!leading || this.#servedTerm === term || this.#deps.stopped()) return;
     this.#servedTerm = term;
     void this.#begin();
+  }
+
+  #updateSkipping(maySkip: boolean): void {
+    const { clock, replica } = this.#deps;
+    this.#skipsFrom = maySkip ? this.#skipsFrom ?? clock.now() + SKIP_DELAY : undefined;
+    const skips = this.#skipsFrom !== undefined && (this.#skipsPublishes || clock.now() >= this.#skipsFrom);
+    if (skips !== this.#skipsPublishes) replica()?.spare(this.#skipsPublishes = skips);
   }
 
   /** Stops the replica from serving, and only then fails the pending proposals. */

@@ -68,9 +68,9 @@ export class RequestLedger {
     this.#balances.removeWhere((_, balance) => balance > 0);
   }
 
-  /** This node stops counting JetStream publishes. */
+  /** This node stops counting JetStream publishes. It keeps the decisions, because their copies may still arrive. */
   forgetStreamPublishes(): void {
-    this.#balances.removeWhere(isStreamPublish);
+    this.#balances.removeWhere((key, balance) => balance > 0 && isStreamPublish(key));
   }
 
   /** Removes expired balances. Called about once per second. */
