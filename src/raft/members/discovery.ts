@@ -152,8 +152,9 @@ export class Discovery {
     this.#subscription.unsubscribe();
   }
 
+  /** A Raft subject, so that whatever keeps clients off those also keeps them from reading and forging the replies. */
   #inbox(): string {
-    return `_INBOX.raft.${this.#ownBoot}.${++this.#asked}`;
+    return `${this.#subject}.${this.#ownBoot}.${++this.#asked}`;
   }
 
   get #ownBoot(): string {

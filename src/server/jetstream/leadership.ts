@@ -1,12 +1,24 @@
 /** The step-down requests for streams and consumers. One server leads all of them, so both transfer the Raft leadership. */
-import { ApiErrors } from "../../protocol/jetstream/mod.ts";
+import { isClusterJournal } from "../../ports/journal.ts";
+import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
+import { type ApiError, ApiErrors } from "../../protocol/jetstream/mod.ts";
 import { stepDown } from "../failover/mod.ts";
 import { type ApiOperations, type ApiRequest, fieldsOf } from "./api.ts";
 import { type ConsumerDependencies, findConsumer } from "./consumers.ts";
 import { onStream } from "./streams.ts";
 
+/** A leader change interrupts every account, so a tenant must not cause one. */
+const SHARED_LEADER: ApiError = {
+  code: 503,
+  err_code: 10036,
+  description: "all accounts share one leader: only the streaming account and the system account can move it",
+};
+
 export function leadershipOperations(deps: ConsumerDependencies): ApiOperations {
-  const transfer = (request: ApiRequest) => stepDown(deps, fieldsOf(request));
+  const transfer = (request: ApiRequest) =>
+    deps.machine.state.account !== STREAMING_ACCOUNT && isClusterJournal(deps.journal)
+      ? SHARED_LEADER
+      : stepDown(deps, fieldsOf(request));
   return {
     "STREAM.LEADER.STEPDOWN": {
       answer: "stream_leader_stepdown_response",

@@ -119,7 +119,8 @@ export class LossyNetwork {
   }
 
   #keep(subject: string, payload: Uint8Array): void {
-    if (!subject.startsWith("_STAN.raft.")) return;
+    // Nobody subscribes to the inbox of a survey that has ended.
+    if (!subject.startsWith("_STAN.raft.") || subject.includes(".who.")) return;
     if (this.#kept.length < KEPT) this.#kept.push({ subject, payload: payload.slice() });
     else if (this.#random.chance(0.2)) this.#kept[this.#random.below(KEPT)] = { subject, payload: payload.slice() };
   }

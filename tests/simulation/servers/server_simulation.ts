@@ -56,7 +56,6 @@ const ELECTION_MS = 250;
 const WATCHED_KINDS: ReadonlySet<number> = new Set([2, 3, 5, 12]);
 const RAFT = `_STAN.raft.${CLUSTER}.n.`;
 const WHO = `_STAN.raft.${CLUSTER}.who`;
-const WHO_ANSWERS = "_INBOX.raft.";
 /** The size of the checksum that precedes a presence message. */
 const PRESENCE = 4;
 const CLIENTS = "_INBOX.c.";
@@ -389,7 +388,7 @@ export class ServerSimulation implements Cluster {
       const host = isMessage ? this.#hostOf(from) : undefined;
       if (host?.node?.journal === undefined) return;
       this.#spoke(host, decodeMessage(payload, CLUSTER).message);
-    } else if (subject === WHO || subject.startsWith(WHO_ANSWERS)) {
+    } else if (subject.startsWith(WHO)) {
       const host = this.#hostOf(from);
       if (host === undefined) return;
       const presence = Presence.decode(payload, PRESENCE, payload.length);
