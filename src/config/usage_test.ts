@@ -126,7 +126,7 @@ Deno.test("the version names both servers as the Go server does, then this proje
   const sources = { commit: "", date: "" };
   const binary = { commit: "0123456789", date: "2026-01-02T03:04:05Z" };
   const unstamped = "$" + "Format:%H$";
-  assert.match(versionText(sources, unstamped, true), /^[^\n]*, nats-server: v2\.11\.0\n/);
+  assert.match(versionText(sources, unstamped, true), /^[^\n]*, nats-server: v2\.14\.0\n/);
   assert.equal(versionText(sources, unstamped), `${line}\n${own}\n`);
   assert.equal(versionText(sources, "abcdef0123456789"), `${line}\n${own}, git commit: abcdef0123\n`);
   assert.equal(

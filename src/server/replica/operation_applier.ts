@@ -211,20 +211,21 @@ export class OperationApplier {
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
     ends.set(channel, { last: end.last + messages.count, lastTimestamp });
     return () => {
-      // A restored message keeps its age. It is plain like a JetStream publish, but its timestamp is old.
-      const isRestored = messageKind(messages, 0) === "plain" && this.#clock.wall() - publish.time > RESTORED_AGE;
-      if (!isRestored) this.#recordArrival(channel, end.last);
+      this.#recordArrival(publish, end.last);
       return this.#recorder.append({ channel, messages, step, first: end.last + 1, time });
     };
   }
 
   /** Records the arrival of the messages after `last`, unless the store already has them. */
-  #recordArrival(channel: string, last: Sequence): void {
+  #recordArrival({ channel, messages, time }: Publish, last: Sequence): void {
     const store = this.#recorder.channels.get(channel);
     if (store === undefined || store.messages.last > last) return;
     const { state } = this.#machine;
     const { maxAge } = state.channels.get(channel)?.limits ?? limitsOf(channel, state.limits);
-    if (maxAge > 0n) this.#arrivals.note(store, last, maxAge, this.#clock.now());
+    if (maxAge === 0n) return;
+    // A restored message keeps its age. It is plain like a JetStream publish, but its timestamp is old.
+    if (messageKind(messages, 0) === "plain" && this.#clock.wall() - time > RESTORED_AGE) return;
+    this.#arrivals.note(store, last, maxAge, this.#clock.now());
   }
 
   #flushAndApply(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {
