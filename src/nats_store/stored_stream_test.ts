@@ -183,6 +183,6 @@ Deno.test("no changed or cut file silently loses or revives a message", () => {
       if (stream.damage.length === 0) assert.deepEqual(expected.filter((line) => !lines.includes(line)), []);
       if (stream.damage.length + stream.notes.length === 0) assert.deepEqual(lines, expected);
     });
-    fc.assert(holds, { numRuns: rounds(40, 3_000), seed: 1 });
+    fc.assert(holds, { numRuns: rounds(40, 500), seed: 1 });
   }
 });

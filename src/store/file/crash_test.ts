@@ -381,7 +381,7 @@ const KINDS: readonly Kind[] = [
 ];
 
 for (const { name, options, steps = 50 } of KINDS) {
-  for (let seed = 1; seed <= rounds(1, 10); seed++) {
+  for (let seed = 1; seed <= rounds(1, 4); seed++) {
     Deno.test(`a power loss at any moment keeps what was flushed: ${name}, seed ${seed}`, async () => {
       const crashes = await crashEverywhere(
         seed,

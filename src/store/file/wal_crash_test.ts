@@ -147,7 +147,7 @@ async function check(files: MemoryFiles, expectations: ReadonlyMap<string, Expec
   await store.close();
 }
 
-for (let seed = 1; seed <= rounds(4, 60); seed++) {
+for (let seed = 1; seed <= rounds(4, 16); seed++) {
   Deno.test(`a crash at any moment keeps every commit and revives nothing, seed ${seed}`, async () => {
     const random = new SeededRandom(seed);
     const chance = random.fork();

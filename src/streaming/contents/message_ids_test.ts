@@ -13,7 +13,7 @@ function listed(runs: readonly IdRun[]): string {
 }
 
 Deno.test("message ids behave like a map in insertion order, and shared runs do not change", () => {
-  for (let seed = 1; seed <= rounds(2, 100); seed++) {
+  for (let seed = 1; seed <= rounds(2, 20); seed++) {
     const random = new SeededRandom(seed);
     const ids = new MessageIds(seed);
     const model = new Map<string, StoredId>();

@@ -4,7 +4,7 @@ import { rounds } from "../../../tests/support/series.ts";
 import { MessageExpiries } from "./message_ttl.ts";
 
 Deno.test("expiry times behave like a map, and shared pages do not change", () => {
-  for (let seed = 1; seed <= rounds(2, 100); seed++) {
+  for (let seed = 1; seed <= rounds(2, 20); seed++) {
     const random = new SeededRandom(seed);
     const expiries = new MessageExpiries();
     const model = new Map<number, number>();

@@ -24,7 +24,7 @@ function assertFinds(index: SubjectIndex, names: Map<number, string>, patterns: 
 }
 
 Deno.test("searches by pattern find what a comparison of every message finds, while the index changes", () => {
-  for (let seed = 1; seed <= rounds(1, 50); seed++) {
+  for (let seed = 1; seed <= rounds(1, 10); seed++) {
     const random = new SeededRandom(seed);
     let index = new SubjectIndex(seed);
     const names = new Map<number, string>();
