@@ -140,7 +140,7 @@ class Serving implements RunningServer {
     }
     const nats = this.#lifecycle.nats = await this.#registry.get("bus", this.#choice.bus).start(this.#options, system);
     if (nats.account !== undefined) this.#report("store", "warning", storeWarnings(this.#options, this.#host));
-    nats.answerWith?.((path, query) => this.#monitoring.natsPage(path, query));
+    nats.replyWith?.((path, query) => this.#monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
     nats.onMetaStepDown?.((request) => this.#lifecycle.server?.metaStepDown(this.#options.nats.cluster.name, request));
     if (this.#host.reload !== undefined) nats.onReloadRequest?.(this.#host.reload);

@@ -92,13 +92,13 @@ Deno.test("streaming pages wait until the store is read", async () => {
   const fixture = new Fixture();
   const started = fixture.start();
   await fixture.clock.settle();
-  let answer: unknown;
-  fixture.page("/streaming/serverz", "state").then((state) => answer = state);
+  let response: unknown;
+  fixture.page("/streaming/serverz", "state").then((state) => response = state);
   await fixture.clock.advance(5_000);
-  assert.equal(answer, undefined);
+  assert.equal(response, undefined);
   fixture.stored.resolve(undefined);
-  await fixture.clock.until(() => answer !== undefined, 5_000, "the answer");
-  assert.equal(answer, "STANDALONE");
+  await fixture.clock.until(() => response !== undefined, 5_000, "the answer");
+  assert.equal(response, "STANDALONE");
   await fixture.clock.until(() => fixture.server !== undefined, 5_000, "the start");
   await started;
   assert.equal(await fixture.page("/streaming/isFTActive", ""), 204);

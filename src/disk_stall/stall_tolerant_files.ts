@@ -31,7 +31,7 @@ export interface StallEvents {
   /** Raised repeatedly during a stall that began at `since`, with a call for `path`. */
   hangs(since: Millis, path: string): void;
   /** The disk has completed all queued changes. */
-  answers(since: Millis): void;
+  responds(since: Millis): void;
   /** A queued change failed after it had appeared to succeed. */
   failed(error: FileFailed): void;
 }
@@ -249,6 +249,6 @@ export class StallTolerantFiles implements Files {
     }
     this.pending.clear();
     this.stall.end();
-    this.#events.answers(this.#since);
+    this.#events.responds(this.#since);
   }
 }

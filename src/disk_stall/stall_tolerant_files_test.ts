@@ -18,7 +18,7 @@ class Fixture {
   constructor(disk: Files | undefined = undefined) {
     this.files = new StallTolerantFiles(disk ?? this.disk, this.clock, this.stall, {
       hangs: (_since, path) => void this.told.push(`${path} hangs`),
-      answers: () => void this.told.push("answers"),
+      responds: () => void this.told.push("answers"),
       failed: ({ code, path }) => void this.told.push(`${code} ${path}`),
     });
   }
@@ -68,8 +68,8 @@ Deno.test("a slow background fsync pauses the part", async () => {
   const file = files.open("a", { mode: "create" });
   file.writeAt(bytes("x"), 0);
   disk.hangs = true;
-  let answer = () => {};
-  disk.onSync = (done) => answer = done;
+  let respond = () => {};
+  disk.onSync = (done) => respond = done;
   let isSynced = false;
   const synced = file.sync().then(() => isSynced = true);
   await clock.advance(1_990);
@@ -77,7 +77,7 @@ Deno.test("a slow background fsync pauses the part", async () => {
   await clock.advance(10);
   assert.deepEqual([stall.isOn, told], [true, ["a hangs"]]);
   disk.hangs = false;
-  answer();
+  respond();
   await clock.advance(10);
   await synced;
   assert.deepEqual([stall.isOn, isSynced, told.at(-1)], [false, true, "answers"]);

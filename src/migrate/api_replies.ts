@@ -42,7 +42,7 @@ export async function replyOf<T>(ask: () => Promise<T>, absent?: number): Promis
 }
 
 /** Yields messages, and turns an error that ends them into CopyFailed. */
-export async function* answersOf<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
+export async function* repliesOf<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
   try {
     yield* messages;
   } catch (error) {

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis } from "../protocol/units.ts";
-import { answersOf, replyOf } from "./api_replies.ts";
+import { repliesOf, replyOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type JsMsg, type StreamConfig } from "./library.ts";
 import type { StreamPlan } from "./plan.ts";
@@ -94,7 +94,7 @@ export class Bridge {
     const inFlight = new Set<Promise<void>>();
     let failure: unknown;
     try {
-      for await (const message of answersOf(messages)) {
+      for await (const message of repliesOf(messages)) {
         const carried = this.#carryOne(message, publish).catch((error: unknown) => {
           failure ??= error;
           messages.stop();

@@ -51,9 +51,9 @@ Deno.test("the rate limit holds, and short pauses are made up for", () => {
 });
 
 Deno.test("a reply says whether to continue, to resynchronize or to stop", () => {
-  const verdict = (answer: unknown, status = 0) => {
+  const verdict = (response: unknown, status = 0) => {
     const { kind } = verdictOn(
-      new TextEncoder().encode(typeof answer === "string" ? answer : JSON.stringify(answer)),
+      new TextEncoder().encode(typeof response === "string" ? response : JSON.stringify(response)),
       status,
     );
     return kind;

@@ -4,7 +4,7 @@
  */
 import { type Clock, sleep } from "../ports/clock.ts";
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answersOf, replyOf } from "./api_replies.ts";
+import { repliesOf, replyOf } from "./api_replies.ts";
 import { finalSettings, isReady, type Place, type Settings, settingsMeanwhile, startOf } from "./consumer_place.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import { AckPolicy, type ConsumerConfig, type ConsumerInfo, DeliverPolicy, type JsMsg } from "./library.ts";
@@ -130,7 +130,7 @@ export class Handover {
     const consumer = await replyOf(() => this.#target.manager.jetstream().consumers.get(stream, name));
     for (let looks = 0; looks < LOOKS; looks++) {
       const batch = await replyOf(() => consumer.fetch({ max_messages: info.num_ack_pending, expires: FETCH_TIMEOUT }));
-      for await (const { seq } of answersOf(batch)) {
+      for await (const { seq } of repliesOf(batch)) {
         if (seq <= lastSent) pending.add(seq);
         if (pending.size >= info.num_ack_pending) return { lastSent, pending: [...pending].sort((a, b) => a - b) };
       }
@@ -162,7 +162,7 @@ export class Handover {
       const batch = await replyOf(() =>
         consumer.fetch({ max_messages: Math.min(left, AT_ONCE), expires: FETCH_TIMEOUT })
       );
-      for await (const message of answersOf(batch)) {
+      for await (const message of repliesOf(batch)) {
         if (pending.has(message.seq)) waiting.push(message);
         else message.ack();
         left--;

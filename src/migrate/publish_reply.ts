@@ -22,13 +22,13 @@ const WRONG_LAST = 10071;
 /** `status`: the status of a reply without a body; 503 means no responders. */
 export function verdictOn(body: Uint8Array, status: number): Verdict {
   if (status === 503) return { kind: "again", reason: "the stream's NATS server is unavailable, or needs a restart" };
-  let answer: { seq?: unknown; error?: { err_code?: number; description?: string } };
+  let response: { seq?: unknown; error?: { err_code?: number; description?: string } };
   try {
-    answer = JSON.parse(new TextDecoder().decode(body));
+    response = JSON.parse(new TextDecoder().decode(body));
   } catch {
     return { kind: "again", reason: "the reply cannot be parsed" };
   }
-  const { seq, error } = answer;
+  const { seq, error } = response;
   if (error?.err_code === WRONG_LAST) {
     return { kind: "again", reason: "an earlier message was not stored; the disk may be full" };
   }

@@ -36,7 +36,7 @@ export class Publishing {
     this.#window = new CopyWindow(last);
     this.#heard = clock.now();
     this.#subscription = connection.subscribe(`${this.#inbox}.*`, {
-      callback: (error, message) => error === null ? this.#answered(message) : this.#fail("again", error.message),
+      callback: (error, message) => error === null ? this.#replied(message) : this.#fail("again", error.message),
     });
   }
 
@@ -87,7 +87,7 @@ export class Publishing {
     this.#failure ??= new CopyFailed("again", "closed");
   }
 
-  #answered(message: Msg): void {
+  #replied(message: Msg): void {
     this.#heard = this.#clock.now();
     const verdict = verdictOn(message.data, message.headers?.code ?? 0);
     const asked = Number(message.subject.slice(this.#inbox.length + 1));

@@ -1,6 +1,6 @@
 /** The target of a migration, accessed through the JetStream API. */
 import type { Millis, Sequence } from "../protocol/units.ts";
-import { answersOf, failureOf, refusalOf, replyOf } from "./api_replies.ts";
+import { failureOf, refusalOf, repliesOf, replyOf } from "./api_replies.ts";
 import { CopyFailed } from "./copy_failed.ts";
 import {
   type ApiError,
@@ -192,7 +192,7 @@ export class Target {
       while (left > 0) {
         const batch = await replyOf(() => consumer.fetch({ max_messages: READ_AT_ONCE, expires: READ_TIMEOUT }));
         let count = 0;
-        for await (const { seq, data, info } of answersOf(batch)) {
+        for await (const { seq, data, info } of repliesOf(batch)) {
           if (seq > last) return;
           yield { sequence: seq, data };
           count++;
@@ -286,9 +286,9 @@ export class Target {
     const api = `$JS.API.STREAM.RESTORE.${config.name}`;
     const { deliver_subject } = await this.request<{ deliver_subject: string }>(api, { config, state });
     const ask = async (bytes: Uint8Array, timeout: Millis) => {
-      const answer = await replyOf(() => this.connection.request(deliver_subject, bytes, { timeout }));
-      if (answer.data.length === 0) return undefined;
-      const text = answer.string();
+      const response = await replyOf(() => this.connection.request(deliver_subject, bytes, { timeout }));
+      if (response.data.length === 0) return undefined;
+      const text = response.string();
       if (!text.startsWith("{")) throw new CopyFailed("again", `stream ${config.name} is not restored: ${text}`);
       return checked<{ state: StreamInfo["state"] }>(JSON.parse(text));
     };
@@ -296,9 +296,9 @@ export class Target {
       config,
       send: async (piece) => void await ask(piece, PIECE_TIMEOUT),
       end: async () => {
-        const answer = await ask(new Uint8Array(0), RESTORE_TIMEOUT);
-        if (answer === undefined) throw new CopyFailed("again", `stream ${config.name} is not confirmed`);
-        return answer.state;
+        const response = await ask(new Uint8Array(0), RESTORE_TIMEOUT);
+        if (response === undefined) throw new CopyFailed("again", `stream ${config.name} is not confirmed`);
+        return response.state;
       },
     };
   }
@@ -320,10 +320,10 @@ export class Target {
 
   /** Sends a request of the JetStream API. Rejects with CopyFailed. */
   async request<T>(subject: string, body: object): Promise<T> {
-    const answer = await replyOf(() =>
+    const response = await replyOf(() =>
       this.connection.request(subject, JSON.stringify(body), { timeout: API_TIMEOUT })
     );
-    return checked<T>(answer.json());
+    return checked<T>(response.json());
   }
 
   /** From 2.10 on, streams can start at any sequence and transform subjects. */
@@ -338,9 +338,9 @@ function describe({ channel }: Named, clusterId: string): string {
 }
 
 /** Throws CopyFailed if the reply is an error. */
-function checked<T>(answer: unknown): T {
-  const { error } = answer as { error?: ApiError };
-  if (error === undefined) return answer as T;
+function checked<T>(response: unknown): T {
+  const { error } = response as { error?: ApiError };
+  if (error === undefined) return response as T;
   throw refusalOf(error);
 }
 

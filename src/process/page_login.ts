@@ -57,10 +57,10 @@ export class PageLogin {
   /** Handles the sign-in endpoints. Returns `undefined` for any other path. */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined {
     if (!/^\/streaming\/(login|logout|session|order)$/.test(request.path)) return undefined;
-    return this.#answer(request);
+    return this.#respond(request);
   }
 
-  async #answer(request: HttpRequest): Promise<HttpResponse> {
+  async #respond(request: HttpRequest): Promise<HttpResponse> {
     const id = cookieOf(request);
     if (request.path === "/streaming/session") return json(200, { user: this.#sessions.find(id)?.user ?? "" });
     const refusal = refusalOf(request);
@@ -128,12 +128,12 @@ export class PageLogin {
     const name = ADMIN_COMMANDS.find((each) => each === command);
     const isOffered = name !== undefined && OFFERED.has(name) && typeof request === "object" && request !== null;
     if (!isOffered) return failure(400, "unknown admin command");
-    const answer = await session.commands.ask(name, request);
-    if (answer === "denied") return failure(403, `user ${JSON.stringify(session.user)} may not do that`);
-    if (answer === undefined) {
+    const response = await session.commands.ask(name, request);
+    if (response === "denied") return failure(403, `user ${JSON.stringify(session.user)} may not do that`);
+    if (response === undefined) {
       return failure(503, "no server replied: the cluster has no leader, or admin commands are disabled");
     }
-    const { what, bytes } = answer;
+    const { what, bytes } = response;
     if (what.error !== undefined) return failure(409, what.error);
     if (!LOOKS.has(name)) {
       const text = JSON.stringify(request);

@@ -36,14 +36,14 @@ Deno.test("concurrent requests share one page, rendered after the last of them",
 
 Deno.test("other pages, and cheap pages, do not wait", async () => {
   const fixture = new Fixture();
-  const answers = [fixture.ask("/metrics"), fixture.ask("/metrics", "limit=1"), fixture.ask("/none")];
+  const responses = [fixture.ask("/metrics"), fixture.ask("/metrics", "limit=1"), fixture.ask("/none")];
   await fixture.clock.advance(100);
-  assert.deepEqual((await Promise.all(answers)).slice(1), ["3", undefined]);
+  assert.deepEqual((await Promise.all(responses)).slice(1), ["3", undefined]);
   fixture.cost = 1;
   for (let i = 0; i < 3; i++) {
-    const answer = fixture.ask("/healthz");
+    const response = fixture.ask("/healthz");
     await fixture.clock.advance(1);
-    await answer;
+    await response;
   }
   assert.deepEqual(fixture.made.slice(3), ["/healthz? 100", "/healthz? 101", "/healthz? 102"]);
 });
@@ -56,7 +56,7 @@ Deno.test("a failing page fails every waiting request, and is retried for the ne
     return undefined;
   }, clock);
   const ask = () => Promise.resolve(shared.page("/", new URLSearchParams()));
-  const failing = [ask(), ask()].map((answer) => assert.rejects(answer, { message: "broken" }));
+  const failing = [ask(), ask()].map((response) => assert.rejects(response, { message: "broken" }));
   await clock.settle();
   await Promise.all(failing);
   const next = ask();

@@ -59,8 +59,8 @@ export class UserCommands {
     const payload = encoder.encode(JSON.stringify(request));
     const end = this.#clock.now() + TIMEOUT;
     while (this.#clock.now() < end) {
-      const answer = await this.#askOnce(subject, payload);
-      if (answer !== undefined) return answer;
+      const response = await this.#askOnce(subject, payload);
+      if (response !== undefined) return response;
     }
     return undefined;
   }

@@ -25,7 +25,7 @@ export interface AccountExport {
   /** The position, from 1, of the token that must equal the importing account's name. */
   readonly accountToken?: number;
   /** Whether a request may get many replies. An empty reply is the last. */
-  readonly manyAnswers?: boolean;
+  readonly manyReplies?: boolean;
   /** How long a service may take to reply; 2 minutes by default. */
   readonly threshold?: Millis;
   readonly latency?: LatencyReports;

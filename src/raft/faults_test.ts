@@ -71,9 +71,9 @@ Deno.test("a failed sync ends the process, and nothing that was not synced is ac
   leader.files.onCall = (call) => call.kind === "sync" && call.path.includes("/log/") ? { code: "other" } : undefined;
   const others = cluster.alive.filter((node) => node !== leader);
   for (const node of others) node.kill();
-  const answer = leader.propose("x").then(() => "agreed", (error) => error.code);
+  const response = leader.propose("x").then(() => "agreed", (error) => error.code);
   await cluster.clock.advance(1000);
-  assert.equal(await answer, "unknown");
+  assert.equal(await response, "unknown");
   assert.ok(leader.fatal !== undefined);
   assert.notEqual(leader.exitCode, 0);
 });

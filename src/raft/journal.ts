@@ -93,10 +93,10 @@ export class RaftJournal implements ClusterJournal {
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
-    const answer = new PendingCommit(batches.length);
-    batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, answer));
+    const response = new PendingCommit(batches.length);
+    batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, response));
     this.#cluster.endBatch();
-    return answer.promise;
+    return response.promise;
   }
 
   async commitReplies(keys: readonly RequestKey[]): Promise<void> {
@@ -106,9 +106,9 @@ export class RaftJournal implements ClusterJournal {
       if (result.reason === "disk full" && this.#cluster.areAllDisksFull) return;
       throw refusal(result.reason);
     }
-    const answer = new PendingCommit(1);
-    this.#proposals.add(result.first, result.term, [], answer);
-    await answer.promise;
+    const response = new PendingCommit(1);
+    this.#proposals.add(result.first, result.term, [], response);
+    await response.promise;
   }
 
   observe(observer: DecisionObserver): void {

@@ -92,7 +92,7 @@ export class Network {
 
   /** Surveys until the process with this boot id has replied or turns out to be gone. */
   async confirm(boot: string): Promise<void> {
-    await this.#links?.discovery.answers(boot);
+    await this.#links?.discovery.responds(boot);
   }
 
   /** Resolves when all sent messages have left this process or cannot be sent. */

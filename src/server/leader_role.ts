@@ -77,7 +77,7 @@ export class LeaderRole implements ReplicaListener {
     machine.lead(clock.now(), clock.wall(), timeOf, unfinished);
     outbound.perform(machine.takeEffects());
     // NATS receives the ack subscriptions before any delivery, so clients need not wait for its confirmation.
-    const answered = buffers?.lead(unfinished);
+    const replied = buffers?.lead(unfinished);
     this.#deps.administration?.open();
     this.#deps.jetstream?.lead();
     await router.open(this.#deps.info(), this.#publishPatterns()).catch(() =>
@@ -89,7 +89,7 @@ export class LeaderRole implements ReplicaListener {
     log.notice("Streaming Server is ready");
     const unsure = this.#unsure;
     this.#unsure = [];
-    void repeatAcks(unsure, (messages) => publisher.acknowledgeAgain(messages), { clock, answered, isOver });
+    void repeatAcks(unsure, (messages) => publisher.acknowledgeAgain(messages), { clock, replied, isOver });
   }
 
   follow(): void {

@@ -10,11 +10,11 @@ import { SoloJournal } from "./solo_journal.ts";
 class Noting {
   readonly told: string[] = [];
   /** The results of the next calls of apply. Without one, a call completes at once. */
-  readonly answers: (() => Awaitable<readonly Outcome[]>)[] = [];
+  readonly responses: (() => Awaitable<readonly Outcome[]>)[] = [];
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
     this.told.push(`${index}: ${operations.map((each) => each.kind).join()}`);
-    return this.answers.shift()?.() ?? operations.map((): Outcome => ({ kind: "done" }));
+    return this.responses.shift()?.() ?? operations.map((): Outcome => ({ kind: "done" }));
   }
 
   lead(): void {
@@ -49,12 +49,12 @@ Deno.test("batches that take time are applied one after the other", async () => 
   const replica = new Noting();
   const journal = await started(replica);
   const first = Promise.withResolvers<readonly Outcome[]>();
-  replica.answers.push(() => first.promise);
-  const answers = [journal.commit([create]), journal.commit([leave]), journal.commit([create])];
+  replica.responses.push(() => first.promise);
+  const responses = [journal.commit([create]), journal.commit([leave]), journal.commit([create])];
   await Promise.resolve();
   assert.deepEqual(replica.told, ["lead", "100: create channel"]);
   first.resolve([{ kind: "channel created", incarnation: 100 }]);
-  assert.deepEqual(await Promise.all(answers), [
+  assert.deepEqual(await Promise.all(responses), [
     [{ kind: "channel created", incarnation: 100 }],
     [{ kind: "done" }],
     [{ kind: "done" }],
@@ -71,19 +71,19 @@ Deno.test("where writes are slow, messages that wait are applied together, and n
     return { kind: "publish", channel: "foo", time: 1n, messages };
   };
   const first = Promise.withResolvers<readonly Outcome[]>();
-  replica.answers.push(
+  replica.responses.push(
     () => first.promise,
     () => [1, 2, 3].map((first): Outcome => ({ kind: "published", first, count: 1 })),
   );
   const large = 4 * 1024 * 1024;
   const commits = [[publish(1)], [publish(1), publish(1)], [publish(large)], [publish(1)], [leave], [publish(1)]];
-  const answers = commits.map((operations) => journal.commit(operations));
+  const responses = commits.map((operations) => journal.commit(operations));
   first.resolve([{ kind: "published", first: 0, count: 1 }]);
-  const firsts = (await Promise.all(answers.slice(0, 3))).map((outcomes) =>
+  const firsts = (await Promise.all(responses.slice(0, 3))).map((outcomes) =>
     outcomes.map((outcome) => outcome.kind === "published" && outcome.first)
   );
   assert.deepEqual(firsts, [[0], [1, 2], [3]]);
-  await Promise.all(answers);
+  await Promise.all(responses);
   assert.deepEqual(replica.told.slice(1), [
     "100: publish",
     "101: publish,publish,publish",
@@ -98,7 +98,7 @@ Deno.test("a full store refuses its batch and the next one goes on", async () =>
   const fatal: StoreFailed[] = [];
   const journal = await started(replica, fatal);
   const full = new StoreFailed("full", "no room");
-  replica.answers.push(() => {
+  replica.responses.push(() => {
     throw full;
   }, () => Promise.reject(full));
   const refusal = { name: "NotCommitted", code: "store", message: "no room", cause: full };
@@ -116,7 +116,7 @@ Deno.test("a disk failure refuses the batch and is reported as fatal", async () 
     const fatal: StoreFailed[] = [];
     const journal = await started(replica, fatal);
     const failure = new StoreFailed(code, "broken");
-    replica.answers.push(() => Promise.reject(failure));
+    replica.responses.push(() => Promise.reject(failure));
     await assert.rejects(journal.commit([create]) as Promise<unknown>, { name: "NotCommitted", code: "store" });
     assert.deepEqual(fatal, [failure]);
   }
@@ -127,7 +127,7 @@ Deno.test("an error that is not a store failure is rethrown", async () => {
   const fatal: StoreFailed[] = [];
   const journal = await started(replica, fatal);
   const bug = new TypeError("a bug");
-  replica.answers.push(() => {
+  replica.responses.push(() => {
     throw bug;
   });
   assert.throws(() => journal.commit([create]), bug);
@@ -138,7 +138,7 @@ Deno.test("stop finishes the commit in flight, refuses the rest and then steps d
   const replica = new Noting();
   const journal = await started(replica);
   const slow = Promise.withResolvers<readonly Outcome[]>();
-  replica.answers.push(() => slow.promise);
+  replica.responses.push(() => slow.promise);
   const inFlight = journal.commit([create]);
   const queued = journal.commit([leave]) as Promise<unknown>;
   const queuedFails = assert.rejects(queued, { name: "NotCommitted", code: "stopped" });

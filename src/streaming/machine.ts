@@ -398,9 +398,9 @@ export class Machine {
     }
   }
 
-  heartbeat(clientId: string, answered: boolean, now: Millis): void {
+  heartbeat(clientId: string, replied: boolean, now: Millis): void {
     const client = this.state.clients.get(clientId);
-    if (client !== undefined) heartbeat(this.#changing.unreplicated, client, answered, now);
+    if (client !== undefined) heartbeat(this.#changing.unreplicated, client, replied, now);
   }
 
   /** Handles a ping: a client that missed heartbeats gets the next one immediately. */

@@ -3,7 +3,7 @@ import { type BcryptRequest, type BcryptResult, sameAsHash } from "./bcrypt.ts";
 
 const scope = globalThis as unknown as {
   onmessage: (event: MessageEvent<BcryptRequest>) => void;
-  postMessage(answer: BcryptResult): void;
+  postMessage(response: BcryptResult): void;
 };
 
 scope.onmessage = (event) => {

@@ -280,13 +280,13 @@ class SystemFile implements OpenFile {
     }
     const started = performance.now();
     const call = calls.ask(descriptor, durably ? "sync" : "write", limit);
-    const answered = () => {
+    const replied = () => {
       if (!durably) return;
       if (call.error !== 0) throw failed("sync", this.path, new Error(`error ${call.error} of the system`));
       this.#onSync(performance.now() - started);
     };
-    if (!call.isDone(0)) return unanswered(call, answered);
-    answered();
+    if (!call.isDone(0)) return unanswered(call, replied);
+    replied();
   }
 
   close(): void {
@@ -303,14 +303,14 @@ class SystemFile implements OpenFile {
   }
 }
 
-/** `answered` is called once, when the call has finished. */
-function unanswered(call: DiskCall, answered: () => void): Unanswered {
+/** `replied` is called once, when the call has finished. */
+function unanswered(call: DiskCall, replied: () => void): Unanswered {
   let isTold = false;
   return {
     isDone(limit) {
       if (!isTold && call.isDone(limit)) {
         isTold = true;
-        answered();
+        replied();
       }
       return isTold;
     },

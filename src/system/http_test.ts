@@ -49,9 +49,9 @@ Deno.test("paths arrive as they were sent", async () => {
 Deno.test("a HEAD response has no body, but its length", async () => {
   for (const body of ["bödy", new Uint8Array(5)]) {
     await serving({}, () => ({ status: 200, headers: {}, body }), async (port) => {
-      const answer = await raw(port, "HEAD / HTTP/1.1");
-      assert.match(answer, /^HTTP\/1\.1 200 OK\r\n[^]*content-length: 5\r\n/i);
-      assert.ok(answer.endsWith("\r\n\r\n"));
+      const reply = await raw(port, "HEAD / HTTP/1.1");
+      assert.match(reply, /^HTTP\/1\.1 200 OK\r\n[^]*content-length: 5\r\n/i);
+      assert.ok(reply.endsWith("\r\n\r\n"));
     });
   }
 });

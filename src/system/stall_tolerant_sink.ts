@@ -38,7 +38,7 @@ export class StallTolerantSink implements LogSink {
   }
 
   write(...line: Line): void {
-    if (this.#probe === undefined && this.#answers()) return this.#inner.write(...line);
+    if (this.#probe === undefined && this.#responds()) return this.#inner.write(...line);
     if (this.#lines.length < LINES_MAX) this.#lines.push(line);
     else this.#lost++;
   }
@@ -54,7 +54,7 @@ export class StallTolerantSink implements LogSink {
     return this.#probe === undefined ? this.#inner.close() : undefined;
   }
 
-  #answers(): boolean {
+  #responds(): boolean {
     this.#probe = this.#tryDisk();
     if (this.#probe === undefined) return true;
     this.#lookLater();

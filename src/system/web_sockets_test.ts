@@ -56,9 +56,9 @@ for (const compression of [false, true]) {
       assert.deepEqual([connection.isWebSocket, connection.remote.host], [true, "127.0.0.1"]);
       client.send(data);
       assert.deepEqual(await readAll(connection, data.length), data);
-      const answer = new Promise<MessageEvent>((resolve) => client.onmessage = resolve);
+      const response = new Promise<MessageEvent>((resolve) => client.onmessage = resolve);
       await connection.write(data);
-      assert.deepEqual(new Uint8Array((await answer).data), data);
+      assert.deepEqual(new Uint8Array((await response).data), data);
       const end = closed(client);
       await connection.close();
       assert.equal((await end).code, 1000);
@@ -83,8 +83,8 @@ Deno.test("WebSocket: the request tells whether it came over TLS", async () => {
     const plain = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
     const client = await network.secureClient(plain, { authorities: authority, serverName: "localhost" });
     await client.write(request({ Host: "a.test", Origin: "https://b.test", Cookie: "a=b; c=d" }));
-    const answer = new TextDecoder().decode(await readAll(client, 12));
-    assert.equal(answer, "HTTP/1.1 101");
+    const response = new TextDecoder().decode(await readAll(client, 12));
+    assert.equal(response, "HTTP/1.1 101");
     assert.ok(await outcome);
     assert.deepEqual(asked, [{
       path: "/",
@@ -110,7 +110,7 @@ function request(fields: Record<string, string>): Uint8Array {
   return new TextEncoder().encode(`GET / HTTP/1.1\r\n${lines.map((line) => `${line.join(": ")}\r\n`).join("")}\r\n`);
 }
 
-const refusals: readonly [what: string, sent: Uint8Array, answer: string, reason: RegExp][] = [
+const refusals: readonly [what: string, sent: Uint8Array, response: string, reason: RegExp][] = [
   ["a page from elsewhere", request({}), "HTTP/1.1 403", /^websocket handshake error: not from here$/],
   ["a plain request", request({ Upgrade: "", Connection: "" }), "HTTP/1.1 400", /no request for a WebSocket/],
   ["a bad key", request({ Host: "good.test", "Sec-WebSocket-Key": "x" }), "HTTP/1.1 400", /Sec-WebSocket-Key/],
@@ -119,12 +119,12 @@ const refusals: readonly [what: string, sent: Uint8Array, answer: string, reason
   ["a malformed field", request({ "Bad Name": "x" }), "HTTP/1.1 400", /not an HTTP GET request/],
 ];
 
-for (const [what, sent, answer, reason] of refusals) {
+for (const [what, sent, response, reason] of refusals) {
   Deno.test(`WebSocket: ${what} is refused by an HTTP status, and the log told why`, () =>
     listening({ refusalOf: ({ host }) => host === "a.test" ? "not from here" : undefined }, async (port, outcome) => {
       const client = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
       await client.write(sent);
-      assert.equal(new TextDecoder().decode(await readAll(client, 12)), answer);
+      assert.equal(new TextDecoder().decode(await readAll(client, 12)), response);
       assert.match((await outcome as NetworkFailed).message, reason);
       client.close();
     }));

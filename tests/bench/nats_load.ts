@@ -95,10 +95,10 @@ async function store(): Promise<void> {
     for (let acked = 0; acked < batch;) {
       const n = await connection.read(buffer);
       if (n === null) throw new Error("the server hung up");
-      const answers = buffer.subarray(0, n);
+      const responses = buffer.subarray(0, n);
       // An ack is a flat JSON object. An error contains a nested one.
-      for (let at = answers.indexOf(BRACE); at >= 0; at = answers.indexOf(BRACE, at + 1)) acked++;
-      if (acked > batch) throw new Error(new TextDecoder().decode(answers.subarray(0, 300)));
+      for (let at = responses.indexOf(BRACE); at >= 0; at = responses.indexOf(BRACE, at + 1)) acked++;
+      if (acked > batch) throw new Error(new TextDecoder().decode(responses.subarray(0, 300)));
     }
   }
   console.log((performance.now() - begun) / 1_000);
@@ -122,7 +122,7 @@ async function receive(): Promise<void> {
 }
 
 /** Every reply subject has four digits, so that all requests have the same length. */
-async function answer(): Promise<void> {
+async function respond(): Promise<void> {
   const connection = await open(`SUB ${subject} 1\r\n`);
   console.log("ready");
   void new Response(Deno.stdin.readable).text().then(() => Deno.exit());
@@ -157,7 +157,7 @@ async function ask(): Promise<void> {
     const inbox = String(i).padStart(4, "0");
     return { inbox, connection: await open(`SUB ${inbox} 1\r\n`) };
   }));
-  const answerLength = `MSG 0000 1 ${REQUEST}\r\n`.length + REQUEST + 2;
+  const replyLength = `MSG 0000 1 ${REQUEST}\r\n`.length + REQUEST + 2;
   const trips = new Float64Array(count);
   let asked = 0;
   const begun = performance.now();
@@ -168,7 +168,7 @@ async function ask(): Promise<void> {
       const trip = asked++;
       const start = performance.now();
       await writeWhole(connection, request);
-      for (let got = 0; got < answerLength;) {
+      for (let got = 0; got < replyLength;) {
         const n = await connection.read(buffer);
         if (n === null) throw new Error("the server hung up");
         // A PING from the server before the reply does not count.
@@ -195,5 +195,5 @@ async function idle(): Promise<void> {
   for (const connection of connections) connection.close();
 }
 
-const roles: Readonly<Record<string, () => Promise<void>>> = { pub: publish, store, sub: receive, answer, ask, idle };
+const roles: Readonly<Record<string, () => Promise<void>>> = { pub: publish, store, sub: receive, respond, ask, idle };
 await roles[role!]!();

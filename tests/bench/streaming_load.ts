@@ -221,8 +221,8 @@ async function receive(session: Session, count: number, startPosition: number): 
     });
   });
   const request = { clientId, subject: SUBJECT, inbox, maxInFlight: 16_384, ackWaitInSecs: 30, startPosition };
-  const answer = await link.request(response.subRequests, SubscriptionRequest.encode(request));
-  const decoded = SubscriptionResponse.decode(answer)!;
+  const result = await link.request(response.subRequests, SubscriptionRequest.encode(request));
+  const decoded = SubscriptionResponse.decode(result)!;
   if (decoded.error !== "") throw new Error(decoded.error);
   ackInbox = decoded.ackInbox;
   for (const ack of early) link.publish(ackInbox, "", ack);

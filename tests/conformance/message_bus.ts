@@ -253,8 +253,10 @@ const requests: Record<string, Case> = {
       b.publish(reply, bytes("late"));
     });
     await b.flush();
-    const answers = await Promise.all(["x", "y", "z"].map((text) => a.request("service", bytes(text), 5000)));
-    const texts = answers.map((answer) => answer.kind === "reply" ? decoder.decode(answer.payload) : answer.kind);
+    const responses = await Promise.all(["x", "y", "z"].map((text) => a.request("service", bytes(text), 5000)));
+    const texts = responses.map((response) =>
+      response.kind === "reply" ? decoder.decode(response.payload) : response.kind
+    );
     assert.deepEqual(texts, ["x!", "y!", "z!"]);
   },
   async "tells at once that nobody listens"({ a }) {
@@ -271,10 +273,10 @@ const requests: Record<string, Case> = {
     let asked = 0;
     b.subscribe("silent", () => asked++);
     await b.flush();
-    const answer = a.request("silent", bytes("x"), 40);
+    const response = a.request("silent", bytes("x"), 40);
     await settle(a, b);
     await fixture.pass?.(41);
-    assert.deepEqual(await answer, { kind: "timeout" });
+    assert.deepEqual(await response, { kind: "timeout" });
     assert.equal(asked, 1);
   },
 };

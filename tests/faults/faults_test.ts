@@ -91,7 +91,7 @@ faultScenario("no message is stored twice when the leader's disk hangs for long"
   const publishers = [await Publisher.start(site, leader), await Publisher.start(site, healthy)];
   await site.disks.get(leader)!.hang();
   await pause(11_500);
-  await site.disks.get(leader)!.answer();
+  await site.disks.get(leader)!.respond();
   await pause(3_000);
   for (const publisher of publishers) await publisher.stop();
   await mustBeStoredOnce(site, publishers);
@@ -155,7 +155,7 @@ faultScenario("all but the one are served while two followers are cut off in tur
 });
 
 /** Returns whether a host responds to a new NATS client, its ping, and an HTTP request. */
-async function answers(site: Site, host: string): Promise<boolean> {
+async function responds(site: Site, host: string): Promise<boolean> {
   const client = await RawNatsClient.connect(4222, true, site.hosts.address(host));
   await client.ask('CONNECT {"verbose":false}\r\n');
   await client.close();
@@ -163,16 +163,16 @@ async function answers(site: Site, host: string): Promise<boolean> {
 }
 
 /** Milliseconds. */
-const ANSWER_MAX = 2_000;
+const REPLY_MAX = 2_000;
 
 /** Probes a host until `end`, and returns its longest response time. */
-async function longestAnswer(site: Site, host: string, end: Promise<unknown>): Promise<number> {
+async function longestReply(site: Site, host: string, end: Promise<unknown>): Promise<number> {
   let isOver = false;
   void end.then(() => isOver = true);
   let longest = 0;
   while (!isOver) {
     const began = performance.now();
-    assert.ok(await Promise.race([answers(site, host), pause(ANSWER_MAX)]), "no answer");
+    assert.ok(await Promise.race([responds(site, host), pause(REPLY_MAX)]), "no answer");
     longest = Math.max(longest, performance.now() - began);
     await pause(100);
   }
@@ -187,8 +187,8 @@ for (const whose of ["follower", "leader"] as const) {
     const hosts = [troubled, healthy];
     const publishers = await Promise.all(hosts.map((host) => Publisher.start(site, host)));
     await site.disks.get(troubled)!.hang();
-    const longest = await longestAnswer(site, troubled, pause(8_000));
-    await site.disks.get(troubled)!.answer();
+    const longest = await longestReply(site, troubled, pause(8_000));
+    await site.disks.get(troubled)!.respond();
     await pause(2_000);
     for (const publisher of publishers) await publisher.stop();
     await mustBeStoredOnce(site, publishers);

@@ -55,7 +55,7 @@ export class HostDisk {
     await run("fsfreeze", "-f", this.#outer);
   }
 
-  async answer(): Promise<void> {
+  async respond(): Promise<void> {
     if (this.#hangs) await run("fsfreeze", "-u", this.#outer);
     this.#hangs = false;
   }

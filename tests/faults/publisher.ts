@@ -12,7 +12,7 @@ const USUAL = 2_000;
 /** The maximum latency for a publisher on a healthy host. */
 const WAIT_MAX = 1_000;
 /** A failover may take this many times the baseline latency, which is high on a busy machine. */
-const ANSWERS = 10;
+const REPLIES = 10;
 
 export class Publisher {
   readonly acked = new Set<string>();
@@ -61,18 +61,18 @@ export class Publisher {
 
   mustHaveWaitedLittle(): void {
     assert.ok(
-      this.#longest <= WAIT_MAX + ANSWERS * this.#usual,
+      this.#longest <= WAIT_MAX + REPLIES * this.#usual,
       `the publisher at ${this.host} waited ${this.#longest} ms`,
     );
   }
 
   async #publish(): Promise<void> {
-    const answers: Promise<void>[] = [];
+    const responses: Promise<void>[] = [];
     for (let i = 1; !this.#isEnding; i++) {
-      answers.push(this.#one(`${this.client.clientId} ${i}`));
+      responses.push(this.#one(`${this.client.clientId} ${i}`));
       await pause(PAUSE);
     }
-    await Promise.all(answers);
+    await Promise.all(responses);
   }
 
   async #one(text: string): Promise<void> {

@@ -36,7 +36,7 @@ export class Site {
       site.disks.set(name, disk);
       const { process } = site.#start(name, options);
       fixture.finally(async () => {
-        await disk.answer();
+        await disk.respond();
         // A failing test prints these lines.
         process.lines.push(...Deno.readTextFileSync(`${disk.folder}/server.log`).trimEnd().split("\n"));
         await disk.remove();

@@ -86,15 +86,15 @@ for (const [name, client] of Object.entries(clients)) {
       service.subscribe("silent", { callback() {} });
       await service.flush();
       await connected(client, server, {}, async (asker) => {
-        const answers = await Promise.all(
+        const responses = await Promise.all(
           Array.from({ length: 200 }, (_, i) => {
             const headers = client.headers();
             headers.set("question", `q${i}`);
             return asker.request("service", String(i), { timeout: 5_000, headers });
           }),
         );
-        assert.deepEqual(answers.map(({ data }) => text(data)), Array.from({ length: 200 }, (_, i) => String(i)));
-        assert.equal(answers[7]!.headers!.get("answer"), "q7");
+        assert.deepEqual(responses.map(({ data }) => text(data)), Array.from({ length: 200 }, (_, i) => String(i)));
+        assert.equal(responses[7]!.headers!.get("answer"), "q7");
         await assert.rejects(asker.request("nobody", "", { timeout: 5_000 }), /503|no responders/i);
         await assert.rejects(asker.request("silent", "", { timeout: 50 }), /timeout/i);
         const old = await asker.request("service", "x", { timeout: 5_000, noMux: true, reply: "my.own.inbox" });

@@ -91,12 +91,12 @@ async function held(port: number, starts: string[], steps: [number, string][]): 
   for (const [i, start] of starts.entries()) await hear(i, start);
   for (const [i, command] of steps) await hear(i, command.replace("GROUP", `group${i}`));
   for (const i of starts.keys()) await hear(i, "");
-  const answers = heard.map((text, i) => `${sorted(text)} ${clients[i]!.closed ? "closed" : "open"}`);
+  const responses = heard.map((text, i) => `${sorted(text)} ${clients[i]!.closed ? "closed" : "open"}`);
   for (const client of clients) await client.close();
-  return answers;
+  return responses;
 }
 
-async function answer(port: number, script: string): Promise<string> {
+async function respond(port: number, script: string): Promise<string> {
   const client = await RawNatsClient.connect(port);
   const text = await client.ask(script);
   const { closed } = client;
@@ -139,7 +139,7 @@ function differential<T>(
   });
 }
 
-differential("the embedded server answers random sessions as the real nats-server does", session, 1_500, answer);
+differential("the embedded server answers random sessions as the real nats-server does", session, 1_500, respond);
 differential(
   "three clients of the embedded server hear of each other what they hear at the real nats-server",
   conversation,

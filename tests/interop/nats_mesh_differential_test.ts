@@ -59,12 +59,12 @@ async function held(ports: readonly number[], starts: string[], steps: [number, 
     await hear(1 - i, "");
   }
   for (const i of starts.keys()) await hear(i, "");
-  const answers = heard.map((text, i) => `${sorted(text)} ${clients[i]!.closed ? "closed" : "open"}`);
+  const responses = heard.map((text, i) => `${sorted(text)} ${clients[i]!.closed ? "closed" : "open"}`);
   for (const client of clients) await client.close();
   // The subscriptions of this session must be gone before the next one.
   await barrier();
   for (const porter of porters) await porter.close();
-  return answers;
+  return responses;
 }
 
 function sorted(text: string): string {

@@ -238,8 +238,8 @@ for (const version of Object.keys(versions)) {
     const one = await client(ours);
     await one.ask("SUB inbox.* 1\r\n");
     for (let i = 0; i < 15; i++) {
-      const answer = await one.ask("PUB at.ours inbox.1 1\r\n?\r\nPUB nobody inbox.2 1\r\n?\r\n");
-      assert.match(answer, /MSG inbox\.1 1 4\r\nhere\r\nHMSG inbox\.2 1 16 16/);
+      const response = await one.ask("PUB at.ours inbox.1 1\r\n?\r\nPUB nobody inbox.2 1\r\n?\r\n");
+      assert.match(response, /MSG inbox\.1 1 4\r\nhere\r\nHMSG inbox\.2 1 16 16/);
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
     assert.deepEqual(ours.routes.list(), []);
@@ -277,9 +277,9 @@ for (const version of Object.keys(versions)) {
         await there.ask("");
         const other = await client(theirs);
         await other.ask("SUB inbox.x 1\r\n");
-        const answer = await other.ask("PUB ours.7.7 inbox.x 1\r\nx\r\n");
+        const response = await other.ask("PUB ours.7.7 inbox.x 1\r\nx\r\n");
         await other.close();
-        return !answer.includes("503") || undefined;
+        return !response.includes("503") || undefined;
       },
       "our interest there",
     );

@@ -54,7 +54,7 @@ const everything = ["a", "b"].flatMap((
 ) => [one, ...["a", "b"].flatMap((two) => [`${one}.${two}`, `${one}.${two}.a`])]);
 
 /** Returns the responses to a user's commands, and then the messages that it gets from an unrestricted publisher. */
-async function answer(port: number, user: number, commands: readonly string[]): Promise<string> {
+async function respond(port: number, user: number, commands: readonly string[]): Promise<string> {
   const client = await RawNatsClient.connect(port);
   const root = await RawNatsClient.connect(port);
   await root.ask(quietConnect({ user: "root", pass: "p" }));
@@ -92,7 +92,7 @@ Deno.test({
       let refused = 0;
       let delivered = 0;
       for (const [i, talk] of talks.entries()) {
-        const [expected, actual] = [await answer(real.port, i, talk), await answer(ours.address.port, i, talk)];
+        const [expected, actual] = [await respond(real.port, i, talk), await respond(ours.address.port, i, talk)];
         assert.equal(actual, withoutDenied(expected, users[i]!), JSON.stringify({ permissions: users[i], talk }));
         refused += actual.split("-ERR").length - 1;
         delivered += actual.split("MSG").length - 1;

@@ -78,8 +78,8 @@ async function metricsOf(monitorPort: string, flags: readonly string[]): Promise
   }).spawn();
   try {
     const text = await eventually(async () => {
-      const answer = await fetch(`http://127.0.0.1:${port}/metrics`).catch(() => undefined);
-      const body = await answer?.text();
+      const response = await fetch(`http://127.0.0.1:${port}/metrics`).catch(() => undefined);
+      const body = await response?.text();
       return body?.includes("gnatsd_varz_mem") ? body : undefined;
     }, "the metrics");
     const names = text.split("\n").filter((line) => /^(gnatsd|nss)_/.test(line)).map((line) => line.split(/[{ ]/)[0]!);

@@ -146,9 +146,9 @@ for (const kind of kinds) {
     const pages = ["/varz", "/connz?subs=1&auth=1", "/subsz?subs=1", "/accountz", "/metrics", "/streaming/serverz"];
     pages.push("/streaming/storez", "/streaming/clientsz?subs=1", "/streaming/channelsz?subs=1", "/streaming/statusz");
     for (const page of pages) {
-      const answer = await fetch(`http://127.0.0.1:${port}${page}`);
-      const text = await answer.text();
-      assert.equal(answer.status, 200, page);
+      const response = await fetch(`http://127.0.0.1:${port}${page}`);
+      const text = await response.text();
+      assert.equal(response.status, 200, page);
       assert.ok(!text.includes("p@ss:w/rd") && !text.includes("dbname="), page);
       if (page === "/streaming/storez") assert.match(text, /"type": "SQL"/);
     }
@@ -246,9 +246,9 @@ for (const kind of kinds) {
       const [, port] = await server.line(/Starting http monitor on [^ ]*:(\d+)/);
       const health = (status: number) =>
         eventually(async () => {
-          const answer = await fetch(`http://127.0.0.1:${port}/healthz`);
-          const text = await answer.text();
-          return answer.status === status ? text : undefined;
+          const response = await fetch(`http://127.0.0.1:${port}/healthz`);
+          const text = await response.text();
+          return response.status === status ? text : undefined;
         }, `status ${status}`);
       await health(200);
       await at.stop();

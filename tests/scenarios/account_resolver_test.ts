@@ -94,14 +94,14 @@ Deno.test("a URL resolver is queried once per account, over TLS if required", as
   const trust = `resolver_tls { ca_file: "${certificatePath("authority.pem")}" }`;
   for (const [scheme, tls, more] of [["http", {}, ""], ["https", keys, trust]] as const) {
     const asked: string[] = [];
-    const answer = ({ url }: Request) => {
+    const response = ({ url }: Request) => {
       const account = new URL(url).pathname.split("/").at(-1)!;
       asked.push(account);
       return account === shop.getPublicKey()
         ? new Response(operator.account(shop))
         : new Response("none", { status: 404 });
     };
-    const web = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {}, ...tls }, answer);
+    const web = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {}, ...tls }, response);
     const resolver = `resolver: "URL(${scheme}://localhost:${web.addr.port}/jwt/v1/accounts/)"\n${more}`;
     await withConfigured(operator.config([], resolver), async ({ address: { port } }) => {
       const clients = [

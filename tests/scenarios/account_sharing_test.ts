@@ -113,7 +113,7 @@ Deno.test("replies arrive on the request's reply subject, unless another subject
       const to = buffer.slice(replyStart, replyEnd);
       for (const shown of [to, bytes("other")]) bus.publishAs!(to, shown, new Uint8Array(0), bytes("hi"), 0, 0, 2);
     });
-    await server.logIn({ answer: () => ({ user: "a", password: "a" }) });
+    await server.logIn({ respond: () => ({ user: "a", password: "a" }) });
     const asker = await client(server, "b");
     const seen = await asker.ask("SUB in 1\r\nPUB s in 0\r\n\r\n");
     assert.equal(seen, "MSG in 1 2\r\nhi\r\nMSG other 1 2\r\nhi\r\n");
@@ -242,10 +242,10 @@ Deno.test("a service gets the requester's identity and latency reports, which cl
     const { acc, svc, name } = await heard();
     assert.deepEqual([acc, svc, name], ["C", "B", undefined]);
 
-    const answered = await b.ask("PUB ask in 0\r\n\r\n").then(() => a.ask(""));
-    const asker = JSON.parse(/Nats-Request-Info: (.*)\r\n/.exec(answered)![1]!);
+    const replied = await b.ask("PUB ask in 0\r\n\r\n").then(() => a.ask(""));
+    const asker = JSON.parse(/Nats-Request-Info: (.*)\r\n/.exec(replied)![1]!);
     assert.deepEqual([asker.acc, asker.name, asker.user, asker.kind], ["B", "bea", "b", "Client"]);
-    const report = await a.ask(`PUB ${/_R_\S+/.exec(answered)![0]} 2\r\nok\r\n`);
+    const report = await a.ask(`PUB ${/_R_\S+/.exec(replied)![0]} 2\r\nok\r\n`);
     const { type, status, requestor, responder, total } = JSON.parse(/\r\n(\{.*\})\r\n/.exec(report)![1]!);
     assert.deepEqual([type, status, requestor.name, responder.acc], [
       ...["io.nats.server.metric.v1.service_latency", 200, "bea", "A"],
@@ -289,8 +289,8 @@ Deno.test("latency reports include why a request got no reply, and the headers t
     assert.doesNotMatch(await a.ask(""), /"type"/);
     await a.ask("SUB slow 3\r\n");
     await b.ask("PUB slow nobody.listens 0\r\n\r\n");
-    const answered = await a.ask(`PUB ${/_R_\S+/.exec(await a.ask(""))![0]} 0\r\n\r\n`);
-    assert.match(answered, /"status":408,"description":"Request Timeout"/);
+    const replied = await a.ask(`PUB ${/_R_\S+/.exec(await a.ask(""))![0]} 0\r\n\r\n`);
+    assert.match(replied, /"status":408,"description":"Request Timeout"/);
     await Promise.all([a.close(), b.close()]);
   });
 });

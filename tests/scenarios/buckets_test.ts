@@ -242,10 +242,10 @@ scenario("direct gets return single messages, or batches that end with a status"
   for (const room of ["a", "b", "a", "c", "b"]) await js.publish(`rooms.${room}`, room);
   const get = async (request: object) => {
     const inbox = createInbox();
-    const answers = nc.subscribe(inbox, { timeout: 5_000 });
+    const responses = nc.subscribe(inbox, { timeout: 5_000 });
     nc.publish("$JS.API.DIRECT.GET.rooms", JSON.stringify(request), { reply: inbox });
     const heard: string[] = [];
-    for await (const { headers: told } of answers) {
+    for await (const { headers: told } of responses) {
       heard.push(told!.code > 0 ? String(told!.code) : told!.get("Nats-Sequence"));
       if (told!.code > 0 || !told!.has("Nats-Num-Pending")) return heard.join(" ");
     }

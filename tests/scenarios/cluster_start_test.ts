@@ -102,9 +102,9 @@ scenario(
       assert.equal(page.node_id, node.id);
       assert.equal(page.role, node === leader ? "Leader" : "Follower");
       assert.deepEqual(page.members.map(({ id, voter }) => [id, voter]), [["a", true], ["b", true], ["c", true]]);
-      const answer = await fetch(`${node.monitorUrl}/streaming/channelsz?consistent=1`);
-      const body = await answer.text();
-      assert.equal(answer.status, node === leader ? 200 : 503, body);
+      const response = await fetch(`${node.monitorUrl}/streaming/channelsz?consistent=1`);
+      const body = await response.text();
+      assert.equal(response.status, node === leader ? 200 : 503, body);
     }
   },
 );

@@ -401,8 +401,8 @@ Deno.test({ name: "the server's limits and our name are what the server says and
   await withServer('max_payload: 4096\nhttp: "127.0.0.1:-1"', async (server) => {
     const bus = await connectBus(at(server), ports);
     assert.equal(bus.maxPayload, 4096);
-    const answer = await fetch(`http://127.0.0.1:${server.monitorPort}/connz`);
-    const { connections } = await answer.json() as { connections: { name: string }[] };
+    const response = await fetch(`http://127.0.0.1:${server.monitorPort}/connz`);
+    const { connections } = await response.json() as { connections: { name: string }[] };
     assert.deepEqual(connections.map((one) => one.name), ["_NSS-test-cluster-send"]);
     await bus.close();
   });

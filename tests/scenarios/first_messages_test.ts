@@ -27,7 +27,7 @@ interface Client {
   /** Sends protocol text and returns the resulting writes: `a` for a reply, `m` for a message, `P` for a PONG. */
   say(text: string): Promise<string[]>;
   /** Returns the last reply to a request. */
-  answer(): Uint8Array;
+  respond(): Uint8Array;
 }
 
 async function withClient(args: readonly string[], test: (client: Client) => Promise<void>): Promise<void> {
@@ -59,22 +59,22 @@ async function withClient(args: readonly string[], test: (client: Client) => Pro
     }
   };
   const reading = read();
-  let answer = "";
+  let response = "";
   await test({
     async say(text) {
       await clock.settle();
       writes.length = 0;
       await connection.write(latin1Bytes(text));
       await clock.settle();
-      answer = writes.find((write) => write.includes("MSG answer ")) ?? answer;
+      response = writes.find((write) => write.includes("MSG answer ")) ?? response;
       return writes.map((write) =>
         [...write.matchAll(/MSG (answer|message) |PONG/g)].map((found) => found[1]?.[0] ?? "P").join("")
       );
     },
-    answer() {
-      const [line, size] = /MSG answer 1 (\d+)\r\n/.exec(answer)!;
-      const start = answer.indexOf(line) + line.length;
-      return latin1Bytes(answer.slice(start, start + Number(size)));
+    respond() {
+      const [line, size] = /MSG answer 1 (\d+)\r\n/.exec(response)!;
+      const start = response.indexOf(line) + line.length;
+      return latin1Bytes(response.slice(start, start + Number(size)));
     },
   });
   connection.close();
@@ -111,7 +111,7 @@ for (const [store, args] of Object.entries({ memory: [], file: ["-store", "file"
           ackWaitInSecs: 30,
         });
         assert.deepEqual(await client.say(request("_STAN.sub.test-cluster", subscribe)), ["ammm"]);
-        const { ackInbox } = SubscriptionResponse.decode(client.answer());
+        const { ackInbox } = SubscriptionResponse.decode(client.respond());
         const ack = (sequence: number) => request(ackInbox, Ack.encode({ subject: "foo", sequence }));
         // The deliveries that the acks allow arrive no later than the reply to the flush after them.
         assert.deepEqual(await client.say(`${ack(1)}${ack(2)}${ack(3)}PING\r\n`), ["Pmmm"]);

@@ -42,11 +42,11 @@ Deno.test("the JetStream API is served only while the account's JWT grants stora
   });
   const log = new RecordingLog();
   await withEmbedded(granting({}), async (server) => {
-    const answer = (nonce: string) => {
+    const respond = (nonce: string) => {
       const { jwt, sig } = credentials(account, nonce);
       return { jwt, signature: sig };
     };
-    assert.ok(await server.logIn({ answer }));
+    assert.ok(await server.logIn({ respond }));
     const bus = server.openBus("api");
     bus.subscribe("$JS.API.>", ({ buffer, replyStart, replyEnd }) => {
       bus.publish(buffer.slice(replyStart, replyEnd), new TextEncoder().encode("served"));

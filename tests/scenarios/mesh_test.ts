@@ -237,11 +237,11 @@ Deno.test("a route that reads nothing is closed at the write deadline, and publi
     await publisher.ask(quietConnect());
     const batch = `PUB flood 60000\r\n${"x".repeat(60_000)}\r\n`.repeat(10);
     // A slow route applies backpressure to publishers, until it turns out to accept nothing at all.
-    let answered = false;
-    void publisher.ask(batch.repeat(20)).then(() => answered = true);
+    let replied = false;
+    void publisher.ask(batch.repeat(20)).then(() => replied = true);
     await eventually(async () => {
       await clock.advance(100);
-      return answered || undefined;
+      return replied || undefined;
     }, "the end of the wait for the route");
     for (let i = 0; i < 10; i++) assert.equal(await publisher.ask(batch), "");
     assert.equal(server.routes.list().length, 1);
@@ -307,9 +307,9 @@ Deno.test("TLS on routes: handshake first, with certificates on both sides", asy
   await meshed(a, b, c);
   await everybodyHearsEverybody(a, b, c);
   await plain.write(bytes("CONNECT {}\r\n"));
-  const answer = new Uint8Array(64);
-  const read = await plain.read(answer).catch(() => null);
-  assert.ok(read === null || answer[0] === 0x15, "something but a TLS alert came to a plain peer");
+  const response = new Uint8Array(64);
+  const read = await plain.read(response).catch(() => null);
+  assert.ok(read === null || response[0] === 0x15, "something but a TLS alert came to a plain peer");
   plain.close();
   const log = new RecordingLog();
   const stranger = await startMember("stranger", [routePort(a)], {}, {}, { log });

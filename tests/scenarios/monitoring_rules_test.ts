@@ -44,9 +44,9 @@ scenario("monitoring pages: headers, callback, methods, paths", async (fixture) 
   }
 
   for (const method of ["POST", "PUT", "DELETE", "PATCH", "OPTIONS"]) {
-    const answer = await fetch(`${base}/streaming/channelsz`, { method });
-    assert.equal(answer.status, 200, method);
-    assert.equal(JSON.parse(await answer.text()).total, 0, method);
+    const reply = await fetch(`${base}/streaming/channelsz`, { method });
+    assert.equal(reply.status, 200, method);
+    assert.equal(JSON.parse(await reply.text()).total, 0, method);
   }
   const head = await raw(base, "HEAD /streaming/serverz");
   assert.match(head, /^HTTP\/1\.1 200 OK\r\n[^]*content-type: application\/json\r\n[^]*\r\n\r\n$/i);
@@ -97,9 +97,9 @@ scenario("monitoring pages: paths that are not clean are redirected with their q
     ["//connz?limit=5&sort=cid", "/connz?limit=5&sort=cid"],
   ] as const;
   for (const [path, location] of cases) {
-    const answer = await raw(base, `GET ${path}`);
-    assert.match(answer, /^HTTP\/1\.1 301 Moved Permanently\r\n/, path);
-    assert.equal(/^location: (.*)\r$/im.exec(answer)?.[1], location, path);
+    const reply = await raw(base, `GET ${path}`);
+    assert.match(reply, /^HTTP\/1\.1 301 Moved Permanently\r\n/, path);
+    assert.equal(/^location: (.*)\r$/im.exec(reply)?.[1], location, path);
   }
 });
 
@@ -121,9 +121,9 @@ scenario("monitoring pages: links stay where a proxy has put the pages", async (
     for (const link of links) {
       const { pathname, search } = new URL(link, `https://host/proxy${path}`);
       assert.ok(pathname.startsWith("/proxy/"), `${link} on ${path}`);
-      const answer = await fetch(base + pathname.slice("/proxy".length) + search);
-      assert.equal(answer.status, 200, `${link} on ${path}`);
-      await answer.body?.cancel();
+      const reply = await fetch(base + pathname.slice("/proxy".length) + search);
+      assert.equal(reply.status, 200, `${link} on ${path}`);
+      await reply.body?.cancel();
     }
   }
 });
@@ -201,14 +201,14 @@ scenario("NATS pages: parameters of the wrong form are refused by name", async (
     ["/accstatz?unused=x", `Error decoding boolean for 'unused': strconv.ParseBool: parsing "x": invalid syntax`],
   ] as const;
   for (const [path, message] of cases) {
-    const answer = await fetch(base + path);
-    assert.equal(answer.status, 400, path);
-    assert.equal(await answer.text(), message, path);
+    const reply = await fetch(base + path);
+    assert.equal(reply.status, 400, path);
+    assert.equal(await reply.text(), message, path);
   }
   for (const path of ["/healthz?js-enabled=1", "/leafz?subs=1", "/jsz?limit=5", "/stacksz"]) {
-    const answer = await fetch(base + path);
-    assert.equal(answer.status, 200, path);
-    assert.equal(answer.headers.get("Content-Type"), "application/json", path);
-    await answer.body?.cancel();
+    const reply = await fetch(base + path);
+    assert.equal(reply.status, 200, path);
+    assert.equal(reply.headers.get("Content-Type"), "application/json", path);
+    await reply.body?.cancel();
   }
 });

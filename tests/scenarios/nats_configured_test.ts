@@ -129,10 +129,10 @@ const login = (user: string, more: object = {}) => quietConnect({ user, pass: us
 
 async function outcome(server: NatsServer, send: string): Promise<string> {
   const client = await RawNatsClient.connect(server.address.port);
-  const answer = await client.ask(send);
+  const response = await client.ask(send);
   const { closed } = client;
   await client.close();
-  return closed ? `${answer}closed` : answer;
+  return closed ? `${response}closed` : response;
 }
 
 Deno.test("allowed_connection_types: a user without STANDARD is refused", async () => {

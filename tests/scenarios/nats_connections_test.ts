@@ -92,8 +92,8 @@ Deno.test("client port: a topology change is sent after the first PONG, to proto
     assert.equal(info.client_id, modern!.info["client_id"]);
     assert.equal(await old!.ask(""), "");
     await early!.send(quietConnect({ protocol: 1 }) + "PING\r\n");
-    const answer = await early!.until((text) => text.includes("INFO"));
-    assert.match(answer, /^PONG\r\nINFO \{/);
+    const response = await early!.until((text) => text.includes("INFO"));
+    assert.match(response, /^PONG\r\nINFO \{/);
     server.peers.setCluster({ name: "c", peerUrls: [], peerWebSocketUrls: [], peerLeafUrls: [], hadPeers: true });
     const shrunk = await early!.until((text) => text.split("INFO").length === 3);
     assert.deepEqual(JSON.parse(shrunk.slice(shrunk.lastIndexOf("INFO ") + 5)).connect_urls.length, 1);
@@ -122,7 +122,7 @@ Deno.test("client port: random splits of a large mixed script give the same outp
     await whole.close();
     for (let round = 0; round < 20; round++) {
       const client = await RawNatsClient.connect(server.address.port);
-      client.answersPings = false;
+      client.repliesToPings = false;
       for (let at = 0; at < bytes.length;) {
         const end = Math.min(bytes.length, at + 1 + next(round < 10 ? 60_000 : 3_000));
         await client.send(bytes.subarray(at, end));
@@ -192,8 +192,8 @@ Deno.test("client port: a payload that is declared but not sent takes no memory"
 Deno.test("client port: a message published to a pattern reaches the patterns that match it as a text", async () => {
   await withClients({}, 1, async ([client]) => {
     await client!.ask(quietConnect() + "SUB foo.* 1\r\nSUB foo.> 2\r\nSUB foo.bar 3\r\n");
-    const answer = await client!.ask("PUB foo.* 1\r\nx\r\n");
-    assert.deepEqual(answer.match(/MSG \S+ \d/g)!.sort(), ["MSG foo.* 1", "MSG foo.* 2"]);
+    const response = await client!.ask("PUB foo.* 1\r\nx\r\n");
+    assert.deepEqual(response.match(/MSG \S+ \d/g)!.sort(), ["MSG foo.* 1", "MSG foo.* 2"]);
   });
 });
 
@@ -245,7 +245,7 @@ Deno.test("client port: a client that ignores pings is stale; one that sends dat
       await RawNatsClient.connect(server.address.port),
       await RawNatsClient.connect(server.address.port),
     ];
-    mute.answersPings = false;
+    mute.repliesToPings = false;
     for (const client of [mute, busy]) await client.ask(quietConnect());
     for (let half = 0; half < 6; half++) {
       assert.equal(mute.closed, false);
@@ -388,8 +388,8 @@ Deno.test("client port: clients can query their identity and permissions", async
   await withConfigured(config, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
     await client.ask(quietConnect({ user: "s", pass: "s" }) + "SUB _INBOX.a 1\r\n");
-    const answer = await client.ask("PUB $SYS.REQ.USER.INFO _INBOX.a 0\r\n\r\n");
-    const { server: asked, data } = JSON.parse(/^MSG _INBOX\.a 1 \d+\r\n(.*)\r\n$/.exec(answer)![1]!);
+    const response = await client.ask("PUB $SYS.REQ.USER.INFO _INBOX.a 0\r\n\r\n");
+    const { server: asked, data } = JSON.parse(/^MSG _INBOX\.a 1 \d+\r\n(.*)\r\n$/.exec(response)![1]!);
     assert.equal(asked.id, server.serverId);
     assert.deepEqual(data, {
       ...{ user: "s", account: "S" },
@@ -431,8 +431,8 @@ Deno.test("client port: a million subjects used once leave nothing behind", asyn
     for (let round = 0; round < 50; round++) {
       let batch = "";
       for (let i = 0; i < 20_000; i++) batch += `PUB once.${round}.${i} 0\r\n\r\n`;
-      const answer = await client!.ask(batch);
-      assert.equal(answer.split("MSG once.").length - 1, 20_000);
+      const response = await client!.ask(batch);
+      assert.equal(response.split("MSG once.").length - 1, 20_000);
       if (round === 9) before = ownMemory();
     }
     const grown = ownMemory() - before;
@@ -448,12 +448,12 @@ Deno.test("queue groups: each message goes to one member of each group, whatever
     await b!.ask(quietConnect() + "SUB work.> q 1\r\nSUB work.x other 2\r\nSUB work.x 3\r\n");
     await publisher!.ask(quietConnect() + "PUB work.x 1\r\nx\r\n".repeat(1_000));
     const first = (await a!.ask("")).split("MSG work.x 1 ").length - 1;
-    const answer = await b!.ask("");
-    const second = answer.split("MSG work.x 1 ").length - 1;
+    const response = await b!.ask("");
+    const second = response.split("MSG work.x 1 ").length - 1;
     assert.equal(first + second, 1_000);
     assert.ok(first > 400 && first < 600, `${first} of 1000`);
-    assert.equal(answer.split("MSG work.x 2 ").length - 1, 1_000);
-    assert.equal(answer.split("MSG work.x 3 ").length - 1, 1_000);
+    assert.equal(response.split("MSG work.x 2 ").length - 1, 1_000);
+    assert.equal(response.split("MSG work.x 3 ").length - 1, 1_000);
   });
 });
 

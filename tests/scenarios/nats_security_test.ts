@@ -15,10 +15,10 @@ const violation = "-ERR 'Authorization Violation'\r\n";
 /** Returns the response to `send`, and whether the connection stays open. */
 async function outcome(server: NatsServer, send: string): Promise<string> {
   const client = await RawNatsClient.connect(server.address.port);
-  const answer = await client.ask(send);
+  const response = await client.ask(send);
   const closed = client.closed;
   await client.close();
-  return closed ? `${answer}closed` : answer;
+  return closed ? `${response}closed` : response;
 }
 
 const login = (credentials: object) => quietConnect(credentials);
@@ -139,9 +139,9 @@ Deno.test("security: nkeys sign the nonce of their own connection", async () => 
       const client = await RawNatsClient.connect(server.address.port);
       const nonce = client.info["nonce"] as string;
       assert.match(nonce, /^[A-Za-z0-9_-]{15}$/);
-      const answer = await client.ask(login(sign(nonce)));
+      const response = await client.ask(login(sign(nonce)));
       await client.close();
-      return answer;
+      return response;
     };
     const sign = (pair: { sign(data: Uint8Array): Uint8Array }, text: string) =>
       Buffer.from(pair.sign(new TextEncoder().encode(text)));
@@ -303,15 +303,15 @@ Deno.test("security: reserved subjects are for users whose permissions name them
   }));
   const authorization = { users: [...users, { user: "free", password: "free" }], reserved: "top.kept.>" };
   await withEmbedded({ authorization }, async (server) => {
-    assert.ok(await server.logIn({ answer: () => ({ user: "own", password: "own" }) }));
+    assert.ok(await server.logIn({ respond: () => ({ user: "own", password: "own" }) }));
     for (
       const [user, isAllowed] of Object.entries({
         ...{ wide: false, denied: false, own: true, named: true, partly: true, everything: true, free: true },
       })
     ) {
       const client = await as(server, user);
-      const answer = await client.ask("PUB top.kept.a 1\r\nx\r\n");
-      assert.equal(answer, isAllowed ? "" : denied.publish("top.kept.a"), user);
+      const response = await client.ask("PUB top.kept.a 1\r\nx\r\n");
+      assert.equal(response, isAllowed ? "" : denied.publish("top.kept.a"), user);
       await client.close();
     }
   });

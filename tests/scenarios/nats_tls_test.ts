@@ -45,8 +45,8 @@ Deno.test("security: TLS begins after INFO; nothing else is sent in plain text",
     assert.equal(client.info["tls_required"], true);
     assert.equal("tls_verify" in client.info, false);
     const large = "x".repeat(300_000);
-    const answer = await client.ask(quietConnect() + `SUB a 1\r\nPUB a 300000\r\n${large}\r\n`);
-    assert.equal(answer, `MSG a 1 300000\r\n${large}\r\n`);
+    const response = await client.ask(quietConnect() + `SUB a 1\r\nPUB a 300000\r\n${large}\r\n`);
+    assert.equal(response, `MSG a 1 300000\r\n${large}\r\n`);
     const row = JSON.parse(server.monitoring("/connz", new URLSearchParams())!.body).connections[0];
     assert.equal(row.tls_version, "1.3");
     assert.match(row.tls_cipher_suite, /^TLS_[A-Z0-9_]+$/);

@@ -73,8 +73,8 @@ scenario("no admin command crashes the server, whatever its content", async (fix
   const client = await fixture.client(url, "me");
   const connection = await connect({ servers: url, reconnect: false });
   const ask = async (order: string, request: string) => {
-    const answer = await connection.request(`_STAN.admin.test-cluster.${order}`, request, { timeout: 10_000 });
-    const { error = "" } = JSON.parse(answer.string().split("\n")[0]!);
+    const response = await connection.request(`_STAN.admin.test-cluster.${order}`, request, { timeout: 10_000 });
+    const { error = "" } = JSON.parse(response.string().split("\n")[0]!);
     assert.doesNotMatch(error, /failed in server/, `${order} ${request}`);
   };
   await fc.assert(

@@ -107,7 +107,7 @@ Deno.test("clients and leaf nodes are disconnected with the reason when their ac
   const options = optionsFrom(configOf([[account, {}, { exp: Number(clock.wall() / 1_000_000_000n) + 60 }]]));
   const log = new RecordingLog();
   await withEmbedded({ ...options, ...hubOptions(), host: "127.0.0.1", port: 0 }, async (hub) => {
-    const login = { source: "", answer: (nonce: string) => answerAs(account, user, nonce) };
+    const login = { source: "", respond: (nonce: string) => replyAs(account, user, nonce) };
     await withEmbedded(leafOptions(leafPort(hub), { login }), async () => {
       await leafed(hub);
       const client = await connectAs(hub.address.port, account);
@@ -140,7 +140,7 @@ Deno.test("a reload revokes users who are connected", async () => {
 });
 
 /** Returns a leaf node's response to a hub's nonce. */
-function answerAs(account: KeyPair, user: KeyPair, nonce: string) {
+function replyAs(account: KeyPair, user: KeyPair, nonce: string) {
   const jwt = token(account, user, "user", { pub: {}, sub: {}, subs: -1, data: -1, payload: -1 });
   return { jwt, sig: Buffer.from(user.sign(new TextEncoder().encode(nonce))).toString("base64url") };
 }
@@ -149,8 +149,8 @@ Deno.test("a leaf node joins the account of the user whose credentials it has", 
   const [account, user] = [createAccount(), createUser()];
   const options = optionsFrom(configOf([[account, {}]]));
   await withEmbedded({ ...options, ...hubOptions(), host: "127.0.0.1", port: 0 }, async (hub) => {
-    const answer = (nonce: string) => answerAs(account, user, nonce);
-    await withEmbedded(leafOptions(leafPort(hub), { login: { source: "", answer } }), async (leaf) => {
+    const respond = (nonce: string) => replyAs(account, user, nonce);
+    await withEmbedded(leafOptions(leafPort(hub), { login: { source: "", respond } }), async (leaf) => {
       await Promise.all([leafed(hub), leafed(leaf)]);
       const above = await connectAs(hub.address.port, account);
       await above.ask("SUB news 1\r\n");

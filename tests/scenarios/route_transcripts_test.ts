@@ -67,10 +67,10 @@ async function replay(text: string): Promise<void> {
   const messages = gather(bus, ">");
   const peer = await RawNatsClient.connect(routePort(ours));
   await peer.send(text);
-  const answer = await peer.ask("");
+  const response = await peer.ask("");
   const hungUp = /^-ERR/m.test(text);
-  assert.equal(peer.closed, hungUp, answer);
-  assert.doesNotMatch(answer, /-ERR/);
+  assert.equal(peer.closed, hungUp, response);
+  assert.doesNotMatch(response, /-ERR/);
   const isRoute = info.server_id !== undefined && info.route_account === undefined;
   const routes = ours.routes.list().map((route) => route.remoteId);
   assert.deepEqual(routes, isRoute && !hungUp ? [info.server_id] : []);

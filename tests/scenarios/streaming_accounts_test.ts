@@ -59,8 +59,8 @@ async function whoReaches(url: string, users: readonly string[]): Promise<string
   for (const user of users) {
     const client = await RawNatsClient.connect(Number(new URL(url).port));
     const login = user === "" ? {} : { user, pass: user };
-    const answer = await client.ask(quietConnect(login) + "SUB in 1\r\nPUB _STAN.discover.x in 0\r\n\r\n");
-    if (answer.includes("here")) reached.push(user);
+    const response = await client.ask(quietConnect(login) + "SUB in 1\r\nPUB _STAN.discover.x in 0\r\n\r\n");
+    if (response.includes("here")) reached.push(user);
     await client.close();
   }
   return reached;

@@ -20,13 +20,13 @@ async function client({ address }: NatsServer, user: string, pass = user): Promi
 }
 
 /** The JSON in the messages to a subscription. */
-function answersIn(text: string): Record<string, Record<string, unknown>>[] {
+function repliesIn(text: string): Record<string, Record<string, unknown>>[] {
   return [...text.matchAll(/^MSG \S+ \d+ \d+\r\n(\{.*?\n?\})\r\n(?=MSG|$)/gms)].map((match) => JSON.parse(match[1]!));
 }
 
 async function ask(client: RawNatsClient, subject: string, options?: object) {
   const payload = options === undefined ? "" : JSON.stringify(options);
-  return answersIn(await client.ask(`PUB ${subject} in ${payload.length}\r\n${payload}\r\n`));
+  return repliesIn(await client.ask(`PUB ${subject} in ${payload.length}\r\n${payload}\r\n`));
 }
 
 Deno.test("the addressed servers reply to tools' requests in the system account", async () => {
@@ -36,8 +36,8 @@ Deno.test("the addressed servers reply to tools' requests in the system account"
     assert.deepEqual([pong!["server"]!["name"], pong!["statsz"]!["connections"]], ["one", 2]);
     for (const page of ["VARZ", "CONNZ", "SUBSZ", "ROUTEZ", "LEAFZ", "ACCOUNTZ", "HEALTHZ", "JSZ", "GATEWAYZ"]) {
       for (const whom of ["PING", server.serverId]) {
-        const [answer] = await ask(s, `$SYS.REQ.SERVER.${whom}.${page}`, { server_name: "on" });
-        assert.ok(answer?.["data"] !== undefined, page);
+        const [response] = await ask(s, `$SYS.REQ.SERVER.${whom}.${page}`, { server_name: "on" });
+        assert.ok(response?.["data"] !== undefined, page);
       }
     }
     const [health] = await ask(s, "$SYS.REQ.SERVER.PING.HEALTHZ");
@@ -46,7 +46,7 @@ Deno.test("the addressed servers reply to tools' requests in the system account"
     const [named] = await ask(s, "$SYS.REQ.SERVER.PING.CONNZ", { auth: true, acc: "A" });
     const connections = named!["data"]!["connections"] as Record<string, string>[];
     assert.deepEqual(connections.map((row) => row["authorized_user"]), ["a"]);
-    const [wrong] = answersIn(await s.ask("PUB $SYS.REQ.SERVER.PING.VARZ in 1\r\n{\r\n"));
+    const [wrong] = repliesIn(await s.ask("PUB $SYS.REQ.SERVER.PING.VARZ in 1\r\n{\r\n"));
     assert.equal(wrong!["error"]!["code"], 400);
     await Promise.all([s.close(), a.close()]);
   });
@@ -57,8 +57,8 @@ Deno.test("an account may ask about itself, and about no other", async () => {
     const [s, a] = [await client(server, "s"), await client(server, "a")];
     for (const options of [{}, { acc: "SYS" }, { account: "SYS" }, { accounts: ["SYS"] }]) {
       for (const subject of ["$SYS.REQ.ACCOUNT.PING.CONNZ", "$SYS.REQ.SERVER.PING.CONNZ"]) {
-        const [answer] = await ask(a, subject, { ...options, auth: true });
-        const connections = answer!["data"]!["connections"] as Record<string, string>[];
+        const [response] = await ask(a, subject, { ...options, auth: true });
+        const connections = response!["data"]!["connections"] as Record<string, string>[];
         assert.deepEqual(connections.map((row) => row["account"]), ["A"], subject);
       }
       const [traffic] = await ask(a, "$SYS.REQ.ACCOUNT.PING.STATZ", options);
@@ -84,9 +84,9 @@ Deno.test("an account's info lists what it shares, and connections can be filter
   await withConfigured(text, async (server) => {
     const [s, a] = [await client(server, "s"), await client(server, "a")];
     const detailOf = async (account: string) => {
-      const answer = await s.ask(`PUB $SYS.REQ.ACCOUNT.${account}.INFO in 0\r\n\r\n`);
-      assert.equal(answer.split("\n").length, 3, "each answer is one line, for tools that read lines");
-      return answersIn(answer)[0]!["data"] as Record<string, Record<string, unknown>[]>;
+      const response = await s.ask(`PUB $SYS.REQ.ACCOUNT.${account}.INFO in 0\r\n\r\n`);
+      assert.equal(response.split("\n").length, 3, "each answer is one line, for tools that read lines");
+      return repliesIn(response)[0]!["data"] as Record<string, Record<string, unknown>[]>;
     };
     const { exports, mappings } = await detailOf("A");
     assert.deepEqual([exports, mappings], [
@@ -119,7 +119,7 @@ Deno.test("connects, disconnects and refusals are published in the system accoun
     await (await client(server, "a")).close();
     await (await client(server, "a", "wrong")).close();
     await s.until((text) => text.includes("AUTH.ERR"));
-    const told = answersIn(await s.ask("")).map(({ type, client, reason }) => [type, client!["name"], reason]);
+    const told = repliesIn(await s.ask("")).map(({ type, client, reason }) => [type, client!["name"], reason]);
     assert.deepEqual(told, [
       ["io.nats.server.advisory.v1.client_connect", "a's", undefined],
       ["io.nats.server.advisory.v1.client_disconnect", "a's", "Client Closed"],

@@ -258,10 +258,10 @@ Deno.test({
     const browser = await BrowserPage.open(origin, { width: 800, height: 600 });
     try {
       await eventually(async () => await browser.evaluate("document.title") === "a" || undefined, "the page");
-      for (const [allowed, answer] of [[origin, /^one book,10$/], ["https://shop.example", /^refused: /]] as const) {
+      for (const [allowed, response] of [[origin, /^one book,10$/], ["https://shop.example", /^refused: /]] as const) {
         await withConfigured(`websocket { ${PLAIN}, allowed_origins: ["${allowed}"] }`, async (server) => {
           const script = SCRIPT.replace("PORT", `${server.webSocketAddress!.port}`);
-          assert.match(String(await browser.evaluate(script)), answer);
+          assert.match(String(await browser.evaluate(script)), response);
         });
       }
     } finally {

@@ -29,7 +29,7 @@ export interface Invariant {
   /** Called after every event on `node`. */
   happened?(sim: RaftSimulation, node: RaftNode): void;
   /** `node` completed a read that began when `acknowledged` was the last index known to clients. */
-  answered?(node: RaftNode, index: number, acknowledged: number): void;
+  replied?(node: RaftNode, index: number, acknowledged: number): void;
 }
 
 /** At most one leader a term. */
@@ -339,7 +339,7 @@ class LeasesDoNotOverlap implements Invariant {
 class ReadsAreFresh implements Invariant {
   readonly name = "fresh reads";
 
-  answered(node: RaftNode, index: number, acknowledged: number): void {
+  replied(node: RaftNode, index: number, acknowledged: number): void {
     if (index < acknowledged) {
       throw new Violation(this.name, `${node.id} reads at ${index}, but ${acknowledged} had been acknowledged`);
     }

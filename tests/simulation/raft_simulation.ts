@@ -266,7 +266,7 @@ export class RaftSimulation {
       const acknowledged = this.#reads.get(key);
       this.#reads.delete(key);
       if (index === undefined || acknowledged === undefined) continue;
-      for (const invariant of this.#invariants) invariant.answered?.(node, index, acknowledged);
+      for (const invariant of this.#invariants) invariant.replied?.(node, index, acknowledged);
     }
   }
 

@@ -129,7 +129,7 @@ type Request = readonly [
   by: string,
   asker: readonly [string, string],
   answerer: readonly [string, string],
-  answers: number,
+  responses: number,
 ];
 
 const TRIED_REQUESTS: readonly Request[] = [

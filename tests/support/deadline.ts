@@ -23,8 +23,8 @@ export async function eventually<T>(
 ): Promise<T> {
   const end = performance.now() + TEST_TIMEOUT;
   for (;;) {
-    const answer = await ask();
-    if (answer !== undefined) return answer;
+    const response = await ask();
+    if (response !== undefined) return response;
     if (performance.now() > end) throw new Error(`${what} did not happen within ${TEST_TIMEOUT} ms`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -47,7 +47,10 @@ export class JetStreamHosts {
     return eventually(async () => {
       for (const host of this.all) {
         if (!host.process.running) continue;
-        const page = await fetch(`${host.monitorUrl}/streaming/serverz`).then((answer) => answer.json(), () => ({}));
+        const page = await fetch(`${host.monitorUrl}/streaming/serverz`).then(
+          (response) => response.json(),
+          () => ({}),
+        );
         const promoted = host.process.lines.some((line) => line.endsWith("finished leader promotion actions"));
         if (page.role === "Leader" && promoted) return host;
       }

@@ -367,8 +367,8 @@ export class MachineDriver {
   }
 
   /** A client's answer, or silence, to the heartbeat that was asked for. */
-  heartbeat(clientId: string, answered: boolean): void {
-    this.machine.heartbeat(clientId, answered, this.now);
+  heartbeat(clientId: string, replied: boolean): void {
+    this.machine.heartbeat(clientId, replied, this.now);
     this.settle();
   }
 

@@ -35,8 +35,8 @@ export async function tryMappings(port: number): Promise<void> {
   await client.ask(`${quietConnect()}SUB > 1\r\n`);
   const seen: (readonly [string, string?])[] = [];
   for (const [subject] of TRIED_SUBJECTS) {
-    const answer = await client.ask(`PUB ${subject} 1\r\nx\r\n`);
-    const to = /^MSG (\S+) /.exec(answer)?.[1];
+    const response = await client.ask(`PUB ${subject} 1\r\nx\r\n`);
+    const to = /^MSG (\S+) /.exec(response)?.[1];
     seen.push(to === undefined ? [subject] : [subject, to]);
   }
   await client.close();

@@ -202,7 +202,7 @@ export class MemoryBus implements MessageBus {
   readonly #entered: Entered | undefined;
   readonly #own = new Set<Interest>();
   /** Requests in flight, by their reply subject. */
-  readonly #requests = new Map<string, (answer: BusReply) => void>();
+  readonly #requests = new Map<string, (response: BusReply) => void>();
   readonly #connectionListeners: ((connected: boolean) => void)[] = [];
   #onBatchEnd: () => void = () => {};
   #batchEndIsSet = false;
@@ -264,11 +264,11 @@ export class MemoryBus implements MessageBus {
     const reply = `_INBOX.${this.name}.${++this.#net.requests}`;
     return new Promise((resolve) => {
       let cancel: Cancel = () => {};
-      const settle = (answer: BusReply) => {
+      const settle = (response: BusReply) => {
         this.#requests.delete(reply);
         inbox.unsubscribe();
         cancel();
-        resolve(answer);
+        resolve(response);
       };
       const inbox = this.subscribe(reply, (message) => {
         if (message.noResponders) settle({ kind: "no responders" });
@@ -440,10 +440,10 @@ function publishable(subject: string): boolean {
   const before = known.get(subject);
   if (before !== undefined) return before;
   if (known.size > 10_000) known.clear();
-  const answer = subject !== "" && !/\s/.test(subject) &&
+  const response = subject !== "" && !/\s/.test(subject) &&
     subject.split(".").every((token) => token !== "" && token !== "*" && token !== ">");
-  known.set(subject, answer);
-  return answer;
+  known.set(subject, response);
+  return response;
 }
 
 function matches(pattern: readonly string[], tokens: readonly string[]): boolean {

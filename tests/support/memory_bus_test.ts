@@ -48,13 +48,13 @@ Deno.test("a request gets a reply, or fails as it does in NATS", async () => {
     b.publish(reply, message.buffer, message.payloadStart, message.payloadEnd);
   });
   b.subscribe("silent", () => {});
-  const answers = Promise.all([
+  const responses = Promise.all([
     a.request("echo", bytes("hi"), 100),
     a.request("nobody", bytes(""), 100),
     a.request("silent", bytes(""), 100),
   ]);
   await clock.advance(100);
-  assert.deepEqual(await answers, [
+  assert.deepEqual(await responses, [
     { kind: "reply", payload: bytes("hi") },
     { kind: "no responders" },
     { kind: "timeout" },

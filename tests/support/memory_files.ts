@@ -81,9 +81,9 @@ export class MemoryFiles implements Files {
     // A rename across directories is evaluated in both, and must have the same outcome.
     const once: Survival = (change) => {
       if (change.kind !== "entries") return survives(change);
-      const answer = decided.get(change.edits) ?? survives(change);
-      decided.set(change.edits, answer);
-      return answer;
+      const response = decided.get(change.edits) ?? survives(change);
+      decided.set(change.edits, response);
+      return response;
     };
     return new MemoryFiles(this.#root.afterCrash(once));
   }

@@ -59,15 +59,15 @@ export function gather(bus: MessageBus, subject: string): string[] {
 /** Waits until `ask` finds a responder: interest has crossed the route. */
 export async function responds(bus: MessageBus, subject: string): Promise<void> {
   await eventually(async () => {
-    const answer = await bus.request(subject, bytes("?"), 2_000);
-    return answer.kind === "reply" || undefined;
+    const response = await bus.request(subject, bytes("?"), 2_000);
+    return response.kind === "reply" || undefined;
   }, `an answer on ${subject}`);
 }
 
 /** Makes a bus answer requests on `subject` with its name. */
-export function serve(bus: MessageBus, subject: string, answer: string): { unsubscribe(): void } {
+export function serve(bus: MessageBus, subject: string, response: string): { unsubscribe(): void } {
   return bus.subscribe(subject, (message) => {
-    bus.publish(message.buffer.slice(message.replyStart, message.replyEnd), bytes(answer));
+    bus.publish(message.buffer.slice(message.replyStart, message.replyEnd), bytes(response));
   });
 }
 

@@ -72,9 +72,9 @@ const plays: Readonly<Record<string, Play>> = {
     await stan.connect(name);
     const seen: string[] = [];
     const ask = async (fields: Record<string, unknown>) => {
-      const answer = await stan.subscribe(name, name, fields);
-      seen.push(typeof answer === "string" ? answer : "accepted");
-      return answer;
+      const response = await stan.subscribe(name, name, fields);
+      seen.push(typeof response === "string" ? response : "accepted");
+      return response;
     };
     await ask({});
     const durable = await ask({ durableName: "d" }) as RawSubscription;

@@ -8,7 +8,7 @@ export async function runProbe(port: number, probe: Probe, oneByOne = false): Pr
   const client = await RawNatsClient.connect(port);
   const start = probe.connect === null ? "" : quietConnect(probe.connect ?? {});
   try {
-    client.answersPings = !oneByOne;
+    client.repliesToPings = !oneByOne;
     assert.equal(await client.ask(start + probe.send, oneByOne), probe.expect, probe.name);
     assert.equal(client.closed, probe.closes === true, `${probe.name}: ${client.closed ? "closed" : "open"}`);
   } finally {

@@ -41,9 +41,9 @@ export class RawNatsClient {
    * Whether to answer the server's pings. Turn it off to simulate a dead client, or to send pieces without
    * interleaving.
    */
-  answersPings = true;
+  repliesToPings = true;
   readonly #connection: Pipe;
-  readonly #answer = new ServerOutput();
+  readonly #response = new ServerOutput();
   /** Settles when everything so far is sent, so that nothing is interleaved with the pieces of a text. */
   #sent: Promise<void> = Promise.resolve();
   #changed: (() => void)[] = [];
@@ -65,17 +65,17 @@ export class RawNatsClient {
 
   /** How often the server has pinged. */
   get pings(): number {
-    return this.#answer.pings;
+    return this.#response.pings;
   }
 
   /** The unread input since INFO: whole lines and messages, one character per byte, without the server's pings. */
   get received(): string {
-    return this.#answer.text;
+    return this.#response.text;
   }
 
   async readInfo(): Promise<void> {
     await this.until((text) => text !== "");
-    this.info = JSON.parse(this.#answer.takeLine().slice("INFO ".length));
+    this.info = JSON.parse(this.#response.takeLine().slice("INFO ".length));
   }
 
   /** Sends a text with one byte per character. A closed connection is not an error. */
@@ -116,13 +116,13 @@ export class RawNatsClient {
     const pongs = 1 + (sent.match(/(^|\n)ping/gi)?.length ?? 0);
     if (bytewise) { for (const byte of sent) await this.send(byte); }
     await this.send(`${bytewise ? "" : sent}PING\r\n`);
-    while (!this.closed && this.#answer.pongs < pongs) await this.#change();
-    return this.#answer.takeTo(pongs);
+    while (!this.closed && this.#response.pongs < pongs) await this.#change();
+    return this.#response.takeTo(pongs);
   }
 
   /** Returns what was {@link received}, and forgets it. */
   take(): string {
-    return this.#answer.take();
+    return this.#response.take();
   }
 
   async close(): Promise<void> {
@@ -140,14 +140,14 @@ export class RawNatsClient {
       for (;;) {
         const count = await this.#connection.read(buffer);
         if (count === null) break;
-        const pings = this.#answer.add(latin1(buffer.subarray(0, count)));
-        if (pings > 0 && this.answersPings) void this.send("PONG\r\n".repeat(pings));
+        const pings = this.#response.add(latin1(buffer.subarray(0, count)));
+        if (pings > 0 && this.repliesToPings) void this.send("PONG\r\n".repeat(pings));
         this.#wake();
       }
     } catch {
       // A reset counts as closed.
     }
-    this.#answer.end();
+    this.#response.end();
     this.closed = true;
     this.#wake();
   }

@@ -93,17 +93,17 @@ export class RawStan {
       });
     }
     const request = { clientId, heartbeatInbox, protocol: 1, connId: bytesOf(`conn-${clientId}`), ...fields };
-    const answer = await this.request(`_STAN.discover.${this.#clusterId}`, ConnectRequest.encode(request), timeout);
-    if (answer === undefined) throw new Error(`no answer to the connect request of ${clientId}`);
-    return ConnectResponse.decode(answer);
+    const response = await this.request(`_STAN.discover.${this.#clusterId}`, ConnectRequest.encode(request), timeout);
+    if (response === undefined) throw new Error(`no answer to the connect request of ${clientId}`);
+    return ConnectResponse.decode(response);
   }
 
   /** The error text; empty when stored. */
   async publish(clientId: string, channel: string, text = "x", fields: Partial<PubMsg> = {}): Promise<string> {
     const message = { clientId, guid: crypto.randomUUID(), subject: channel, data: bytesOf(text), ...fields };
-    const answer = await this.request(`_STAN.pub.${this.#clusterId}.${channel}`, PubMsg.encode(message));
-    if (answer === undefined) return "no answer";
-    return PubAck.decode(answer).error;
+    const response = await this.request(`_STAN.pub.${this.#clusterId}.${channel}`, PubMsg.encode(message));
+    if (response === undefined) return "no answer";
+    return PubAck.decode(response).error;
   }
 
   async publishMany(clientId: string, channel: string, count: number): Promise<void> {
@@ -120,9 +120,9 @@ export class RawStan {
     const subscription = new RawSubscription(this, clientId, channel, inbox);
     this.#carrier.subscribe(inbox, (payload) => subscription.arrived(MsgProto.decode(payload)));
     const request = { clientId, subject: channel, inbox, maxInFlight: 1024, ackWaitInSecs: 30, ...fields };
-    const answer = await this.request(`_STAN.sub.${this.#clusterId}`, SubscriptionRequest.encode(request));
-    if (answer === undefined) return "no answer";
-    const { error, ackInbox } = SubscriptionResponse.decode(answer);
+    const response = await this.request(`_STAN.sub.${this.#clusterId}`, SubscriptionRequest.encode(request));
+    if (response === undefined) return "no answer";
+    const { error, ackInbox } = SubscriptionResponse.decode(response);
     subscription.ackInbox = ackInbox;
     return error === "" ? subscription : error;
   }
@@ -140,13 +140,13 @@ export class RawStan {
 
   /** Sends an unsubscribe or a subscription close request, and returns its error text. */
   async leave(how: "unsub" | "subclose", request: Partial<UnsubscribeRequest>): Promise<string> {
-    const answer = await this.request(`_STAN.${how}.${this.#clusterId}`, UnsubscribeRequest.encode(request));
-    return answer === undefined ? "no answer" : SubscriptionResponse.decode(answer).error;
+    const response = await this.request(`_STAN.${how}.${this.#clusterId}`, UnsubscribeRequest.encode(request));
+    return response === undefined ? "no answer" : SubscriptionResponse.decode(response).error;
   }
 
   async close(clientId: string): Promise<string> {
-    const answer = await this.request(`_STAN.close.${this.#clusterId}`, CloseRequest.encode({ clientId }));
-    return answer === undefined ? "no answer" : CloseResponse.decode(answer).error;
+    const response = await this.request(`_STAN.close.${this.#clusterId}`, CloseRequest.encode({ clientId }));
+    return response === undefined ? "no answer" : CloseResponse.decode(response).error;
   }
 }
 

@@ -24,10 +24,10 @@ export async function quietClient(server: NatsServer, more: object = {}): Promis
 }
 
 /** Sends `text`, and returns the response and whether the server closed the connection. */
-export async function probeRoute(port: number, text: string): Promise<[answer: string, closed: boolean]> {
+export async function probeRoute(port: number, text: string): Promise<[response: string, closed: boolean]> {
   const peer = await RawNatsClient.connect(port);
-  const answer = await peer.ask(text);
+  const response = await peer.ask(text);
   const { closed } = peer;
   await peer.close();
-  return [answer, closed];
+  return [response, closed];
 }

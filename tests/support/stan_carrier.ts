@@ -50,8 +50,8 @@ const decoder = new TextDecoder();
 export function virtualCarrier(bus: MessageBus, clock: VirtualClock): StanCarrier {
   return {
     async request(subject, payload, timeout = TEST_TIMEOUT) {
-      const answer = await bus.request(subject, payload, timeout);
-      return answer.kind === "reply" ? answer.payload : undefined;
+      const response = await bus.request(subject, payload, timeout);
+      return response.kind === "reply" ? response.payload : undefined;
     },
     publish(subject, payload, reply) {
       if (reply === undefined) bus.publish(encoder.encode(subject), payload);

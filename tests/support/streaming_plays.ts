@@ -48,33 +48,33 @@ const garbage = new Uint8Array([0xff, 0xff, 0xff]);
 const plays: Readonly<Record<string, Play>> = {
   "connecting": async (stan, name) => {
     const ids = ["", "a b", "a:b", "a.b", "a,b", "!", `${name}-1`];
-    const answers: unknown[] = [];
-    for (const id of ids) answers.push(said(await stan.connect(id)));
-    answers.push(said(await stan.connect(`${name}-2`, { protocol: 0, pingInterval: 5, pingMaxOut: 3 })));
-    answers.push(said(await stan.connect(`${name}-3`, { pingInterval: 5, pingMaxOut: 3 })));
-    answers.push(said(await stan.connect(`${name}-4`, { pingInterval: -1, pingMaxOut: 0 })));
-    answers.push(said(await stan.connect(`${name}-3`)));
+    const responses: unknown[] = [];
+    for (const id of ids) responses.push(said(await stan.connect(id)));
+    responses.push(said(await stan.connect(`${name}-2`, { protocol: 0, pingInterval: 5, pingMaxOut: 3 })));
+    responses.push(said(await stan.connect(`${name}-3`, { pingInterval: 5, pingMaxOut: 3 })));
+    responses.push(said(await stan.connect(`${name}-4`, { pingInterval: -1, pingMaxOut: 0 })));
+    responses.push(said(await stan.connect(`${name}-3`)));
     const empty = await stan.request("_STAN.discover.test-cluster", new Uint8Array(0));
-    answers.push(ConnectResponse.decode(empty!).error);
-    return answers;
+    responses.push(ConnectResponse.decode(empty!).error);
+    return responses;
   },
 
   "what cannot be decoded": async (stan) => {
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     for (const subject of ["discover.test-cluster", "pub.test-cluster.x", "sub.test-cluster", "unsub.test-cluster"]) {
-      answers.push(await stan.request(`_STAN.${subject}`, garbage));
+      responses.push(await stan.request(`_STAN.${subject}`, garbage));
     }
     for (const subject of ["subclose.test-cluster", "close.test-cluster"]) {
-      answers.push(
+      responses.push(
         await stan.request(`_STAN.${subject}`, garbage),
         await stan.request(`_STAN.${subject}`, new Uint8Array(0)),
       );
     }
-    answers.push(await stan.request("_STAN.unsub.test-cluster", new Uint8Array(0)));
-    answers.push(await stan.request("_STAN.pub.test-cluster.x", new Uint8Array(0)));
-    answers.push(await stan.request("_STAN.discover.test-cluster.pings", new Uint8Array(0), 300));
-    answers.push(await stan.request("_STAN.discover.test-cluster.pings", garbage, 300));
-    return answers;
+    responses.push(await stan.request("_STAN.unsub.test-cluster", new Uint8Array(0)));
+    responses.push(await stan.request("_STAN.pub.test-cluster.x", new Uint8Array(0)));
+    responses.push(await stan.request("_STAN.discover.test-cluster.pings", new Uint8Array(0), 300));
+    responses.push(await stan.request("_STAN.discover.test-cluster.pings", garbage, 300));
+    return responses;
   },
 
   "pings": async (stan, name) => {
@@ -100,31 +100,31 @@ const plays: Readonly<Record<string, Play>> = {
 
   "publish requests": async (stan, name) => {
     await stan.connect(name);
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     for (const channel of ["", ".a", "a.", "a..b", "a/b", "a*", "*", "a.>", ">"]) {
-      answers.push(await stan.publish(name, "x", "x", { subject: channel }));
+      responses.push(await stan.publish(name, "x", "x", { subject: channel }));
     }
-    answers.push(await stan.publish(name, `${name}.Case`));
-    answers.push((await stan.publish(name, `${name}.case`)).replaceAll(name, "NAME"));
-    answers.push(await stan.publish("nobody", name));
-    answers.push(await stan.publish("nobody", name, "x", { connId: bytesOf(`conn-${name}`) }));
-    answers.push(await stan.publish(name, name, "x", { connId: bytesOf("wrong") }));
-    answers.push(await stan.publish(name, name, "x", { guid: "" }));
-    answers.push(await stan.publish(name, name, "x", { reply: "some reply" }));
+    responses.push(await stan.publish(name, `${name}.Case`));
+    responses.push((await stan.publish(name, `${name}.case`)).replaceAll(name, "NAME"));
+    responses.push(await stan.publish("nobody", name));
+    responses.push(await stan.publish("nobody", name, "x", { connId: bytesOf(`conn-${name}`) }));
+    responses.push(await stan.publish(name, name, "x", { connId: bytesOf("wrong") }));
+    responses.push(await stan.publish(name, name, "x", { guid: "" }));
+    responses.push(await stan.publish(name, name, "x", { reply: "some reply" }));
     const all = await stan.sub(name, name);
     await all.atLeast(2);
-    answers.push(
+    responses.push(
       all.messages.map(({ subject, reply, data }) => [subject === name, reply, new TextDecoder().decode(data)]),
     );
-    return answers;
+    return responses;
   },
 
   "subscribe requests": async (stan, name) => {
     await stan.connect(name);
-    const answers: unknown[] = [];
+    const responses: unknown[] = [];
     const ask = async (fields: Record<string, unknown>, client = name, channel = name) => {
-      const answer = await stan.subscribe(client, channel, fields);
-      answers.push(typeof answer === "string" ? answer.replaceAll(name, "NAME") : answer.ackInbox.length);
+      const result = await stan.subscribe(client, channel, fields);
+      responses.push(typeof result === "string" ? result.replaceAll(name, "NAME") : result.ackInbox.length);
     };
     await ask({ clientId: "" });
     await ask({ ackWaitInSecs: 0 });
@@ -140,7 +140,7 @@ const plays: Readonly<Record<string, Play>> = {
     await ask({ queueGroup: "g", durableName: "d" });
     await ask({}, name, name.toUpperCase());
     await ask({ maxInFlight: 0, ackWaitInSecs: 0 });
-    return answers;
+    return responses;
   },
 
   "start positions": async (stan, name) => {
@@ -242,10 +242,10 @@ const plays: Readonly<Record<string, Play>> = {
   "clients whose connections died come back at once": async (stan, name) => {
     const ids = Array.from({ length: 10 }, (_, i) => `${name}-${i}`);
     for (const id of ids) await stan.connect(id, {}, { isThere: false });
-    const answers = await Promise.all(ids.map((id) => stan.connect(id, { connId: bytesOf(`new-${id}`) })));
+    const responses = await Promise.all(ids.map((id) => stan.connect(id, { connId: bytesOf(`new-${id}`) })));
     const publish = (id: string, connId: string) => stan.publish(id, name, "x", { connId: bytesOf(connId) });
     return [
-      answers.map(({ error }) => error),
+      responses.map(({ error }) => error),
       await publish(ids[3]!, `conn-${ids[3]}`),
       await publish(ids[3]!, `new-${ids[3]}`),
     ];
@@ -269,7 +269,7 @@ const plays: Readonly<Record<string, Play>> = {
 
   "what was published before a close is stored": async (stan, name) => {
     await stan.connect(name);
-    const answers = stan.gather(`${name}.acks`);
+    const responses = stan.gather(`${name}.acks`);
     for (let i = 0; i < 1_000; i++) {
       stan.send(`_STAN.pub.test-cluster.${name}`, pubMsg(name, name, `g${i}`), `${name}.acks`);
     }
@@ -277,8 +277,8 @@ const plays: Readonly<Record<string, Play>> = {
     await stan.connect(`${name}-2`);
     const all = await stan.sub(`${name}-2`, name);
     await all.atLeast(1_000);
-    await answers.atLeast(1_000);
-    return [closed, answers.all.length, all.messages.length];
+    await responses.atLeast(1_000);
+    return [closed, responses.all.length, all.messages.length];
   },
 
   "messages come before the acks of their publishers": async (stan, name) => {

@@ -44,7 +44,7 @@ export interface AdminClientOptions {
 
 /** The replies of the reachable servers, and the servers that are missing. */
 export interface Present<T> {
-  readonly answers: readonly AdminReply<T>[];
+  readonly responses: readonly AdminReply<T>[];
   readonly missing: readonly ChannelServer[];
 }
 
@@ -119,12 +119,12 @@ export class AdminClient {
 
   /** Returns the reply of the one responsible server. Rejects with CommandFailed, also if the server refuses. */
   async ask<T extends object>(command: AdminCommand, request: object, bytes?: Uint8Array): Promise<AdminReply<T>> {
-    return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).answers);
+    return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).responses);
   }
 
   /** Like {@link ask}, but retries quickly: the server may step down and leave the reply to its successor. */
   async askSuccessor<T extends object>(command: AdminCommand, request: object): Promise<AdminReply<T>> {
-    return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).answers);
+    return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).responses);
   }
 
   /** Returns how many payload bytes fit into a request after its JSON object. */
@@ -141,10 +141,10 @@ export class AdminClient {
     request: object,
     channels?: readonly string[],
   ): Promise<readonly AdminReply<T>[]> {
-    const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "all", channels });
-    const refusal = answers.find(({ error }) => error !== undefined);
+    const { responses, missing } = await this.#askSeveral<T>(command, request, { wanted: "all", channels });
+    const refusal = responses.find(({ error }) => error !== undefined);
     if (refusal !== undefined) throw new CommandFailed(`server ${refusal.server}: ${asTyped(refusal.error!)}`);
-    if (missing.length === 0) return answers;
+    if (missing.length === 0) return responses;
     const ids = missing.map(({ server }) => server).join(",");
     const text = `${missing.map(absenceOf).join("; ")}. Start what is stopped, or leave it out with --without ${ids}`;
     throw new CommandFailed(text, false, NO_REPLY);
@@ -152,8 +152,8 @@ export class AdminClient {
 
   /** Like {@link askAll}, but accepts a partial result. */
   async askPresent<T extends object>(command: AdminCommand, request: object): Promise<Present<T>> {
-    const { answers, missing } = await this.#askSeveral<T>(command, request, { wanted: "those there" });
-    return { answers: answers.filter(({ error }) => error === undefined), missing };
+    const { responses, missing } = await this.#askSeveral<T>(command, request, { wanted: "those there" });
+    return { responses: responses.filter(({ error }) => error === undefined), missing };
   }
 
   async #askSeveral<T extends object>(
@@ -162,7 +162,7 @@ export class AdminClient {
     scope: ResponderScope,
   ): Promise<Present<T>> {
     const present = await this.#ask<T>(command, payloadOf(request), { ...scope, without: this.#without });
-    accepted(present.answers);
+    accepted(present.responses);
     return present;
   }
 
@@ -178,8 +178,8 @@ export class AdminClient {
     const inbox = `_INBOX.${this.#nuid.next()}`;
     const gather = new ScatterGather({ bus: this.#bus, clock, inbox, timeout, denials: this.#denials }, responders);
     await gather.run(subject, request, this.#wait);
-    const { answers, missing } = responders;
-    if (answers.length > 0) return { answers: answers as AdminReply<T>[], missing };
+    const { responses, missing } = responders;
+    if (responses.length > 0) return { responses: responses as AdminReply<T>[], missing };
     if (this.#denials.denial !== undefined) throw this.#denials.denial;
     throw new CommandFailed(this.#silence, false, NO_REPLY);
   }
@@ -192,10 +192,10 @@ export class AdminClient {
 }
 
 /** Returns the first reply that is not a refusal. Throws CommandFailed if all are. */
-function accepted<T extends object>(answers: readonly AdminReply<T>[]): AdminReply<T> {
-  const found = answers.find(({ error, gone }) => error === undefined && gone !== true) ??
-    answers.find(({ error }) => error === undefined);
-  if (found === undefined) throw new CommandFailed(asTyped(answers[0]!.error!));
+function accepted<T extends object>(responses: readonly AdminReply<T>[]): AdminReply<T> {
+  const found = responses.find(({ error, gone }) => error === undefined && gone !== true) ??
+    responses.find(({ error }) => error === undefined);
+  if (found === undefined) throw new CommandFailed(asTyped(responses[0]!.error!));
   return found;
 }
 

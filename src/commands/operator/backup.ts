@@ -39,12 +39,12 @@ export const backup = singleCommand({
   async run(call) {
     const path = call.words[0]!;
     const channels = choiceOf(call.option("channels"));
-    const answers = await call.admin.askAll<{ items: (CopiedChannel | CopiedSubscription)[]; omits_accounts?: true }>(
+    const responses = await call.admin.askAll<{ items: (CopiedChannel | CopiedSubscription)[]; omits_accounts?: true }>(
       "backup.state",
       { channels },
       channels,
     );
-    const items = answers.flatMap((answer) => answer.items);
+    const items = responses.flatMap((response) => response.items);
     checkChoice(channels, items.flatMap((item) => item.kind === "channel" ? [item.name] : []));
     const target = call.target(path);
     let lost: number;
@@ -59,7 +59,7 @@ export const backup = singleCommand({
       target.abandon();
       throw error;
     }
-    const omitsAccounts = answers.some((answer) => answer.omits_accounts === true);
+    const omitsAccounts = responses.some((response) => response.omits_accounts === true);
     if (lost === 0 && !omitsAccounts) return;
     if (lost === 0) throw new CommandFailed(OTHER_ACCOUNTS, false, INCOMPLETE);
     if (omitsAccounts) call.report(`${OTHER_ACCOUNTS}\n`);
@@ -120,15 +120,15 @@ class Copying {
     const { clock } = this.#call;
     for (let from: Sequence = first_seq; from <= last_seq;) {
       const asked = clock.now();
-      const answer = await this.#call.admin.ask<Piece>("backup.read", {
+      const response = await this.#call.admin.ask<Piece>("backup.read", {
         ...{ channel: name, incarnation, last_seq, from, to: last_seq },
       });
       const took = clock.now() - asked;
-      if (answer.gone === true) {
+      if (response.gone === true) {
         this.#call.report(`channel ${shown(name)} was removed meanwhile: it is not in the backup\n`);
         return this.#writer.add({ kind: "removed", value: {} });
       }
-      const { first, next, begins, busy, bytes } = answer;
+      const { first, next, begins, busy, bytes } = response;
       this.#fill(name, Math.max(from, begins), first);
       if (next > first) this.#writer.add({ kind: "messages", value: { first, bytes } });
       this.#progress.add(next - first);

@@ -77,8 +77,8 @@ export async function jetStreamTarget({ admin }: Invocation, id: string): Promis
 export async function stanTarget({ admin, io, options }: Invocation, id: string): Promise<BenchTarget> {
   const channel = `_BENCH.${id}`;
   const find = async () => {
-    const { answers } = await admin.askPresent<{ channels: ChannelView[] }>("channel.ls", {});
-    return answers.flatMap(({ channels }) => channels).find(({ name }) => name === channel);
+    const { responses } = await admin.askPresent<{ channels: ChannelView[] }>("channel.ls", {});
+    return responses.flatMap(({ channels }) => channels).find(({ name }) => name === channel);
   };
   await find();
   const system = io.systemWith(io.files);

@@ -14,8 +14,8 @@ const ls: Verb = {
   summary: "List all channels",
   words: [0, 0],
   async run(call) {
-    const answers = await call.askPresent<{ channels: ChannelView[] }>("channel.ls", {});
-    const channels = answers.flatMap((answer) => answer.channels).sort((a, b) => a.name < b.name ? -1 : 1);
+    const responses = await call.askPresent<{ channels: ChannelView[] }>("channel.ls", {});
+    const channels = responses.flatMap((response) => response.channels).sort((a, b) => a.name < b.name ? -1 : 1);
     const rows = channels.map(({ name, msgs, bytes, first_seq, last_seq, subs_count, last_time }) => {
       return [name, msgs, formatBytes(bytes), first_seq, last_seq, subs_count, last_time];
     });
@@ -50,12 +50,12 @@ const purge: Verb = {
       return call.tell({ removed: 0 }, `channel ${shown(name)} has no such messages`);
     }
     call.confirm(`Remove messages ${first_seq} to ${before - 1} of channel ${shown(name)}?`);
-    const answer = await call.admin.ask<{ channel: ChannelView }>("channel.purge", {
+    const response = await call.admin.ask<{ channel: ChannelView }>("channel.purge", {
       ...{ channel: name, incarnation, last_seq, before },
     });
-    if (answer.gone === true) throw new CommandFailed(`channel ${shown(name)} was removed meanwhile`);
+    if (response.gone === true) throw new CommandFailed(`channel ${shown(name)} was removed meanwhile`);
     const removed = `messages ${first_seq} to ${before - 1} of channel ${shown(name)} are removed`;
-    call.tell(answer.channel, `${removed}, ${answer.channel.msgs} are left`);
+    call.tell(response.channel, `${removed}, ${response.channel.msgs} are left`);
   },
 };
 
@@ -106,13 +106,13 @@ const requeue: Verb = {
     const counts = new Map<string, number>();
     for (let next = Math.max(channel.first_seq, 1); next <= upTo;) {
       const request = { channel: name, incarnation, last_seq, up_to: upTo };
-      const answer = await call.admin.ask<{ requeued: number; next: Sequence; to?: string }>(
+      const response = await call.admin.ask<{ requeued: number; next: Sequence; to?: string }>(
         "channel.requeue",
         request,
       );
-      if (answer.gone === true) throw new CommandFailed(`channel ${shown(name)} was removed meanwhile`);
-      if (answer.to !== undefined) counts.set(answer.to, (counts.get(answer.to) ?? 0) + answer.requeued);
-      next = answer.next;
+      if (response.gone === true) throw new CommandFailed(`channel ${shown(name)} was removed meanwhile`);
+      if (response.to !== undefined) counts.set(response.to, (counts.get(response.to) ?? 0) + response.requeued);
+      next = response.next;
     }
     const texts = [...counts].map(([to, count]) => `${count} to channel ${shown(to)}`);
     const text = texts.length === 0 ? `channel ${shown(name)} has no dead letters` : `put back: ${texts.join(", ")}`;

@@ -9,10 +9,10 @@ const ls: Verb = {
   summary: "List all clients",
   words: [0, 0],
   async run(call) {
-    const answers = await call.askPresent<{ clients: ClientView[] }>("client.ls", {});
+    const responses = await call.askPresent<{ clients: ClientView[] }>("client.ls", {});
     const clients = new Map<string, ClientView>();
     // With partitioning each server knows every client, but counts only its own subscriptions.
-    for (const client of answers.flatMap((answer) => answer.clients)) {
+    for (const client of responses.flatMap((response) => response.clients)) {
       const subs_count = client.subs_count + (clients.get(client.id)?.subs_count ?? 0);
       clients.set(client.id, { ...client, subs_count });
     }

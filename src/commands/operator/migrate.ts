@@ -292,9 +292,9 @@ async function removeLeftOver({ call, jetstream, target, channel, subscriptions 
 /** Marks the subscription as moved and returns its position. Throws CommandFailed. */
 async function moved(call: Invocation, of: Look, how: object): Promise<CopiedSubscription> {
   const request = { ...requestFor(of), ...how };
-  const answer = await call.admin.ask<{ subscription: CopiedSubscription }>("sub.move", request);
-  if (answer.gone === true) throw new CommandFailed("it was removed meanwhile");
-  return answer.subscription;
+  const response = await call.admin.ask<{ subscription: CopiedSubscription }>("sub.move", request);
+  if (response.gone === true) throw new CommandFailed("it was removed meanwhile");
+  return response.subscription;
 }
 
 function requestFor({ channel, subscriptions }: Look): object {

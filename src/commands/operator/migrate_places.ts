@@ -29,8 +29,8 @@ export async function listAll({ admin }: Invocation): Promise<Around> {
   const channels = await admin.askAll<Pick<Around, "channels">>("channel.ls", {});
   const subscriptions = await admin.askAll<Pick<Around, "subscriptions">>("sub.ls", {});
   return {
-    channels: channels.flatMap((answer) => answer.channels),
-    subscriptions: subscriptions.flatMap((answer) => answer.subscriptions),
+    channels: channels.flatMap((response) => response.channels),
+    subscriptions: subscriptions.flatMap((response) => response.subscriptions),
   };
 }
 
@@ -138,22 +138,22 @@ export function sourceOf({ CopyFailed, messagesIn }: JetStreamModule, admin: Adm
     clusterId: admin.clusterId,
     channels: () =>
       told(async () => {
-        const answers = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {});
-        return answers.flatMap((answer) => answer.channels);
+        const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {});
+        return responses.flatMap((response) => response.channels);
       }),
     look: ({ name, incarnation, last_seq }) =>
       told(async () => {
         const seen = { channel: name, incarnation, last_seq };
-        const answer = await admin.ask<{ channel: ChannelView }>("channel.info", seen);
-        if (answer.gone === true) throw new CommandFailed("the channel was removed");
-        return answer.channel;
+        const response = await admin.ask<{ channel: ChannelView }>("channel.info", seen);
+        if (response.gone === true) throw new CommandFailed("the channel was removed");
+        return response.channel;
       }),
     read: ({ name, incarnation, last_seq }, from) =>
       told(async () => {
         const range = { channel: name, incarnation, last_seq, from, to: last_seq };
-        const answer = await admin.ask<{ first: Sequence; next: Sequence; bytes: Uint8Array }>("backup.read", range);
-        if (answer.gone === true) throw new CommandFailed("the channel was removed");
-        return { messages: messagesIn(answer.bytes, answer.first), next: answer.next };
+        const response = await admin.ask<{ first: Sequence; next: Sequence; bytes: Uint8Array }>("backup.read", range);
+        if (response.gone === true) throw new CommandFailed("the channel was removed");
+        return { messages: messagesIn(response.bytes, response.first), next: response.next };
       }),
   };
 }

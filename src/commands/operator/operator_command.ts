@@ -72,9 +72,9 @@ export class Invocation {
 
   /** Returns the replies of the reachable servers, and reports the others. */
   async askPresent<T extends object>(name: AdminCommand, request: object): Promise<readonly AdminReply<T>[]> {
-    const { answers, missing } = await this.admin.askPresent<T>(name, request);
+    const { responses, missing } = await this.admin.askPresent<T>(name, request);
     for (const server of missing) this.report(`incomplete: ${absenceOf(server)}\n`);
-    return answers;
+    return responses;
   }
 
   /** Writes progress or a remark to standard error. */

@@ -32,7 +32,7 @@ export class Responders {
   readonly #scope: ResponderScope;
   readonly #askedAt: Millis;
   /** In the order of each server's first reply. */
-  readonly #answers = new Map<string, ReplyHead>();
+  readonly #responses = new Map<string, ReplyHead>();
   #lastNews: Millis;
 
   constructor(scope: ResponderScope, now: Millis) {
@@ -41,25 +41,27 @@ export class Responders {
   }
 
   /** Adds a server's complete reply. Its latest one counts, because it has the newest list of peers. */
-  add(answer: ReplyHead, now: Millis): void {
-    if (this.#scope.without?.includes(answer.server) === true) return;
-    const own = channelsOf(answer);
+  add(response: ReplyHead, now: Millis): void {
+    if (this.#scope.without?.includes(response.server) === true) return;
+    const own = channelsOf(response);
     // Two servers never share a channel, so the earlier one has stopped.
-    for (const [server, before] of this.#answers) {
-      if (server !== answer.server && firstOverlap(own, channelsOf(before)) !== undefined) this.#answers.delete(server);
+    for (const [server, before] of this.#responses) {
+      if (server !== response.server && firstOverlap(own, channelsOf(before)) !== undefined) {
+        this.#responses.delete(server);
+      }
     }
-    if (!this.#answers.has(answer.server)) this.#lastNews = now;
-    this.#answers.set(answer.server, answer);
+    if (!this.#responses.has(response.server)) this.#lastNews = now;
+    this.#responses.set(response.server, response);
   }
 
-  get answers(): readonly ReplyHead[] {
-    return [...this.#answers.values()];
+  get responses(): readonly ReplyHead[] {
+    return [...this.#responses.values()];
   }
 
   /** The servers that others have listed and that have not replied. */
   get missing(): readonly ChannelServer[] {
     const named = new Map<string, ChannelServer>();
-    for (const { server, state, channels } of this.answers.flatMap(({ servers }) => servers ?? [])) {
+    for (const { server, state, channels } of this.responses.flatMap(({ servers }) => servers ?? [])) {
       const before = named.get(server) ?? { state, channels };
       named.set(server, {
         server,
@@ -68,21 +70,21 @@ export class Responders {
       });
     }
     const { channels: wanted, without } = this.#scope;
-    const answered = this.answers.flatMap(channelsOf);
+    const replied = this.responses.flatMap(channelsOf);
     return [...named.values()].filter(({ server, channels }) => {
-      if (this.#answers.has(server) || without?.includes(server) === true) return false;
+      if (this.#responses.has(server) || without?.includes(server) === true) return false;
       if (channels.length === 0) return true;
-      return firstOverlap(channels, answered) === undefined && firstOverlap(channels, wanted ?? [">"]) !== undefined;
+      return firstOverlap(channels, replied) === undefined && firstOverlap(channels, wanted ?? [">"]) !== undefined;
     });
   }
 
   /** The time at which to stop waiting, unless another reply arrives first. */
   get waitUntil(): Millis {
     const { wanted } = this.#scope;
-    if (this.#answers.size === 0) return Infinity;
-    if (wanted === "one" || this.answers.every(({ shared }) => shared !== true)) return -Infinity;
+    if (this.#responses.size === 0) return Infinity;
+    if (wanted === "one" || this.responses.every(({ shared }) => shared !== true)) return -Infinity;
     const quietAt = this.#lastNews + QUIET + QUIET_SHARES * (this.#lastNews - this.#askedAt);
-    const isOld = this.answers.some(({ shared, servers }) => shared === true && servers === undefined);
+    const isOld = this.responses.some(({ shared, servers }) => shared === true && servers === undefined);
     const ends = this.missing.map(({ state }) => {
       if (wanted === "all") return state === "silent" ? this.#lastNews + SILENCE_TIMEOUT : Infinity;
       return { serving: this.#lastNews + TIMEOUT, silent: quietAt, stopped: -Infinity }[state];

@@ -7,13 +7,13 @@ function other(server: string, state: ChannelServer["state"], ...channels: strin
 }
 
 /** Each server has one channel with its own name. */
-function answer(server: string, ...others: ChannelServer[]): ReplyHead {
+function respond(server: string, ...others: ChannelServer[]): ReplyHead {
   return { server, part: 0, shared: true, servers: [other(server, "serving", server), ...others] };
 }
 
-function called(scope: ResponderScope, ...answers: ReplyHead[]): Responders {
+function called(scope: ResponderScope, ...responses: ReplyHead[]): Responders {
   const call = new Responders(scope, 0);
-  for (const each of answers) call.add(each, 100);
+  for (const each of responses) call.add(each, 100);
   return call;
 }
 
@@ -26,24 +26,24 @@ Deno.test("without any reply there is no deadline", () => {
 });
 
 Deno.test("waiting ends at once when one server, or every listed server, has replied", () => {
-  assert.equal(called({ wanted: "one" }, answer("a", b)).waitUntil, -Infinity);
+  assert.equal(called({ wanted: "one" }, respond("a", b)).waitUntil, -Infinity);
   assert.equal(called({ wanted: "all" }, { server: "a", part: 0 }).waitUntil, -Infinity);
-  assert.equal(called({ wanted: "all" }, answer("a")).waitUntil, -Infinity);
-  const two = called({ wanted: "all" }, answer("a", b), answer("b", other("c", "serving", "baz")));
+  assert.equal(called({ wanted: "all" }, respond("a")).waitUntil, -Infinity);
+  const two = called({ wanted: "all" }, respond("a", b), respond("b", other("c", "serving", "baz")));
   assert.deepEqual([ids(two), two.waitUntil], [["c"], Infinity]);
-  two.add(answer("c"), 20_000);
+  two.add(respond("c"), 20_000);
   assert.deepEqual([ids(two), two.waitUntil], [[], -Infinity]);
 });
 
 Deno.test("for a partial result a serving server is awaited longest, a silent one briefly and a stopped one not at all", () => {
   const until = (state: ChannelServer["state"]) =>
-    called({ wanted: "those there" }, answer("a", other("b", state, "bar"))).waitUntil;
+    called({ wanted: "those there" }, respond("a", other("b", state, "bar"))).waitUntil;
   assert.deepEqual([until("serving"), until("silent"), until("stopped")], [4_100, 1_000, -Infinity]);
 });
 
 Deno.test("for a complete result a stopped server may come back, and a silent one is awaited until a timeout", () => {
   const until = (state: ChannelServer["state"]) =>
-    called({ wanted: "all" }, answer("a", other("b", state, "bar"))).waitUntil;
+    called({ wanted: "all" }, respond("a", other("b", state, "bar"))).waitUntil;
   assert.deepEqual([until("serving"), until("silent"), until("stopped")], [Infinity, 6_100, Infinity]);
 });
 
@@ -52,31 +52,35 @@ Deno.test("servers of an older release list no peers, so silence ends the wait",
 });
 
 Deno.test("a restarted server replaces its earlier instance, whether that replied or not", () => {
-  const again = { ...answer("b again"), servers: [other("b again", "serving", "bar")] };
-  const unseen = called({ wanted: "all" }, answer("a", b));
+  const again = { ...respond("b again"), servers: [other("b again", "serving", "bar")] };
+  const unseen = called({ wanted: "all" }, respond("a", b));
   unseen.add(again, 5_000);
   assert.deepEqual([ids(unseen), unseen.waitUntil], [[], -Infinity]);
-  const seen = called({ wanted: "all" }, { ...answer("b"), servers: [b] }, answer("a", b, other("c", "serving", "c")));
+  const seen = called(
+    { wanted: "all" },
+    { ...respond("b"), servers: [b] },
+    respond("a", b, other("c", "serving", "c")),
+  );
   seen.add(again, 5_000);
-  seen.add(answer("c"), 5_000);
-  assert.deepEqual([ids(seen), seen.answers.map(({ server }) => server)], [[], ["a", "b again", "c"]]);
+  seen.add(respond("c"), 5_000);
+  assert.deepEqual([ids(seen), seen.responses.map(({ server }) => server)], [[], ["a", "b again", "c"]]);
 });
 
 Deno.test("several reports about a missing server are merged", () => {
   const call = called(
     { wanted: "all" },
-    answer("a", other("x", "silent"), other("x", "serving", "foo"), other("x", "serving", "bar")),
-    answer("b", other("x", "stopped", "bar"), other("x", "stopped", "baz")),
-    answer("c", other("x", "silent")),
+    respond("a", other("x", "silent"), other("x", "serving", "foo"), other("x", "serving", "bar")),
+    respond("b", other("x", "stopped", "bar"), other("x", "stopped", "baz")),
+    respond("c", other("x", "silent")),
   );
   assert.deepEqual(call.missing, [other("x", "stopped", "foo", "bar", "baz")]);
 });
 
 Deno.test("servers without a matching channel and skipped servers do not count", () => {
   const others = [b, other("c", "serving", "old.*"), other("d", "silent")];
-  assert.deepEqual(ids(called({ wanted: "all", channels: ["foo", "old.>"] }, answer("a", ...others))), ["c", "d"]);
-  const call = called({ wanted: "all", without: ["b", "d"] }, answer("a", ...others), answer("b"));
-  assert.deepEqual([ids(call), call.answers.map(({ server }) => server)], [["c"], ["a"]]);
+  assert.deepEqual(ids(called({ wanted: "all", channels: ["foo", "old.>"] }, respond("a", ...others))), ["c", "d"]);
+  const call = called({ wanted: "all", without: ["b", "d"] }, respond("a", ...others), respond("b"));
+  assert.deepEqual([ids(call), call.responses.map(({ server }) => server)], [["c"], ["a"]]);
 });
 
 Deno.test("a missing server is named with its channels", () => {

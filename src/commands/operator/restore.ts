@@ -78,8 +78,8 @@ function properties({ name, last, first, subscriptions, stream, largest }: Backe
 /** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
 async function checkRestorable({ admin }: Invocation, plan: ReadonlyMap<string, Planned>): Promise<void> {
   const targets = [...plan.values()].map(({ target }) => target);
-  const answers = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
-  const present = new Set(answers.flatMap(({ channels }) => channels.map(({ name }) => name)));
+  const responses = await admin.askAll<{ channels: ChannelView[] }>("channel.ls", {}, targets);
+  const present = new Set(responses.flatMap(({ channels }) => channels.map(({ name }) => name)));
   const taken = [...plan.values()].filter(({ target }) => present.has(target)).map(({ target }) => shown(target));
   if (taken.length > 0) {
     const those = taken.length > 5 ? `${taken.slice(0, 5).join(", ")} and ${taken.length - 5} more` : taken.join(", ");
@@ -229,28 +229,28 @@ export class Restoring {
     bytes?: Uint8Array,
   ): Promise<void> {
     if (this.#isInterrupted) throw interruption();
-    const answer = await this.#call.admin.ask<{ shared_since?: Sequence }>(
+    const response = await this.#call.admin.ask<{ shared_since?: Sequence }>(
       what,
       { ...more, ...this.#seen(filling) },
       bytes,
     );
     const name = `channel ${shown(filling.plan.target)}`;
-    if (answer.gone === true) throw new CommandFailed(`${name} was removed meanwhile`);
-    filling.isShared = answer.shared_since !== undefined;
+    if (response.gone === true) throw new CommandFailed(`${name} was removed meanwhile`);
+    filling.isShared = response.shared_since !== undefined;
     if (filling.isShared) throw new CommandFailed(`somebody else publishes to ${name}`);
   }
 
   /** Deletes the partly restored channels that no client uses, for as long as a server replies. */
   async #undone(unsure: readonly string[]): Promise<string> {
     const left: string[] = [];
-    let isAnswered = true;
+    let hasReply = true;
     for (const filling of this.#begun) {
       try {
-        if (isAnswered && await this.#isOurs(filling)) await this.#call.admin.ask("channel.rm", this.#seen(filling));
+        if (hasReply && await this.#isOurs(filling)) await this.#call.admin.ask("channel.rm", this.#seen(filling));
         else left.push(filling.plan.target);
       } catch (error) {
         if (!(error instanceof CommandFailed)) throw error;
-        isAnswered = error.code !== NO_REPLY;
+        hasReply = error.code !== NO_REPLY;
         left.push(filling.plan.target);
       }
     }

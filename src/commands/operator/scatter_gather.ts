@@ -78,9 +78,9 @@ export class ScatterGather {
     if (noResponders) this.#askAt = clock.now() + PAUSE;
     else {
       const round = new TextDecoder().decode(buffer.subarray(subjectStart + inbox.length + 1, subjectEnd));
-      const answer = this.#rounds[Number(round)]?.add(buffer.subarray(payloadStart, payloadEnd));
-      if (answer === undefined) return;
-      this.#responders.add(answer, clock.now());
+      const response = this.#rounds[Number(round)]?.add(buffer.subarray(payloadStart, payloadEnd));
+      if (response === undefined) return;
+      this.#responders.add(response, clock.now());
     }
     this.#wake();
   }
@@ -92,19 +92,19 @@ class Gathered {
 
   /** Returns a server's complete reply when its last part arrives. */
   add(payload: Uint8Array): ReplyHead | undefined {
-    let answer: ReplyHead;
+    let response: ReplyHead;
     const end = payload.indexOf(LINE_END);
     try {
-      answer = JSON.parse(new TextDecoder().decode(end < 0 ? payload : payload.subarray(0, end)));
-      if (end >= 0) answer = { ...answer, bytes: payload.slice(end + 1) };
+      response = JSON.parse(new TextDecoder().decode(end < 0 ? payload : payload.subarray(0, end)));
+      if (end >= 0) response = { ...response, bytes: payload.slice(end + 1) };
     } catch {
       return undefined;
     }
-    if (typeof answer?.server !== "string") return undefined;
-    const parts = [...this.#parts.get(answer.server) ?? [], answer];
-    this.#parts.set(answer.server, parts);
-    if (answer.more === true || parts.some(({ part }, i) => part !== i)) return undefined;
-    return parts.length === 1 ? answer : { ...parts.reduce(joined), ...bytesOf(parts) };
+    if (typeof response?.server !== "string") return undefined;
+    const parts = [...this.#parts.get(response.server) ?? [], response];
+    this.#parts.set(response.server, parts);
+    if (response.more === true || parts.some(({ part }, i) => part !== i)) return undefined;
+    return parts.length === 1 ? response : { ...parts.reduce(joined), ...bytesOf(parts) };
   }
 }
 

@@ -17,15 +17,15 @@ class Fixture {
     const servers = [server, ...others].map((each): ChannelServer => ({
       ...{ server: each, state: "serving", channels: [`channel of ${each}`] },
     }));
-    const answer: ReplyHead = { server, part: 0, shared: true, servers };
+    const response: ReplyHead = { server, part: 0, shared: true, servers };
     bus.subscribe("order", ({ buffer, replyStart, replyEnd }) => {
       const reply = buffer.slice(replyStart, replyEnd);
-      const payload = new TextEncoder().encode(JSON.stringify(answer));
+      const payload = new TextEncoder().encode(JSON.stringify(response));
       this.clock.wakeAt(this.clock.now() + takes, () => bus.publish(reply, payload));
     });
   }
 
-  async ask(wanted: Wanted, wait: Millis): Promise<{ answered: string[]; missing: string[]; took: Millis }> {
+  async ask(wanted: Wanted, wait: Millis): Promise<{ replied: string[]; missing: string[]; took: Millis }> {
     const { clock } = this;
     const begun = clock.now();
     const responders = new Responders({ wanted }, begun);
@@ -36,7 +36,7 @@ class Fixture {
     );
     await clock.until(() => took !== undefined, 120_000);
     const names = (list: readonly { readonly server: string }[]) => list.map(({ server }) => server).sort();
-    return { answered: names(responders.answers), missing: names(responders.missing), took: took! };
+    return { replied: names(responders.responses), missing: names(responders.missing), took: took! };
   }
 }
 
@@ -45,15 +45,15 @@ Deno.test("three prompt replies end the wait, although each server lists only on
   fixture.serve("a", 0, "b");
   fixture.serve("b", 10, "c");
   fixture.serve("c", 20, "a");
-  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
-  assert.deepEqual(await fixture.ask("those there", 20_000), { answered: ["a", "b", "c"], missing: [], took: 20 });
+  assert.deepEqual(await fixture.ask("all", 20_000), { replied: ["a", "b", "c"], missing: [], took: 20 });
+  assert.deepEqual(await fixture.ask("those there", 20_000), { replied: ["a", "b", "c"], missing: [], took: 20 });
 });
 
 Deno.test("a server that is always slower than the retry interval is still heard", async () => {
   const fixture = new Fixture();
   fixture.serve("a", 0, "late");
   fixture.serve("late", 9_000);
-  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a", "late"], missing: [], took: 9_000 });
+  assert.deepEqual(await fixture.ask("all", 20_000), { replied: ["a", "late"], missing: [], took: 9_000 });
 });
 
 Deno.test("the successor of an unresponsive server soon receives a retry", async () => {
@@ -76,14 +76,14 @@ Deno.test("the successor of an unresponsive server soon receives a retry", async
 Deno.test("a server that never replies is named at the timeout", async () => {
   const fixture = new Fixture();
   fixture.serve("a", 0, "gone");
-  assert.deepEqual(await fixture.ask("all", 20_000), { answered: ["a"], missing: ["gone"], took: 20_000 });
-  assert.deepEqual(await fixture.ask("those there", 20_000), { answered: ["a"], missing: ["gone"], took: 4_000 });
+  assert.deepEqual(await fixture.ask("all", 20_000), { replied: ["a"], missing: ["gone"], took: 20_000 });
+  assert.deepEqual(await fixture.ask("those there", 20_000), { replied: ["a"], missing: ["gone"], took: 4_000 });
 });
 
 Deno.test("without a responder at first, the first server to start is heard", async () => {
   const fixture = new Fixture();
   fixture.clock.wakeAt(3_000, () => fixture.serve("a", 0));
-  const { answered, took } = await fixture.ask("all", 20_000);
-  assert.deepEqual([answered, took], [["a"], 3_000]);
+  const { replied, took } = await fixture.ask("all", 20_000);
+  assert.deepEqual([replied, took], [["a"], 3_000]);
   assert.equal((await new Fixture().ask("one", 1_000)).took, 1_000);
 });

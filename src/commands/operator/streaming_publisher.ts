@@ -29,11 +29,11 @@ export class StreamingPublisher {
       const sizes = `${request.length} with its envelope, and NATS takes ${bus.maxPayload}`;
       throw new CommandFailed(`a message of ${data.length} bytes is too large: it has ${sizes}`);
     }
-    const answer = await requests.send(`${subjects.pubPrefix}.${channel}`, request, PUBLISH_TIMEOUT);
-    if (answer.kind !== "reply") {
+    const response = await requests.send(`${subjects.pubPrefix}.${channel}`, request, PUBLISH_TIMEOUT);
+    if (response.kind !== "reply") {
       throw new CommandFailed("no streaming server acknowledged the message", false, NO_REPLY);
     }
-    const { error } = PubAck.decode(answer.payload);
+    const { error } = PubAck.decode(response.payload);
     if (error !== "") throw new CommandFailed(error);
   }
 

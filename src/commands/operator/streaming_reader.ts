@@ -68,9 +68,9 @@ export class StreamingReader {
       maxInFlight: Math.min(most, IN_FLIGHT),
       ackWaitInSecs: ACK_WAIT_SECONDS,
     });
-    const answer = await requests.send(subjects.subRequests, request, SUBSCRIBE_TIMEOUT);
-    if (answer.kind !== "reply") throw new CommandFailed("no streaming server answers", false, NO_REPLY);
-    const { error, ackInbox } = SubscriptionResponse.decode(answer.payload);
+    const response = await requests.send(subjects.subRequests, request, SUBSCRIBE_TIMEOUT);
+    if (response.kind !== "reply") throw new CommandFailed("no streaming server answers", false, NO_REPLY);
+    const { error, ackInbox } = SubscriptionResponse.decode(response.payload);
     if (error !== "") throw new CommandFailed(error);
     this.#ackInbox = new TextEncoder().encode(ackInbox);
   }

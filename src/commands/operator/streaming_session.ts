@@ -53,12 +53,12 @@ export class StreamingSession {
     const { clusterId, discoverPrefix } = options.streaming;
     const request = ConnectRequest.encode({ clientId, heartbeatInbox, connId, protocol: PROTOCOL });
     const requests = new PermittedRequests(bus, denials);
-    const answer = await requests.send(`${discoverPrefix}.${clusterId}`, request, CONNECT_TIMEOUT)
+    const response = await requests.send(`${discoverPrefix}.${clusterId}`, request, CONNECT_TIMEOUT)
       .catch(async (error: unknown) => {
         await bus.close();
         throw error;
       });
-    const subjects = answer.kind === "reply" ? ConnectResponse.decode(answer.payload) : undefined;
+    const subjects = response.kind === "reply" ? ConnectResponse.decode(response.payload) : undefined;
     if (subjects?.error === "") return new StreamingSession({ bus, clientId, connId, nuid, requests, subjects });
     await bus.close();
     const reason = subjects?.error ?? `no streaming server answers for cluster ${JSON.stringify(clusterId)}`;

@@ -15,10 +15,10 @@ const ls: Verb = {
   async run(call) {
     const [channel] = call.words;
     type Listed = { subscriptions: SubscriptionView[] };
-    const answers = channel === undefined
+    const responses = channel === undefined
       ? await call.askPresent<Listed>("sub.ls", {})
       : [await call.admin.ask<Listed>("sub.ls", { channel })];
-    const subscriptions = answers.flatMap((answer) => answer.subscriptions)
+    const subscriptions = responses.flatMap((response) => response.subscriptions)
       .sort((a, b) => a.channel === b.channel ? a.id - b.id : a.channel < b.channel ? -1 : 1);
     const rows = subscriptions.map((each) => [
       ...[each.channel, each.id, each.client_id, each.queue_name || each.durable_name, kindOf(each)],
@@ -81,10 +81,10 @@ const reset: Verb = {
     const where = sequence === undefined ? "the next message" : `message ${sequence}`;
     call.confirm(`Have ${nameOf(subscriptions)} of channel ${shown(channel.name)} go on from ${where}?`);
     const ids = [subscriptions[0]!.id];
-    const answer = await call.admin.ask("sub.reset", { ...seen(channel), ids, sequence });
+    const response = await call.admin.ask("sub.reset", { ...seen(channel), ids, sequence });
     // A reset gives the subscription a new ID, so the reply to a retry may not contain it.
     const text = `${nameOf(subscriptions)} of channel ${shown(channel.name)} goes on from ${where}`;
-    call.tell({ ...seen(channel), sequence: sequence ?? channel.last_seq + 1, ...answer }, text);
+    call.tell({ ...seen(channel), sequence: sequence ?? channel.last_seq + 1, ...response }, text);
   },
 };
 

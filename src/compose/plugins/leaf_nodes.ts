@@ -95,5 +95,5 @@ async function loginOf(
   const { keyAuthentication } = await import("../../nats/client/mod.ts");
   const keys = credentials === undefined ? { nkeySeed } : { credentials };
   const sign = keyAuthentication({ servers: [], name: "", ...keys })!;
-  return { source: credentials ?? nkeySeed, answer: (nonce) => ({ ...sign(nonce) }) };
+  return { source: credentials ?? nkeySeed, respond: (nonce) => ({ ...sign(nonce) }) };
 }

@@ -26,7 +26,7 @@ export async function ownLogin({ nats, streaming }: Options, { files, network }:
     ...(certificate === undefined ? {} : { certificate }),
     // The streaming server provides JetStream, so it must be in an account that enables it.
     homes: nats.jetstream ? nats.accounts.filter((account) => account.jetstream).map(({ name }) => name) : [],
-    answer(nonce) {
+    respond(nonce) {
       const { nkey = "", sig = "", jwt = "" } = (sign?.(nonce) ?? {}) as Partial<
         Record<"nkey" | "sig" | "jwt", string>
       >;

@@ -59,9 +59,9 @@ export class PooledDatabase<C> implements Database {
   async #inTransaction<T>(connection: C, run: () => Promise<T>, timeout?: Millis): Promise<T> {
     await this.#run(connection, { text: "BEGIN" }, timeout);
     try {
-      const answer = await run();
+      const response = await run();
       await this.#run(connection, { text: "COMMIT" }, timeout);
-      return answer;
+      return response;
     } catch (error) {
       // A broken connection has already rolled back.
       if (!(error instanceof DatabaseFailed) || error.code !== "away") {
@@ -81,9 +81,9 @@ export class PooledDatabase<C> implements Database {
     }
     let isBroken = true;
     try {
-      const answer = await run(connection);
+      const response = await run(connection);
       isBroken = false;
-      return answer;
+      return response;
     } catch (error) {
       isBroken = !(error instanceof DatabaseFailed) || error.code === "away";
       throw error;

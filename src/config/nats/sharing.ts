@@ -96,7 +96,7 @@ function readExport(map: ConfigMap, problems: NatsProblems): AccountExport | und
       result.kind = key;
       result.subject = part.value;
     } else if (key === "accounts") result.accounts = readNames(part, problems);
-    else if (key === "response_type" || key === "response") result.manyAnswers = readManyAnswers(part, problems);
+    else if (key === "response_type" || key === "response") result.manyReplies = readManyReplies(part, problems);
     else if (THRESHOLD_KEYS.includes(key)) {
       const threshold = readThreshold(part, problems);
       if (threshold > 0) result.threshold = threshold;
@@ -112,9 +112,9 @@ function readExport(map: ConfigMap, problems: NatsProblems): AccountExport | und
 }
 
 /** Returns nats-server's error for an export setting that would have no effect. */
-function exportFault({ kind, subject, manyAnswers, threshold, latency, accountToken }: AccountExport) {
+function exportFault({ kind, subject, manyReplies, threshold, latency, accountToken }: AccountExport) {
   if (kind === "stream") {
-    if (manyAnswers !== undefined || threshold !== undefined) return "Detected response directive on non-service";
+    if (manyReplies !== undefined || threshold !== undefined) return "Detected response directive on non-service";
     if (latency !== undefined) return "Detected latency directive on non-service";
   }
   if (accountToken !== undefined && subject.split(".")[accountToken - 1] !== "*") {
@@ -128,7 +128,7 @@ function exportFault({ kind, subject, manyAnswers, threshold, latency, accountTo
 
 const THRESHOLD_KEYS = ["response_threshold", "threshold", "response_max_time", "response_time"];
 
-function readManyAnswers(part: Entry, problems: NatsProblems): boolean {
+function readManyReplies(part: Entry, problems: NatsProblems): boolean {
   const type = problems.string(part)?.toLowerCase();
   if (type !== undefined && !["single", "singleton", "stream", "chunk", "chunked"].includes(type)) {
     problems.error(part, `Unknown response type: ${quoted(type)}`);

@@ -9,7 +9,7 @@ import { Nuid } from "../../protocol/nuid.ts";
 import type { Random } from "../../ports/random.ts";
 
 interface Waiting {
-  readonly settle: (answer: BusReply) => void;
+  readonly settle: (response: BusReply) => void;
   readonly cancel: Cancel;
 }
 
@@ -31,7 +31,7 @@ export class Requests {
   /** As {@link MessageBus.request}. A subject or payload that cannot be published yields "no responders". */
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
-    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#answer(message));
+    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#respond(message));
     const number = ++this.#last;
     const reply = this.#encoder.encode(this.#inbox + number);
     if (!this.#bus.publishRequest(this.#encoder.encode(subject), reply, payload)) {
@@ -48,7 +48,7 @@ export class Requests {
     for (const number of [...this.#waiting.keys()]) this.#settle(number, { kind: "disconnected" });
   }
 
-  #answer(message: Inbound): void {
+  #respond(message: Inbound): void {
     let number = 0;
     for (let at = message.subjectStart + this.#inbox.length; at < message.subjectEnd; at++) {
       number = number * 10 + message.buffer[at]! - 48;
@@ -61,11 +61,11 @@ export class Requests {
     );
   }
 
-  #settle(number: number, answer: BusReply): void {
+  #settle(number: number, response: BusReply): void {
     const waiting = this.#waiting.get(number);
     if (waiting === undefined) return;
     this.#waiting.delete(number);
     waiting.cancel();
-    waiting.settle(answer);
+    waiting.settle(response);
   }
 }

@@ -56,7 +56,7 @@ export class ServerList extends Servers {
   #current: KnownServer;
   /** Whether the first server was chosen already. */
   #begun = false;
-  #answered = false;
+  #replied = false;
 
   /** `listed` in order of preference, at least one. */
   constructor(listed: readonly ServerUrl[]) {
@@ -67,9 +67,9 @@ export class ServerList extends Servers {
 
   /** Returns the next server. Until one has replied there is only one round, after which the result is `undefined`. */
   override selectServer(): KnownServer | undefined {
-    this.#answered ||= this.#current.didConnect;
+    this.#replied ||= this.#current.didConnect;
     const next = this.#servers[this.#begun ? this.#servers.indexOf(this.#current) + 1 : 0];
-    const server = next ?? (this.#answered ? this.#servers[0] : undefined);
+    const server = next ?? (this.#replied ? this.#servers[0] : undefined);
     this.#begun = true;
     if (server !== undefined) this.#current = server;
     return server;

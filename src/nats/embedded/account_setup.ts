@@ -13,7 +13,7 @@ export interface AccountSetupHost extends SharingHost {
 }
 
 const SYSTEM_EXPORTS: readonly AccountExport[] = ["CONNZ", "STATZ"].map((page) => ({
-  ...{ kind: "service", subject: `$SYS.REQ.ACCOUNT.*.${page}`, accountToken: 4, manyAnswers: true },
+  ...{ kind: "service", subject: `$SYS.REQ.ACCOUNT.*.${page}`, accountToken: 4, manyReplies: true },
 }));
 
 export class AccountSetup {

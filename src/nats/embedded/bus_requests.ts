@@ -12,7 +12,7 @@ export class BusRequests {
   readonly #bus: Pick<MessageBus, "connected" | "subscribe" | "publishRequest">;
   readonly #clock: Clock;
   readonly #inbox: string;
-  readonly #waiting = new Map<string, (answer: BusReply) => void>();
+  readonly #waiting = new Map<string, (response: BusReply) => void>();
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
 
@@ -26,14 +26,14 @@ export class BusRequests {
   /** As {@link MessageBus.request}. */
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
-    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#answered(message));
+    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
     const token = (++this.#lastToken).toString(36);
     return new Promise((resolve) => {
       const cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
-      const settle = (answer: BusReply) => {
+      const settle = (response: BusReply) => {
         this.#waiting.delete(token);
         cancel();
-        resolve(answer);
+        resolve(response);
       };
       this.#waiting.set(token, settle);
       const reply = latin1Bytes(this.#inbox + token);
@@ -46,7 +46,7 @@ export class BusRequests {
     for (const settle of [...this.#waiting.values()]) settle({ kind: "disconnected" });
   }
 
-  #answered(message: Inbound): void {
+  #replied(message: Inbound): void {
     const from = message.subjectStart + this.#inbox.length;
     let token = "";
     for (let i = from; i < message.subjectEnd; i++) token += String.fromCharCode(message.buffer[i]!);

@@ -31,8 +31,8 @@ Deno.test("InProcessBus exchanges messages with a client in both directions", as
     const client = await RawNatsClient.connect(server.address.port);
     await client.ask(quietConnect() + "SUB to.client 7\r\n");
     await client.send("PUB to.server.a r 2\r\nhi\r\nPUB to.server.b 0\r\n\r\n");
-    const answer = await client.until((text) => text.includes("reply.here 0\r\n\r\n"));
-    assert.equal(answer, "MSG to.client 7 4\r\nback\r\nMSG to.client 7 reply.here 0\r\n\r\n");
+    const response = await client.until((text) => text.includes("reply.here 0\r\n\r\n"));
+    assert.equal(response, "MSG to.client 7 4\r\nback\r\nMSG to.client 7 reply.here 0\r\n\r\n");
     assert.deepEqual(got, [
       { subject: "to.server.a", reply: "r", payload: "hi", noResponders: false },
       { subject: "to.server.b", reply: "", payload: "", noResponders: false },
@@ -202,11 +202,11 @@ Deno.test("a held-back publisher is read again when it is released, or after two
       await client.send("PUB much 1\r\nx\r\n");
       await heard.promise;
       client.take();
-      const answered = client.ask("");
+      const replied = client.ask("");
       for (let i = 0; i < 3; i++) await other.ask("");
       assert.equal(client.received, "");
       await resume();
-      await answered;
+      await replied;
     }
     await Promise.all([client.close(), other.close()]);
   });

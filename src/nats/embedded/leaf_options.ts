@@ -76,7 +76,7 @@ export interface LeafLogin {
   /** The text that contains the key. A reload compares it to detect a change. */
   readonly source: string;
   /** Returns the `nkey`, `jwt` and `sig` of CONNECT for the hub's nonce. */
-  answer(nonce: string): Readonly<Record<string, unknown>>;
+  respond(nonce: string): Readonly<Record<string, unknown>>;
 }
 
 /** Both sides of leaf connections. */

@@ -95,7 +95,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
    */
   async logIn(login: OwnLogin): Promise<boolean> {
     const nonce = newNonce(this.random);
-    const request = { user: "", password: "", token: "", nkey: "", signature: "", ...login.answer(nonce) };
+    const request = { user: "", password: "", token: "", nkey: "", signature: "", ...login.respond(nonce) };
     const { certificate, homes = [] } = login;
     const { operators, jetstream } = this.options;
     const isAnonymous = hasNoCredentials(request) &&

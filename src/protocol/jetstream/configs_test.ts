@@ -15,9 +15,9 @@ function stream(request: unknown): StreamConfig {
   return config;
 }
 
-function refusal(answer: ApiError | object | undefined): string {
-  assert.ok(answer !== undefined && "err_code" in answer, JSON.stringify(answer));
-  const { err_code, description } = answer as ApiError;
+function refusal(response: ApiError | object | undefined): string {
+  assert.ok(response !== undefined && "err_code" in response, JSON.stringify(response));
+  const { err_code, description } = response as ApiError;
   return `${err_code} ${description}`;
 }
 

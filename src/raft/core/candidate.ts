@@ -107,8 +107,8 @@ export class Candidate implements Role {
 
   /** How long the candidate waits for further votes after a refusal. */
   #timeoutAfterRefusal(): number {
-    const { leaderIsSuspected, suspectAnswers } = this.#state;
-    return this.#preVoteTimeout(leaderIsSuspected && !suspectAnswers) + this.#deferTime;
+    const { leaderIsSuspected, suspectReplies } = this.#state;
+    return this.#preVoteTimeout(leaderIsSuspected && !suspectReplies) + this.#deferTime;
   }
 
   /**
@@ -133,7 +133,7 @@ export class Candidate implements Role {
     const member = memberOf(state.membership, message.from);
     if (member === undefined || !member.voter) return;
     if (member.incarnation !== "" && member.incarnation !== message.incarnation) return;
-    if (message.from === state.suspectedLeader) state.suspectAnswers = true;
+    if (message.from === state.suspectedLeader) state.suspectReplies = true;
     // A granted vote stands, whatever the reply to a duplicated request says.
     if (this.#grants.some((grant) => grant.from === message.from)) return;
     if (message.reason === "granted") {
@@ -158,8 +158,8 @@ export class Candidate implements Role {
     }
     // After a refusal, the candidate does not count on a suspected leader that has not restarted.
     const refused = this.#refusals.size;
-    const { suspectedLeader, suspectAnswers } = state;
-    const silent = refused > 0 && voters.includes(suspectedLeader) && !suspectAnswers;
+    const { suspectedLeader, suspectReplies } = state;
+    const silent = refused > 0 && voters.includes(suspectedLeader) && !suspectReplies;
     const possible = voters.length - refused - (silent ? 1 : 0);
     if (this.name === "candidate" && possible < quorumOf(voters.length)) {
       // The vote is split, so the node with the shorter timeout wins the next round.

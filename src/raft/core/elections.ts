@@ -9,7 +9,7 @@ export function handlePreVote(state: NodeState, message: PreVote): void {
   if (reason === "leader known" && message.hint && state.leader !== state.id) {
     state.outbox.notice({ kind: "check leader", leader: state.leader });
   }
-  answer(state, message, "pre-vote reply", message.term + 1, reason);
+  respond(state, message, "pre-vote reply", message.term + 1, reason);
   if (reason === "granted") state.transitions.deferTo(message.from);
   // The sender cannot win this node's vote, so this node campaigns itself.
   if (reason === "log older") state.transitions.campaignSoon(message.from);
@@ -27,7 +27,7 @@ function preVoteReason(state: NodeState, message: PreVote): VoteReason {
 
 /** Replies to a vote request. A granted vote is durable before the reply is sent. */
 export function handleVote(state: NodeState, message: Vote): void {
-  answer(state, message, "vote reply", message.term, voteReason(state, message));
+  respond(state, message, "vote reply", message.term, voteReason(state, message));
 }
 
 function voteReason(state: NodeState, message: Vote): VoteReason {
@@ -44,7 +44,7 @@ function voteReason(state: NodeState, message: Vote): VoteReason {
 }
 
 /** Addresses the reply to the incarnation that sent the request. */
-function answer(
+function respond(
   state: NodeState,
   question: PreVote | Vote,
   kind: (PreVoteReply | VoteReply)["kind"],
@@ -52,7 +52,7 @@ function answer(
   reason: VoteReason,
 ): void {
   const { guardTicks, guardLeader } = state;
-  state.answer(question.from, { kind, reason, forTerm, guardTicks, guardLeader }, question.incarnation);
+  state.respond(question.from, { kind, reason, forTerm, guardTicks, guardLeader }, question.incarnation);
   if (reason !== "granted") notifyIfRemoved(state, question);
 }
 
@@ -91,5 +91,5 @@ function notifyIfRemoved(state: NodeState, message: PreVote | Vote): void {
   const { index, membership } = state.log.committedMembership;
   if (state.identity === "" || message.identity !== state.identity || message.lastIndex >= index) return;
   if (memberOf(membership, message.from) !== undefined) return;
-  state.answer(message.from, { kind: "removed", index }, message.incarnation);
+  state.respond(message.from, { kind: "removed", index }, message.incarnation);
 }

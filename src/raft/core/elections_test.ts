@@ -39,7 +39,7 @@ Deno.test("a node that refuses a pre-vote because its log is longer campaigns so
 });
 
 /** Delivers another voter's reply to a pre-vote for the next term of `node`, or to a vote for its current term. */
-function answer(node: Node, from: string, kind: "pre-vote reply" | "vote reply", granted: boolean): void {
+function respond(node: Node, from: string, kind: "pre-vote reply" | "vote reply", granted: boolean): void {
   const { term, identity } = node.raft;
   const header = { from, incarnation: `${from}0`, to: "a", expected: "a0", identity, founders: "", term };
   const reason = granted ? "granted" : "distrusted";
@@ -55,13 +55,13 @@ Deno.test("a candidate waits for the vote of a restarted leader despite another 
     const role = (): string => a.raft.role;
     a.raft.leaderGone("b");
     assert.ok(ticksToPreVote(a, 30) < 30);
-    answer(a, isBack ? "b" : "c", "pre-vote reply", true);
+    respond(a, isBack ? "b" : "c", "pre-vote reply", true);
     assert.equal(role(), "candidate");
-    answer(a, "c", "vote reply", false);
+    respond(a, "c", "vote reply", false);
     // The other node may be persisting its vote.
     a.tick(30);
     assert.equal(role() === "candidate", isBack);
-    if (isBack) answer(a, "b", "vote reply", true);
+    if (isBack) respond(a, "b", "vote reply", true);
     assert.equal(role() === "leader", isBack);
   }
 });

@@ -127,7 +127,7 @@ export class Follower implements Role {
   #refuse(leader: NodeId, prevIndex: number, sequence: number): void {
     const { log, disk, comparison } = this.#state;
     const conflictTerm = log.termAt(prevIndex) ?? 0;
-    this.#state.answer(leader, {
+    this.#state.respond(leader, {
       kind: "append refusal",
       sequence,
       comparison: sequence === 0 ? comparison : 0,
@@ -158,7 +158,7 @@ export class Follower implements Role {
     if (held === commitTerm) state.commitThrough(commit);
     // A node with a distrusted log requests a comparison, because the leader's match index may predate the loss.
     if (state.distrustLog && this.#leaderCommit < 0) this.#refuse(message.from, log.lastIndex + 1, 0);
-    state.answer(message.from, state.heartbeatReply(message.round, message.sentAt));
+    state.respond(message.from, state.heartbeatReply(message.round, message.sentAt));
   }
 
   /**
@@ -194,7 +194,7 @@ export class Follower implements Role {
     const match = this.#durableMatch();
     assert(match <= state.log.durable, "only what is durable is acknowledged");
     this.#acknowledged = match;
-    state.answer(state.leader, { kind: "append reply", match, disk: state.disk });
+    state.respond(state.leader, { kind: "append reply", match, disk: state.disk });
   }
 }
 

@@ -208,7 +208,7 @@ export class Leader implements Role {
         return goBack(this.#state, peer, message);
       case "heartbeat reply":
         this.#heard(peer, message.disk);
-        return this.#heartbeatAnswered(peer, message);
+        return this.#heartbeatReplied(peer, message);
       case "snapshot reply":
         this.#heard(peer, peer.disk);
         peer.installFailed = message.failed;
@@ -321,13 +321,13 @@ export class Leader implements Role {
     if (state.role === this && this.transferring) this.#transfer.advance();
   }
 
-  #heartbeatAnswered(peer: Progress, message: HeartbeatReply): void {
+  #heartbeatReplied(peer: Progress, message: HeartbeatReply): void {
     const state = this.#state;
     this.#learnCommit(message);
     peer.applied = Math.max(peer.applied, message.applied);
-    this.lease.answered(peer, message.round, message.sentAt);
+    this.lease.replied(peer, message.round, message.sentAt);
     this.lease.update();
-    peer.answered(message.round);
+    peer.replied(message.round);
     const stuck = peer.match < state.log.lastIndex && peer.matchAtHeartbeat === peer.match;
     if (peer.state === "replicate" && stuck && !peer.fetching) sendEmpty(state, peer);
     peer.matchAtHeartbeat = peer.match;
@@ -391,7 +391,7 @@ export class Leader implements Role {
     const state = this.#state;
     const { index } = state.log.membership;
     for (const { id, incarnation } of this.#leaving) {
-      if (id !== state.id) state.answer(id, { kind: "removed", index }, incarnation);
+      if (id !== state.id) state.respond(id, { kind: "removed", index }, incarnation);
     }
     this.#leaving = [];
     if (memberOf(state.membership, state.id) !== undefined) return;

@@ -78,16 +78,16 @@ export class Lease {
   }
 
   /** Records a follower's reply to a round. */
-  answered(progress: Progress, round: number, sentAt: number): void {
+  replied(progress: Progress, round: number, sentAt: number): void {
     if (round > this.#round || sentAt > this.#state.now) return;
     progress.round = Math.max(progress.round, round);
-    if (sentAt >= this.#floor) progress.answeredSentAt = Math.max(progress.answeredSentAt, sentAt);
+    if (sentAt >= this.#floor) progress.repliedSentAt = Math.max(progress.repliedSentAt, sentAt);
   }
 
   /** Extends the lease and confirms reads after a reply or a membership change. */
   update(): void {
     const { leaseTimeout } = this.#state.timeouts;
-    const since = majorityOf(this.#state, this.#peers, this.#state.now, (peer) => peer.answeredSentAt);
+    const since = majorityOf(this.#state, this.#peers, this.#state.now, (peer) => peer.repliedSentAt);
     if (since !== undefined && since >= this.#floor) {
       this.#until = Math.max(this.#until, since + Math.floor(leaseTimeout * 0.9));
     }

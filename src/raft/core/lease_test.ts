@@ -31,7 +31,7 @@ Deno.test("the lease runs from when the round was sent, less the drift, once a m
   state.now = 1_030;
   lease.update();
   assert.equal(lease.until, 0);
-  lease.answered(peers.get("b")!, round, 1_000);
+  lease.replied(peers.get("b")!, round, 1_000);
   lease.update();
   assert.equal(lease.until, 1_090);
 });
@@ -41,17 +41,17 @@ Deno.test("after a break only rounds that were sent later count", () => {
   const round = lease.startRound(true);
   state.now = 1_050;
   lease.break();
-  lease.answered(peers.get("b")!, round, 1_000);
+  lease.replied(peers.get("b")!, round, 1_000);
   lease.update();
   assert.equal(lease.until, 0);
-  lease.answered(peers.get("b")!, lease.startRound(true), 1_050);
+  lease.replied(peers.get("b")!, lease.startRound(true), 1_050);
   lease.update();
   assert.equal(lease.until, 1_140);
 });
 
 Deno.test("there is no lease before the one of an earlier leader is over", () => {
   const { state, peers, lease } = setUp(1_060);
-  lease.answered(peers.get("b")!, lease.startRound(true), 1_000);
+  lease.replied(peers.get("b")!, lease.startRound(true), 1_000);
   lease.update();
   assert.equal(lease.until, 0);
   state.now = 1_060;
@@ -61,8 +61,8 @@ Deno.test("there is no lease before the one of an earlier leader is over", () =>
 Deno.test("replies to rounds that were never sent are ignored", () => {
   const { peers, lease } = setUp();
   lease.startRound(true);
-  lease.answered(peers.get("b")!, 9, 1_000);
-  lease.answered(peers.get("c")!, 1, 5_000);
+  lease.replied(peers.get("b")!, 9, 1_000);
+  lease.replied(peers.get("c")!, 1, 5_000);
   lease.update();
   assert.equal(lease.until, 0);
 });
@@ -72,7 +72,7 @@ Deno.test("a read is confirmed by a round that began after it, and not before th
   const early = lease.startRound(true);
   lease.read(1);
   assert(lease.wantsRound);
-  lease.answered(peers.get("b")!, early, 1_000);
+  lease.replied(peers.get("b")!, early, 1_000);
   lease.update();
   assert.deepEqual(readsOf(state), []);
   lease.startRound(false);
@@ -81,7 +81,7 @@ Deno.test("a read is confirmed by a round that began after it, and not before th
   assert(!lease.wantsRound);
   lease.read(2);
   assert(!lease.wantsRound, "a round is in flight: the next one is for later reads");
-  lease.answered(peers.get("c")!, round, 1_000);
+  lease.replied(peers.get("c")!, round, 1_000);
   lease.update();
   assert.deepEqual(readsOf(state), [{ read: 1, index: 0 }]);
   lease.end();

@@ -53,7 +53,7 @@ export class NodeState {
   /** This node has deferred to another candidate since its last contact with a leader. */
   hasDeferred = false;
   /** The suspected leader has restarted and responds again. */
-  suspectAnswers = false;
+  suspectReplies = false;
 
   /**
    * The number of the last append to any member. It never restarts, so a member that rejoins cannot match an old reply.
@@ -135,7 +135,7 @@ export class NodeState {
   /** Records the suspicion that `leader` is gone. */
   suspect(leader: NodeId): void {
     this.suspectedLeader = leader;
-    this.suspectAnswers = false;
+    this.suspectReplies = false;
   }
 
   /** Sets and saves the term and the vote; returns the ticket of that write. */
@@ -180,7 +180,7 @@ export class NodeState {
   /** Reports the result of an announced snapshot to the leader `to`. */
   replyToAnnounce(to: NodeId, failed: boolean): void {
     const { commit, durable } = this.log;
-    this.answer(to, { kind: "snapshot reply", match: Math.min(commit, durable), failed });
+    this.respond(to, { kind: "snapshot reply", match: Math.min(commit, durable), failed });
   }
 
   /** Sends a request to a member's bound incarnation. */
@@ -189,7 +189,7 @@ export class NodeState {
   }
 
   /** Sends a reply, or a message to a node that is not a member. */
-  answer(to: NodeId, body: Body, expected = ""): void {
+  respond(to: NodeId, body: Body, expected = ""): void {
     this.#send(to, expected, body);
   }
 

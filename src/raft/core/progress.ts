@@ -59,7 +59,7 @@ export class Progress {
   heard = false;
   /** The newest heartbeat round that the member acknowledged. */
   round = 0;
-  answeredSentAt = NEVER;
+  repliedSentAt = NEVER;
   disk: DiskState = "ok";
   /** The member's reported applied index, or -1 before its first report. */
   applied = -1;
@@ -157,7 +157,7 @@ export class Progress {
   }
 
   /** The member has replied to a heartbeat, so an earlier probe that has no reply was lost. */
-  answered(round: number): void {
+  replied(round: number): void {
     if (this.state === "probe" && round > this.#probedIn) this.probing = false;
   }
 

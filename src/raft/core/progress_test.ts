@@ -34,9 +34,9 @@ Deno.test("only the reply to a later heartbeat marks a probe as lost", () => {
   const peer = progress(5);
   peer.sentRound = 7;
   peer.sent(entries(5, 1), 0);
-  peer.answered(7);
+  peer.replied(7);
   assert(peer.paused);
-  peer.answered(8);
+  peer.replied(8);
   assert(!peer.paused);
 });
 

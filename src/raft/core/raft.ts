@@ -401,7 +401,7 @@ export class Raft {
 
   /** Sends this node's higher term to a stale leader, which then steps down. */
   #correct(message: Message): void {
-    this.#state.answer(message.from, this.#state.heartbeatReply(0, -1));
+    this.#state.respond(message.from, this.#state.heartbeatReply(0, -1));
   }
 
   #goodbye(message: Goodbye): void {

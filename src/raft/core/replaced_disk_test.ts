@@ -89,10 +89,10 @@ Deno.test("a vote is addressed to the requesting incarnation only", () => {
   b.raft.step({ kind: "pre-vote", ...question, term: 0 });
   b.raft.step({ kind: "vote", ...question, transfer: false });
   b.perform();
-  const answers = b.take().filter((message: Message) =>
+  const responses = b.take().filter((message: Message) =>
     message.kind === "vote reply" || message.kind === "pre-vote reply"
   );
-  assert.deepEqual(answers.map((answer) => answer.expected), ["a7", "a7"]);
+  assert.deepEqual(responses.map((response) => response.expected), ["a7", "a7"]);
 });
 
 Deno.test("a follower whose disk was rolled back is detected", () => {

@@ -71,9 +71,9 @@ Deno.test("log backtracking costs one round per term, not per entry", () => {
   for (let rounds = 0; rounds < 6; rounds++) {
     for (const message of a.take()) b.raft.step(message);
     b.perform();
-    const answers = b.take();
-    refusals += answers.filter((message) => message.kind === "append refusal").length;
-    for (const message of answers) a.raft.step(message);
+    const responses = b.take();
+    refusals += responses.filter((message) => message.kind === "append refusal").length;
+    for (const message of responses) a.raft.step(message);
     a.perform();
   }
   assert(refusals <= 4, `${refusals} refusals`);

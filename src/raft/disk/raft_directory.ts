@@ -134,11 +134,11 @@ export class RaftDirectory {
     this.updateMember({ founders });
   }
 
-  /** Falls back to an older snapshot if the store lacks messages of the newest. `isAlone` is true for a single node. */
-  chooseSnapshot(lacking: (state: Uint8Array) => readonly Lack[], isAlone: boolean): void {
+  /** Falls back to an older snapshot if the store lacks messages of the newest. `isSoleVoter` is true for a single node. */
+  chooseSnapshot(lacking: (state: Uint8Array) => readonly Lack[], isSoleVoter: boolean): void {
     const { found, wal } = this.#state;
     if (found[0] === undefined || !continues(wal, found[0].mark)) return;
-    const choice = chooseSnapshot(found, wal.baseIndex, isAlone, lacking);
+    const choice = chooseSnapshot(found, wal.baseIndex, isSoleVoter, lacking);
     if (choice === undefined) return;
     this.#snapshot = choice.snapshot;
     if (choice.isLost) this.report.lost(choice.disagreed);

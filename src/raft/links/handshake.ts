@@ -58,10 +58,10 @@ export async function welcome(
   const theirs = hello.subarray(nonceAt, nonceAt + NONCE_BYTES);
   if (secret === undefined || !secret.isProof(hello.subarray(nonceAt + NONCE_BYTES), "hello", theirs)) return undefined;
   const nonce = drawNonce(random);
-  const answer = new Uint8Array(NONCE_BYTES + PROOF_BYTES);
-  answer.set(nonce);
-  answer.set(secret.proof("welcome", theirs, nonce), NONCE_BYTES);
-  await connection.write(answer);
+  const response = new Uint8Array(NONCE_BYTES + PROOF_BYTES);
+  response.set(nonce);
+  response.set(secret.proof("welcome", theirs, nonce), NONCE_BYTES);
+  await connection.write(response);
   const go = await readExactly(connection, PROOF_BYTES);
   if (go === undefined || !secret.isProof(go, "go", theirs, nonce)) return undefined;
   return { boot, sealingKey: secret.sealingKey(theirs, nonce) };

@@ -6,7 +6,7 @@ import type { RecordSeal } from "./record_seal.ts";
 
 /** The reader yields to other work after this many bytes. */
 const YIELD_BYTES = 256 * 1024;
-const ANSWER = new Uint8Array(1);
+const REPLY = new Uint8Array(1);
 
 export interface IncomingLinkDependencies {
   readonly connection: Connection;
@@ -67,7 +67,7 @@ export class IncomingLink {
     let handedOut = false;
     for (let frame = reader.next(); frame !== undefined && !this.#isClosed; frame = reader.next()) {
       for (const message of seal === undefined ? [frame] : framesIn(seal.open(frame))) {
-        if (message.length === 0) this.#answer();
+        if (message.length === 0) this.#respond();
         else this.#deps.message(reader.keep(message));
         handedOut ||= message.length > 0;
       }
@@ -75,11 +75,11 @@ export class IncomingLink {
     if (handedOut) batchEnded();
   }
 
-  #answer(): void {
+  #respond(): void {
     if (this.#isAnswering) return;
     this.#isAnswering = true;
     const done = () => this.#isAnswering = false;
     // The read loop reports a broken connection.
-    this.#deps.connection.write(ANSWER).then(done, done);
+    this.#deps.connection.write(REPLY).then(done, done);
   }
 }

@@ -119,8 +119,8 @@ Deno.test("a replayed handshake opens no link", async () => {
   assert.equal(await reaches(fixture), true);
   const connection = await fixture.dialB();
   for (const written of recorded) await connection.write(written).catch(() => {});
-  const answer = new Uint8Array(64);
-  while (await fixture.done(connection.read(answer)) > 0);
+  const response = new Uint8Array(64);
+  while (await fixture.done(connection.read(response)) > 0);
   assert.deepEqual(fixture.b.received, ["hello"]);
 });
 

@@ -90,7 +90,7 @@ export class Discovery {
     this.#subject = discoverySubject(clusterId);
     this.#self = self;
     this.#heard = heard;
-    this.#subscription = bus.subscribe(this.#subject, (inbound) => this.#answer(inbound));
+    this.#subscription = bus.subscribe(this.#subject, (inbound) => this.#respond(inbound));
   }
 
   /** Asks all processes every `interval` for `duration`. Returns the last reply of each, by boot id. */
@@ -129,7 +129,7 @@ export class Discovery {
   }
 
   /** Whether the process with this boot id replies to a survey now. */
-  async answers(boot: string): Promise<boolean> {
+  async responds(boot: string): Promise<boolean> {
     return (await this.survey(REPLY_TIMEOUT, (so) => so.has(boot))).has(boot);
   }
 
@@ -161,7 +161,7 @@ export class Discovery {
     return this.#boot ??= this.#self().boot;
   }
 
-  #answer(inbound: Inbound): void {
+  #respond(inbound: Inbound): void {
     const reply = inbound.buffer.slice(inbound.replyStart, inbound.replyEnd);
     const other = this.#decode(inbound);
     if (other === undefined) return;

@@ -13,8 +13,8 @@ Deno.test("a survey and its replies use only Raft subjects, which clients can be
   net.connect("client").subscribe(">", ({ buffer, subjectStart, subjectEnd }) => {
     subjects.push(new TextDecoder().decode(buffer.subarray(subjectStart, subjectEnd)));
   });
-  const answers = a!.answers("b");
+  const responses = a!.responds("b");
   await clock.advance(10);
-  assert.equal(await answers, true);
+  assert.equal(await responses, true);
   assert.deepEqual(subjects.map((subject) => subject.startsWith("_STAN.raft.test.")), [true, true]);
 });

@@ -37,12 +37,12 @@ Deno.test("a corrupt presence is ignored", async () => {
 
 Deno.test("a process is confirmed by its boot id only if it replies", async () => {
   const { clock, heard, a, b } = pair();
-  const answers = Promise.all([a.answers("boot-b"), a.answers("boot-c")]);
+  const responses = Promise.all([a.responds("boot-b"), a.responds("boot-c")]);
   await clock.advance(300);
-  assert.deepEqual(await answers, [true, false]);
+  assert.deepEqual(await responses, [true, false]);
   assert.ok(heard.includes("b boot-b 0123456789abcdef!"));
   b.close();
-  const again = a.answers("boot-b");
+  const again = a.responds("boot-b");
   await clock.advance(300);
   assert.equal(await again, false);
 });

@@ -49,10 +49,10 @@ export async function requestMembership(
   const address = `${clusterId}.${applicant.nodeId}.${clusterId}`;
   const request = { ...applicant, address, version: JOIN_VERSION, sum: 0 };
   const bytes = JoinRequest.encode({ ...request, sum: sumOf(request) });
-  const answer = await bus.request(joinSubject(clusterId), bytes, REPLY_TIMEOUT);
-  if (answer.kind !== "reply") return undefined;
+  const response = await bus.request(joinSubject(clusterId), bytes, REPLY_TIMEOUT);
+  if (response.kind !== "reply") return undefined;
   try {
-    return JoinReply.decode(answer.payload);
+    return JoinReply.decode(response.payload);
   } catch {
     return undefined;
   }

@@ -80,10 +80,10 @@ export class MembershipService {
 
   async #takeIn(request: JoinRequest, reply: Uint8Array): Promise<void> {
     const { bus, nodeId, log } = this.#deps;
-    const answer = (error: string, code: string) =>
+    const respond = (error: string, code: string) =>
       bus.publish(reply, JoinReply.encode({ error, code, identity: this.#deps.status().identity }));
     if (request.version !== JOIN_VERSION || request.incarnation === "") {
-      answer(
+      respond(
         "this cluster does not speak the protocol of the joining server: Go and Deno nodes cannot be mixed",
         "refused",
       );
@@ -91,14 +91,17 @@ export class MembershipService {
     }
     const { identity } = this.#deps.status();
     if (request.nodeId === nodeId) {
-      return void answer(`node ID ${JSON.stringify(nodeId)} is in use by the leader`, "refused");
+      return void respond(`node ID ${JSON.stringify(nodeId)} is in use by the leader`, "refused");
     }
     if (request.identity !== "" && request.identity !== identity) {
-      return void answer(`the joining node belongs to cluster ${request.identity}, this one is ${identity}`, "refused");
+      return void respond(
+        `the joining node belongs to cluster ${request.identity}, this one is ${identity}`,
+        "refused",
+      );
     }
     const error = await this.#change({ kind: "add", id: request.nodeId, incarnation: request.incarnation });
     if (error === undefined) log.notice(`Added node ${JSON.stringify(request.nodeId)}`);
-    answer(error ?? "", error === undefined ? "" : "retry");
+    respond(error ?? "", error === undefined ? "" : "retry");
   }
 
   #operator(inbound: Inbound, what: MemberChange): void {
@@ -107,8 +110,8 @@ export class MembershipService {
     const force = text.endsWith(" force");
     const id = force ? text.slice(0, -6) : text;
     void this.order(what, id, force).then((error) => {
-      const answer = error === undefined ? "+OK" : `-ERR ${what} node ${JSON.stringify(id)}: ${error}`;
-      if (reply.length > 0) this.#deps.operators.publish(reply, new TextEncoder().encode(answer));
+      const response = error === undefined ? "+OK" : `-ERR ${what} node ${JSON.stringify(id)}: ${error}`;
+      if (reply.length > 0) this.#deps.operators.publish(reply, new TextEncoder().encode(response));
     });
   }
 

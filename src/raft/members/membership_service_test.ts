@@ -5,12 +5,12 @@ const allowed = { allowAddRemoveNode: true };
 
 async function ask(cluster: TestCluster, what: "add" | "remove", payload: string): Promise<string> {
   const client = cluster.net.connect("operator");
-  const answer = await cluster.done(
+  const response = await cluster.done(
     client.request(`_STAN.raft.test.node.${what}`, new TextEncoder().encode(payload), 5000),
     6000,
   );
   await client.close();
-  return answer.kind === "reply" ? new TextDecoder().decode(answer.payload) : answer.kind;
+  return response.kind === "reply" ? new TextDecoder().decode(response.payload) : response.kind;
 }
 
 function members(node: TestNode): string[] {
@@ -134,9 +134,9 @@ Deno.test("a Go node that asks to join is told that it cannot", async () => {
   await cluster.untilLeader();
   const client = cluster.net.connect("go");
   const request = new TextEncoder().encode("\n\x01g\x12\x0btest.g.test");
-  const answer = await cluster.done(client.request("_STAN.raft.test.join", request, 2000));
-  assert.equal(answer.kind, "reply");
-  if (answer.kind === "reply") assert.match(new TextDecoder().decode(answer.payload), /cannot be mixed/);
+  const response = await cluster.done(client.request("_STAN.raft.test.join", request, 2000));
+  assert.equal(response.kind, "reply");
+  if (response.kind === "reply") assert.match(new TextDecoder().decode(response.payload), /cannot be mixed/);
 });
 
 Deno.test("clusters of different names on one NATS do not see each other", async () => {

@@ -275,7 +275,7 @@ export class EntryApplier {
     try {
       const outcomes = this.#replica.apply(operations, index);
       if (isLater(outcomes)) return this.#applyLater(outcomes, run);
-      this.#answer(run, outcomes);
+      this.#respond(run, outcomes);
       return undefined;
     } catch (error) {
       return this.#waitForSpace(error);
@@ -284,14 +284,14 @@ export class EntryApplier {
 
   async #applyLater(outcomes: Promise<readonly Outcome[]>, run: readonly Applied[]): Promise<boolean> {
     try {
-      this.#answer(run, await outcomes);
+      this.#respond(run, await outcomes);
       return true;
     } catch (error) {
       return await this.#waitForSpace(error);
     }
   }
 
-  #answer(run: readonly Applied[], outcomes: readonly Outcome[]): void {
+  #respond(run: readonly Applied[], outcomes: readonly Outcome[]): void {
     let at = 0;
     for (const { entry, operations } of run) {
       const own = run.length === 1 ? outcomes : outcomes.slice(at, at + operations.length);

@@ -233,14 +233,14 @@ export class Backfill implements MessageSource {
       if (sequence > next) this.#reportLost(channel, next, sequence - 1);
       return true;
     };
-    let answer = ask(next);
+    let response = ask(next);
     while (next <= to && !this.#deps.stopped()) {
-      const body = await answer;
+      const body = await response;
       if (typeof body !== "object") break;
       const after = body.number();
       if (after <= next) break;
       // The next chunk is requested while this one is stored.
-      if (after <= to) answer = ask(after);
+      if (after <= to) response = ask(after);
       while (!body.done) {
         const sequence = body.number();
         const bytes = body.block();

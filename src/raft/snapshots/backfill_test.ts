@@ -35,23 +35,23 @@ class Holder {
     const { request } = decodeRequest(bytes);
     const evicted = this.evicts.get(++this.#requests) ?? 0;
     while (this.held[0]! <= evicted) this.held.shift();
-    const answer = new BulkReply("ok");
+    const response = new BulkReply("ok");
     if (request.what === "messages" && request.from === this.damaged) return Promise.resolve({ kind: "timeout" });
     if (request.what === "holding") {
-      answer.writer.number(this.held[0]!);
-      answer.writer.number(this.last);
+      response.writer.number(this.held[0]!);
+      response.writer.number(this.last);
     } else if (request.what === "messages") {
       // Three at a time.
       const until = request.from < this.damaged ? this.damaged - 1 : request.to;
       const found = this.held.filter((each) => each >= request.from && each <= until).slice(0, 3);
       const isLast = found.length === 0 || found.at(-1) === Math.min(request.to, this.last) && until === request.to;
-      answer.writer.number(isLast ? request.to + 1 : found.at(-1)! + 1);
+      response.writer.number(isLast ? request.to + 1 : found.at(-1)! + 1);
       for (const sequence of found) {
-        answer.writer.number(sequence);
-        answer.writer.block(Uint8Array.of(sequence));
+        response.writer.number(sequence);
+        response.writer.block(Uint8Array.of(sequence));
       }
     }
-    return Promise.resolve({ kind: "reply", payload: answer.take() });
+    return Promise.resolve({ kind: "reply", payload: response.take() });
   }
 
   /** `other` is node b, if there is one. */
@@ -145,16 +145,16 @@ function agree(own: Reader, first: number, last: number): Promise<boolean> {
   const ask = async (id: string, bytes: Uint8Array) => {
     if (id === "b") return { kind: "timeout" };
     const { request } = decodeRequest(bytes);
-    const answer = new BulkReply("ok");
+    const response = new BulkReply("ok");
     if (request.what === "digest") {
       const { next, digest } = await digestOf(theirs, "foo", request.from, request.to, request.max);
-      answer.writer.number(next);
-      answer.writer.u32(digest);
+      response.writer.number(next);
+      response.writer.u32(digest);
     } else {
-      answer.writer.number(1);
-      answer.writer.number(2);
+      response.writer.number(1);
+      response.writer.number(2);
     }
-    return { kind: "reply", payload: answer.take() };
+    return { kind: "reply", payload: response.take() };
   };
   const client = new BulkClient({
     transport: { ask } as unknown as Transport,

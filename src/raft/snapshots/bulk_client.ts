@@ -42,10 +42,10 @@ export class BulkClient {
   async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | undefined> {
     const { transport, clusterId } = this.#deps;
     const identity = this.#deps.identity() || (this.announced?.identity ?? "");
-    const answer = await transport.ask(id, encodeRequest(clusterId, identity, request), REPLY_TIMEOUT);
-    if (answer.kind !== "reply") return undefined;
+    const response = await transport.ask(id, encodeRequest(clusterId, identity, request), REPLY_TIMEOUT);
+    if (response.kind !== "reply") return undefined;
     try {
-      const { status, body } = readReply(answer.payload);
+      const { status, body } = readReply(response.payload);
       if (status === "ok") return body;
       return status !== "gone" ? undefined : body.done || body.byte() !== 1 ? "gone" : "deleted";
     } catch {

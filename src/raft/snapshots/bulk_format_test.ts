@@ -47,9 +47,9 @@ Deno.test("random bytes are no request, and a corrupt reply is rejected", () => 
       fc.nat(),
       fc.integer({ min: 1, max: 255 }),
       (body, where, change) => {
-        const answer = new BulkReply("ok");
-        answer.writer.bytes(body);
-        const bytes = answer.take();
+        const response = new BulkReply("ok");
+        response.writer.bytes(body);
+        const bytes = response.take();
         assert.equal(readReply(bytes).status, "ok");
         bytes[where % bytes.length]! ^= change;
         assert.throws(() => readReply(bytes), Malformed);

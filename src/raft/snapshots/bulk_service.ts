@@ -32,9 +32,9 @@ function unreadable(): void {}
 type Absence = "gone" | "deleted";
 
 function gone(how: Absence): Uint8Array {
-  const answer = new BulkReply("gone");
-  if (how === "deleted") answer.writer.byte(1);
-  return answer.take();
+  const response = new BulkReply("gone");
+  if (how === "deleted") response.writer.byte(1);
+  return response.take();
 }
 
 type RangeRequest = Extract<BulkRequest, { what: "messages" | "digest" }>;
@@ -76,33 +76,33 @@ export class BulkService {
       );
       const ours = clusterId === this.#deps.clusterId && identity === this.#deps.identity();
       if (!ours) return void this.#deps.bus.publish(reply, new BulkReply("refused").take());
-      if (request.what === "holding") this.#answer(reply, request);
-      else this.#answerInTime(reply, request);
+      if (request.what === "holding") this.#respond(reply, request);
+      else this.#replyInTime(reply, request);
     } catch {
       // The request is malformed, so the requester tries another node.
     }
   }
 
   /** While clients are being served, chunks are small and throttled. */
-  #answerInTime(reply: Uint8Array, request: Exclude<BulkRequest, { what: "holding" }>): void {
+  #replyInTime(reply: Uint8Array, request: Exclude<BulkRequest, { what: "holding" }>): void {
     const { clock } = this.#deps;
     const wait = this.#pace.wait(clock.now());
     if (this.#closed) return;
-    if (wait > 0) return void clock.wakeAt(clock.now() + wait, () => this.#answerInTime(reply, request));
+    if (wait > 0) return void clock.wakeAt(clock.now() + wait, () => this.#replyInTime(reply, request));
     const max = this.#pace.busy(clock.now()) ? Math.min(request.max, BUSY_PIECE_BYTES) : request.max;
-    this.#answer(reply, { ...request, max });
+    this.#respond(reply, { ...request, max });
   }
 
-  #answer(reply: Uint8Array, request: BulkRequest): void {
+  #respond(reply: Uint8Array, request: BulkRequest): void {
     const send = (bytes: Uint8Array) => {
       const looked = request.what === "digest" ? Math.min(request.max, DIGEST_BYTES) : bytes.length;
       if (request.what !== "holding") this.#pace.left(this.#deps.clock.now(), looked);
       if (!this.#closed) this.#deps.bus.publish(reply, bytes);
     };
     try {
-      const answer = this.#serve(request);
-      if (answer instanceof Promise) void answer.then(send, unreadable);
-      else send(answer);
+      const response = this.#serve(request);
+      if (response instanceof Promise) void response.then(send, unreadable);
+      else send(response);
     } catch {
       unreadable();
     }
@@ -118,10 +118,10 @@ export class BulkService {
         if (stateIndex > 0 && stateIndex < (request.asOf ?? 0)) throw new Error("the state has not come that far yet");
         const holding = this.#holding(request.channel, request.incarnation);
         if (typeof holding === "string") return gone(holding);
-        const answer = new BulkReply("ok");
-        answer.writer.number(holding.first);
-        answer.writer.number(holding.last);
-        return answer.take();
+        const response = new BulkReply("ok");
+        response.writer.number(holding.first);
+        response.writer.number(holding.last);
+        return response.take();
       }
       case "messages":
         return this.#messages(request);
@@ -133,11 +133,11 @@ export class BulkService {
   #snapshot(index: number, term: number, offset: number, max: number): Uint8Array {
     const bytes = this.#imageOf(index, term);
     if (bytes === undefined || offset > bytes.length) return new BulkReply("gone").take();
-    const answer = new BulkReply("ok");
-    answer.writer.number(bytes.length);
-    answer.writer.bytes(bytes.subarray(offset, offset + this.#room(max)));
+    const response = new BulkReply("ok");
+    response.writer.number(bytes.length);
+    response.writer.bytes(bytes.subarray(offset, offset + this.#room(max)));
     if (offset + this.#room(max) >= bytes.length) this.#image = undefined;
-    return answer.take();
+    return response.take();
   }
 
   #imageOf(index: number, term: number): Uint8Array | undefined {
@@ -182,13 +182,13 @@ export class BulkService {
       return true;
     });
     const finish = (readTo: number) => {
-      const answer = new BulkReply("ok");
-      answer.writer.number(stoppedAt ?? readTo);
+      const response = new BulkReply("ok");
+      response.writer.number(stoppedAt ?? readTo);
       for (const { sequence, bytes } of found) {
-        answer.writer.number(sequence);
-        answer.writer.block(bytes);
+        response.writer.number(sequence);
+        response.writer.block(bytes);
       }
-      return answer.take();
+      return response.take();
     };
     return isLater(next) ? next.then(finish) : finish(next);
   }
@@ -198,10 +198,10 @@ export class BulkService {
     const holding = this.#holding(channel, incarnation);
     if (typeof holding === "string") return gone(holding);
     const { next, digest } = await digestOf(replica, channel, from, to, Math.min(max, DIGEST_BYTES));
-    const answer = new BulkReply("ok");
-    answer.writer.number(next);
-    answer.writer.u32(digest);
-    return answer.take();
+    const response = new BulkReply("ok");
+    response.writer.number(next);
+    response.writer.u32(digest);
+    return response.take();
   }
 
   #room(max: number): number {

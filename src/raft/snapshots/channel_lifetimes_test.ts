@@ -66,7 +66,7 @@ Deno.test("replaced or compacted entries no longer count", () => {
  * Returns the reply of a node whose state is at `stateIndex` and knows `known`, and whose store has three messages of
  * foo.
  */
-async function answer(wal: Wal, stateIndex: number, known: number | undefined, incarnation: number): Promise<string> {
+async function respond(wal: Wal, stateIndex: number, known: number | undefined, incarnation: number): Promise<string> {
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);
   const parts = {
@@ -99,16 +99,16 @@ async function answer(wal: Wal, stateIndex: number, known: number | undefined, i
 
 Deno.test("a channel that the state has not reached is served only if its incarnation is certain", async () => {
   const wal = logOf(NOTHING, made("foo"), deleted("foo", 2), made("foo"));
-  assert.equal(await answer(wal, 4, 4, 4), "1 to 3");
-  assert.equal(await answer(wal, 0, undefined, 4), "silence", "of the first foo, or of the second");
-  assert.equal(await answer(wal, 2, 2, 4), "silence", "it is the first foo's in this state");
-  assert.equal(await answer(wal, 3, undefined, 4), "1 to 3", "there was none when the second was made");
-  assert.equal(await answer(wal, 4, 4, 9), "gone", "of a foo that this log does not know");
-  assert.equal(await answer(wal, 0, undefined, 9), "gone");
+  assert.equal(await respond(wal, 4, 4, 4), "1 to 3");
+  assert.equal(await respond(wal, 0, undefined, 4), "silence", "of the first foo, or of the second");
+  assert.equal(await respond(wal, 2, 2, 4), "silence", "it is the first foo's in this state");
+  assert.equal(await respond(wal, 3, undefined, 4), "1 to 3", "there was none when the second was made");
+  assert.equal(await respond(wal, 4, 4, 9), "gone", "of a foo that this log does not know");
+  assert.equal(await respond(wal, 0, undefined, 9), "gone");
 });
 
 Deno.test("a node whose state went past a channel says that it was deleted", async () => {
   const wal = logOf(NOTHING, made("foo"), deleted("foo", 2), made("foo"));
-  assert.equal(await answer(wal, 4, 4, 2), "deleted");
-  assert.equal(await answer(wal, 3, undefined, 2), "deleted");
+  assert.equal(await respond(wal, 4, 4, 2), "deleted");
+  assert.equal(await respond(wal, 3, undefined, 2), "deleted");
 });

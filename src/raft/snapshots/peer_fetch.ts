@@ -28,8 +28,8 @@ export async function recall(
   wanted: WantedMessages,
   visit: MessageVisitor,
 ): Promise<FetchResult> {
-  const answers = client.others.map((id) => askOne(client, id, wanted));
-  const found = await firstWith(answers);
+  const responses = client.others.map((id) => askOne(client, id, wanted));
+  const found = await firstWith(responses);
   if (found !== undefined) {
     let next = wanted.from;
     for (const { sequence, bytes } of found) {
@@ -39,22 +39,22 @@ export async function recall(
     }
     return { kind: "found", next };
   }
-  const all = await Promise.all(answers);
+  const all = await Promise.all(responses);
   if (all.some(({ kind }) => kind === "silent")) return { kind: "unknown" };
-  const nexts = all.flatMap((answer) => answer.kind === "none" ? [answer.next] : []);
+  const nexts = all.flatMap((response) => response.kind === "none" ? [response.next] : []);
   return { kind: "lost", next: Math.min(wanted.to + 1, ...nexts) };
 }
 
 /** Returns the first reply that has messages, or `undefined` if none has. */
 function firstWith(
-  answers: readonly Promise<BusReply>[],
+  responses: readonly Promise<BusReply>[],
 ): Promise<Extract<BusReply, { kind: "messages" }>["messages"] | undefined> {
   return new Promise((resolve) => {
-    let open = answers.length;
+    let open = responses.length;
     if (open === 0) resolve(undefined);
-    for (const each of answers) {
-      void each.then((answer) => {
-        if (answer.kind === "messages") resolve(answer.messages);
+    for (const each of responses) {
+      void each.then((response) => {
+        if (response.kind === "messages") resolve(response.messages);
         else if (--open === 0) resolve(undefined);
       });
     }

@@ -19,13 +19,13 @@ export interface SnapshotChoice {
 const MAX_NAMED_CHANNELS = 20;
 
 /**
- * `found` holds the valid snapshots, newest first, and is not empty. The log begins after `baseIndex`. `isAlone` is
+ * `found` holds the valid snapshots, newest first, and is not empty. The log begins after `baseIndex`. `isSoleVoter` is
  * true for a single node. Returns `undefined` if the store has all messages of the newest snapshot.
  */
 export function chooseSnapshot(
   found: readonly Snapshot[],
   baseIndex: number,
-  isAlone: boolean,
+  isSoleVoter: boolean,
   lacking: (state: Uint8Array) => readonly Lack[],
 ): SnapshotChoice | undefined {
   const newest = found[0]!;
@@ -42,7 +42,7 @@ export function chooseSnapshot(
       done: `the log is applied again from ${from} on: it still holds what the store lacks`,
     };
   }
-  if (!isAlone) {
+  if (!isSoleVoter) {
     const done = "what the store lacks is fetched from other nodes before this one may lead";
     return { snapshot: newest, disagreed, done };
   }

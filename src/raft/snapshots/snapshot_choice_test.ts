@@ -20,17 +20,17 @@ Deno.test("the newest snapshot is chosen if the store lacks nothing", () => {
 });
 
 Deno.test("an older snapshot is chosen if the log after it holds the missing messages", () => {
-  for (const isAlone of [false, true]) {
-    const choice = chooseSnapshot(FOUND, 105, isAlone, holding(125))!;
+  for (const isSoleVoter of [false, true]) {
+    const choice = chooseSnapshot(FOUND, 105, isSoleVoter, holding(125))!;
     assert.equal(choice.snapshot, FOUND[1]);
     assert.equal(
       choice.disagreed,
       'the store lacks messages that snapshot 130 names: channel "foo": messages 126 to 130',
     );
     assert.match(choice.done, /applied again from snapshot 120 on/);
-    assert.equal(chooseSnapshot(FOUND, 0, isAlone, holding(0))!.snapshot, undefined, "the log is whole");
+    assert.equal(chooseSnapshot(FOUND, 0, isSoleVoter, holding(0))!.snapshot, undefined, "the log is whole");
     // The log does not go back as far as the older ones.
-    assert.equal(chooseSnapshot(FOUND, 125, isAlone, holding(125))!.snapshot, FOUND[0]);
+    assert.equal(chooseSnapshot(FOUND, 125, isSoleVoter, holding(125))!.snapshot, FOUND[0]);
   }
 });
 

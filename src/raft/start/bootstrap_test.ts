@@ -6,12 +6,12 @@ import { rounds } from "../../../tests/support/series.ts";
 
 /** Proposes on every leader, and returns those that committed. */
 async function agreeing(cluster: TestCluster): Promise<TestNode[]> {
-  const agreed: TestNode[] = [];
+  const converged: TestNode[] = [];
   for (const node of cluster.alive) {
-    node.propose(`by ${node.name}`).then(() => agreed.push(node), () => {});
+    node.propose(`by ${node.name}`).then(() => converged.push(node), () => {});
   }
   await cluster.clock.advance(3_000);
-  return agreed;
+  return converged;
 }
 
 Deno.test("two servers bootstrap at about the same time: one leads, the other says why it does not", async () => {

@@ -61,10 +61,10 @@ async function findCluster(deps: RejoinDependencies, applicant: Applicant): Prom
     const leader = leaderIn(found, identity);
     reason = undefined;
     if (leader !== undefined) {
-      const answer = await askLeader(deps, applicant, leader);
-      if (answer.kind === "taken in") return undefined;
-      if (answer.kind === "refused") return answer.reason;
-      reason = answer.reason;
+      const response = await askLeader(deps, applicant, leader);
+      if (response.kind === "taken in") return undefined;
+      if (response.kind === "refused") return response.reason;
+      reason = response.reason;
     }
     if (clock.now() >= end) return reason ?? noLeader(members);
     await sleep(clock, RETRY_INTERVAL);

@@ -5,7 +5,7 @@
 import { StartFailed } from "../../protocol/errors.ts";
 import { shellWord } from "../../protocol/shell_word.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
-import { isAlone } from "./store_repair.ts";
+import { isSoleVoter } from "./store_repair.ts";
 
 export function notInLog(nodeId: string): string {
   return `node ${nodeId} has stored messages while it ran without -clustered, which are not in its cluster's log`;
@@ -18,7 +18,7 @@ export function refuseStandaloneStore(directory: RaftDirectory): void {
   if (predecessor !== undefined || stateLoss !== undefined) {
     throw new StartFailed(`${notInLog(nodeId)}. Go on without -clustered. ${drop}`);
   }
-  if (isAlone(directory)) return;
+  if (isSoleVoter(directory)) return;
   throw new StartFailed(
     `${
       notInLog(nodeId)

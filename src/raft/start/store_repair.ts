@@ -12,7 +12,7 @@ import { type RaftDirectory, summarize } from "../disk/mod.ts";
  */
 export function repairStore(directory: RaftDirectory, replica: Replica): void {
   const { report } = directory;
-  const alone = isAlone(directory);
+  const alone = isSoleVoter(directory);
   for (const { text, refusal, harmless, setAside } of replica.damages) {
     const isLost = alone && !harmless && refusal === undefined;
     if (isLost) report.lost(text);
@@ -33,7 +33,7 @@ export function refuseCorruptStore({ damages = [] }: Replica): void {
 }
 
 /** Whether this node is the only member, as far as it knows. A node that is about to join is not. */
-export function isAlone({ member, wal, snapshot }: RaftDirectory): boolean {
+export function isSoleVoter({ member, wal, snapshot }: RaftDirectory): boolean {
   const newest = summarize(wal, snapshot).memberships.at(-1) ?? snapshot?.mark.membership;
   const { members } = newest?.membership ?? foundersMembership(member.founders);
   return members.length > 0 && members.every(({ id }) => id === member.nodeId);

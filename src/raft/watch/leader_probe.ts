@@ -99,8 +99,8 @@ export class LeaderProbe {
     try {
       for (let count = 0; count < 2; count++) {
         if (count > 0) await sleep(clock, PROBE_INTERVAL);
-        const answer = await transport.probe(leader, PROBE_TIMEOUT);
-        if (answer.kind !== "no responders" || this.#stopped || this.#deps.leader() !== leader) return;
+        const response = await transport.probe(leader, PROBE_TIMEOUT);
+        if (response.kind !== "no responders" || this.#stopped || this.#deps.leader() !== leader) return;
       }
       this.#deps.gone(leader);
     } finally {
@@ -115,8 +115,8 @@ export class LeaderProbe {
     const end = clock.now() + URGENT_DURATION;
     const isOver = () => !this.#isUrgent || this.#stopped || this.#deps.leader() !== leader;
     while (clock.now() < end && !isOver()) {
-      void transport.probe(leader, URGENT_DURATION).then((answer) => {
-        if (answer.kind !== "no responders" || isOver()) return;
+      void transport.probe(leader, URGENT_DURATION).then((response) => {
+        if (response.kind !== "no responders" || isOver()) return;
         this.#isUrgent = false;
         this.#deps.gone(leader);
       });

@@ -48,10 +48,10 @@ export class SignedBus implements MessageBus {
 
   /** A reply without a valid code is ignored. */
   async request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
-    const answer = await this.#bus.request(subject, this.#signed(payload), timeout);
-    if (answer.kind !== "reply" || answer.payload.length === 0) return answer;
-    const end = answer.payload.length - CODE_BYTES;
-    if (this.#isSigned(answer.payload, 0, end)) return { kind: "reply", payload: answer.payload.subarray(0, end) };
+    const response = await this.#bus.request(subject, this.#signed(payload), timeout);
+    if (response.kind !== "reply" || response.payload.length === 0) return response;
+    const end = response.payload.length - CODE_BYTES;
+    if (this.#isSigned(response.payload, 0, end)) return { kind: "reply", payload: response.payload.subarray(0, end) };
     this.#refused();
     return { kind: "timeout" };
   }

@@ -75,9 +75,9 @@ Deno.test("an unsigned reply is ignored", async () => {
   signing.subscribe("tell", ({ buffer, replyStart, replyEnd }) => {
     signing.publish(buffer.slice(replyStart, replyEnd), bytes("yes"));
   });
-  const answers = [ours.request("ask", bytes("?"), 100), ours.request("tell", bytes("?"), 100)];
+  const responses = [ours.request("ask", bytes("?"), 100), ours.request("tell", bytes("?"), 100)];
   await clock.advance(200);
-  assert.deepEqual(await Promise.all(answers), [{ kind: "timeout" }, { kind: "reply", payload: bytes("yes") }]);
+  assert.deepEqual(await Promise.all(responses), [{ kind: "timeout" }, { kind: "reply", payload: bytes("yes") }]);
   assert.equal(counts.ours, 1);
 });
 
@@ -104,8 +104,8 @@ Deno.test("operators need not sign, and a short secret is refused", async () => 
   cluster.trio({ secret: SECRET, allowAddRemoveNode: true });
   await cluster.untilLeader();
   const client = cluster.net.connect("operator");
-  const answer = await cluster.done(client.request("_STAN.raft.test.node.add", bytes("a"), 5000));
-  assert.ok(answer.kind === "reply" && new TextDecoder().decode(answer.payload) === "+OK");
+  const response = await cluster.done(client.request("_STAN.raft.test.node.add", bytes("a"), 5000));
+  assert.ok(response.kind === "reply" && new TextDecoder().decode(response.payload) === "+OK");
   assert.throws(() => cluster.add("g", { secret: "short" }), {
     message: "cluster secret is too short (5 characters): give at least 16",
   });

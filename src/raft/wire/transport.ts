@@ -70,7 +70,7 @@ const CONTROL_MESSAGES: ReadonlySet<Message["kind"]> = new Set([
 /**
  * Replies are meaningless to a process that did not send the request. Other messages may predate the receiver's start.
  */
-const ANSWER_MESSAGES: ReadonlySet<Message["kind"]> = new Set([
+const REPLY_MESSAGES: ReadonlySet<Message["kind"]> = new Set([
   "pre-vote reply",
   "vote reply",
   "append reply",
@@ -192,7 +192,7 @@ export class Transport {
     if (CONTROL_MESSAGES.has(message.kind)) peer.heardAt = this.#options.clock.now();
     if (envelope.maxPayload > 0) peer.maxPayload = envelope.maxPayload;
     const meant = envelope.toBoot === NO_BOOT || envelope.toBoot === this.#options.boot;
-    if (!meant && ANSWER_MESSAGES.has(message.kind)) {
+    if (!meant && REPLY_MESSAGES.has(message.kind)) {
       return this.#options.events.dropped("answer to an earlier start of this node");
     }
     this.#options.events.message(message);

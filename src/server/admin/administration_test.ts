@@ -9,9 +9,9 @@ const encoder = new TextEncoder();
 async function replyFor(
   command: string,
   state: object,
-): Promise<{ answer: Record<string, unknown>; log: RecordingLog }> {
+): Promise<{ response: Record<string, unknown>; log: RecordingLog }> {
   const log = new RecordingLog();
-  const answers: string[] = [];
+  const responses: string[] = [];
   const parts = {
     ...{ machine: { state }, log, serverId: "S", maxPayload: () => 1_000_000, journal: {}, clustered: false },
     outbound: {
@@ -21,16 +21,16 @@ async function replyFor(
   } as unknown as AdministrationDependencies;
   const buffer = encoder.encode("reply");
   const message = { buffer, replyStart: 0, replyEnd: buffer.length, payloadStart: 0, payloadEnd: 0 } as Inbound;
-  const publish = (_reply: Uint8Array, payload: Uint8Array) => answers.push(new TextDecoder().decode(payload)) > 0;
+  const publish = (_reply: Uint8Array, payload: Uint8Array) => responses.push(new TextDecoder().decode(payload)) > 0;
   await new Administration(parts).handle(command, message, { replies: { publish }, isSystem: () => false });
-  assert.equal(answers.length, 1);
-  return { answer: JSON.parse(answers[0]!), log };
+  assert.equal(responses.length, 1);
+  return { response: JSON.parse(responses[0]!), log };
 }
 
 Deno.test("a command named like an Object.prototype member is unknown", async () => {
   for (const name of ["valueOf", "toString", "constructor", "hasOwnProperty", "__proto__", ""]) {
-    const { answer } = await replyFor(name, {});
-    assert.deepEqual(answer, { server: "S", part: 0, error: `there is no admin command ${JSON.stringify(name)}` });
+    const { response } = await replyFor(name, {});
+    assert.deepEqual(response, { server: "S", part: 0, error: `there is no admin command ${JSON.stringify(name)}` });
   }
 });
 
@@ -48,8 +48,8 @@ Deno.test("a command that throws unexpectedly is refused, and logged with its st
       "BigInt",
     ]] as const
   ) {
-    const { answer, log } = await replyFor(command, state);
-    assert.deepEqual(answer, { server: "S", part: 0, error: "this order failed in server S: its log says more" });
+    const { response, log } = await replyFor(command, state);
+    assert.deepEqual(response, { server: "S", part: 0, error: "this order failed in server S: its log says more" });
     assert.match(
       log.lines.join(),
       new RegExp(`^ERR Order ${command} failed\\. This is a bug, please report it: .*${reason}.*\\n +at `),

@@ -5,10 +5,10 @@ import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 Deno.test("a restored channel must leave safe integers for future sequences", async () => {
   const commands = restoreCommands({ machine: {} } as AdminDependencies);
-  const answer = await commands["restore.channel"]!(
+  const response = await commands["restore.channel"]!(
     new AdminRequest({ channel: "foo", after: Number.MAX_SAFE_INTEGER }),
   );
-  assert.deepEqual(answer, { kind: "refused", text: "no channel's messages are numbered up to 9007199254740991" });
+  assert.deepEqual(response, { kind: "refused", text: "no channel's messages are numbered up to 9007199254740991" });
 });
 
 Deno.test("a repeated restore command recognises the lost messages that it already restored", async () => {

@@ -124,10 +124,10 @@ export class FailoverBuffers {
     this.#leading = this.#decisions.isLeading = true;
     const { total } = this.#decisions.replies;
     const since = this.#clock.now() - (unfinished ? CLIENT_TIMEOUT : TRANSFER_REPLY_WINDOW);
-    const answered = this.#publishes.release(!this.#hasFollowed);
+    const replied = this.#publishes.release(!this.#hasFollowed);
     this.#requests.release();
-    if (total > 0) void this.#repeatStreamReplies(total, since, answered);
-    return answered;
+    if (total > 0) void this.#repeatStreamReplies(total, since, replied);
+    return replied;
   }
 
   follow(): void {
@@ -158,8 +158,8 @@ export class FailoverBuffers {
   }
 
   /** Waits for the replayed publishes, because they may use the same reply subjects. */
-  async #repeatStreamReplies(total: number, since: Millis, answered: Awaitable<void>): Promise<void> {
-    await answered;
+  async #repeatStreamReplies(total: number, since: Millis, replied: Awaitable<void>): Promise<void> {
+    await replied;
     const replies = this.#decisions.replies.repeatable(total, since);
     await doInSlices(() => {
       // The newest publishes come first: their clients are the most likely to wait.

@@ -22,7 +22,7 @@ class Fixture {
   /** Whether the machine remembers any. */
   remembers = false;
   /** Resolves when the publisher has replied. */
-  readonly answered = Promise.resolve();
+  readonly replied = Promise.resolve();
   readonly ledger = new RequestLedger();
   readonly buffer: PublishBuffer;
 
@@ -38,7 +38,7 @@ class Fixture {
         expectAgain: (known: KnownPublishes | undefined) => this.expected.push(known),
         flush: () => {
           this.told.push("flush");
-          return this.answered;
+          return this.replied;
         },
       },
       machine: { knownPublishes: () => this.known, hasKnownPublishes: () => this.remembers },
@@ -72,7 +72,7 @@ Deno.test("buffered publishes are replayed once and in order, and release() reso
   await fixture.publish("one");
   await fixture.publish("two", "other");
   assert.deepEqual(fixture.told, []);
-  assert.equal(fixture.buffer.release(false), fixture.answered);
+  assert.equal(fixture.buffer.release(false), fixture.replied);
   assert.deepEqual(fixture.told, ["one r", "two other", "flush"]);
   assert.deepEqual(fixture.release(), []);
 });

@@ -15,7 +15,7 @@ const FIRST_STEPS = 32;
 export interface AgainOptions {
   readonly clock: Clock;
   /** Resolves when the replayed publishes have their replies. The remaining acks wait for that. */
-  readonly answered: Awaitable<void>;
+  readonly replied: Awaitable<void>;
   /** Whether this server has lost its leadership, which ends the acks. */
   readonly isOver: () => boolean;
 }
@@ -24,7 +24,7 @@ export interface AgainOptions {
 export async function repeatAcks(
   batches: readonly PackedMessages[],
   acknowledge: (messages: PackedMessages) => void,
-  { clock, answered, isOver }: AgainOptions,
+  { clock, replied, isOver }: AgainOptions,
 ): Promise<void> {
   let batch = batches.length - 1;
   let left = batches[batch]?.count ?? 0;
@@ -37,7 +37,7 @@ export async function repeatAcks(
     return true;
   };
   for (let i = 0; i < FIRST_STEPS; i++) if (!step()) return;
-  await answered;
+  await replied;
   await doInSlices(step, clock);
 }
 

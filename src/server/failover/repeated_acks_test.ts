@@ -13,14 +13,14 @@ function numbered(first: number, count: number): PackedMessages {
 const WAITING = [numbered(0, 4_000), numbered(4_000, 4_000), numbered(8_000, 5)];
 
 /** Which messages were acknowledged, in order. */
-function setUp(answered: Promise<void> | undefined) {
+function setUp(replied: Promise<void> | undefined) {
   const clock = new VirtualClock();
   const acknowledged: number[] = [];
   let isOver = false;
   const acknowledge = ({ count, bounds }: PackedMessages) => {
     for (let i = 0; i < count; i++) acknowledged.push(bounds[i * MARKS]!);
   };
-  const done = repeatAcks(WAITING, acknowledge, { clock, answered, isOver: () => isOver });
+  const done = repeatAcks(WAITING, acknowledge, { clock, replied, isOver: () => isOver });
   return { clock, acknowledged, done, end: () => isOver = true };
 }
 

@@ -16,7 +16,7 @@ const NO_LIMITS: TierLimits = {
 export function accountOperations(deps: StreamDependencies, api: () => Pick<Api, "total" | "errors">): ApiOperations {
   return {
     INFO: {
-      answer: "account_info_response",
+      replyType: "account_info_response",
       isRepeatable: true,
       handle: () => {
         const { machine, domain } = deps;

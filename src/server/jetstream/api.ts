@@ -70,7 +70,7 @@ export type FollowerRead = () => Promise<boolean>;
 
 export interface ApiOperation {
   /** The reply's type, without the common prefix. Empty: the replies are messages and statuses. */
-  readonly answer: string;
+  readonly replyType: string;
   handle(request: ApiRequest): Awaitable<ApiReply>;
   /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
   readonly isRepeatable?: true;
@@ -173,9 +173,9 @@ export class Api {
     if (hasLeader || overdue.length === 0) return;
     this.#held.drop(overdue);
     const { bus } = this.#deps;
-    for (const { operation: { answer }, request: { reply } } of overdue) {
-      if (answer === "") sendStatus(bus, reply, "503");
-      else bus.publish(reply, encoder.encode(this.#jsonOf(answer, ApiErrors.notLeader)));
+    for (const { operation: { replyType }, request: { reply } } of overdue) {
+      if (replyType === "") sendStatus(bus, reply, "503");
+      else bus.publish(reply, encoder.encode(this.#jsonOf(replyType, ApiErrors.notLeader)));
     }
   }
 
@@ -207,7 +207,7 @@ export class Api {
       if (!this.#isLeading) return;
       this.total++;
       // Followers reject it as well, so none of them has buffered it.
-      this.#sendRejection(route?.operation.answer ?? "error", request, rejection);
+      this.#sendRejection(route?.operation.replyType ?? "error", request, rejection);
     } else if (!this.#serveHere(route!.operation, request)) this.#dispatch(route!.operation, request);
   }
 
@@ -247,7 +247,7 @@ export class Api {
   /** `deposed` is called if the request is left to the next leader. */
   async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
     const { publisher, journal, settle, clustered } = this.#deps;
-    if (this.#held.takeAnswered(operation, request)) return;
+    if (this.#held.takeReplied(operation, request)) return;
     if (this.#inFlight >= IN_FLIGHT_MAX) {
       this.total++;
       const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };
@@ -257,16 +257,16 @@ export class Api {
     try {
       // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
       // for publishes in flight, which would add a commit to their latency under load.
-      await (operation.answer === "" ? publisher.flush() : publisher.drain());
+      await (operation.replyType === "" ? publisher.flush() : publisher.drain());
       await settle();
       // The lease is not enough: a new leader acknowledges writes while its predecessor's lease may still run. If a quorum
       // does not confirm this leader, the request is left to the next one.
       if (operation.lasting === undefined && journal.confirm !== undefined && !await journal.confirm()) {
         return deposed?.();
       }
-      const answer = await operation.handle(request);
-      if (answer === undefined) return;
-      this.#held.reply(operation, request, isApiError(answer), () => this.#send(operation.answer, request, answer));
+      const result = await operation.handle(request);
+      if (result === undefined) return;
+      this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
     } catch (error) {
       const isRepeated = error instanceof NotCommitted && mayYetCommit(error) && operation.isRepeatable === true;
       if (!isRepeated || !clustered) this.#reject(operation, request, this.#rejectionOf(error, request));
@@ -291,7 +291,7 @@ export class Api {
   }
 
   #reject(operation: ApiOperation, request: ApiRequest, rejection: Rejection): void {
-    this.#held.reply(operation, request, true, () => this.#sendRejection(operation.answer, request, rejection));
+    this.#held.reply(operation, request, true, () => this.#sendRejection(operation.replyType, request, rejection));
   }
 
   #sendRejection(type: string, request: ApiRequest, { error, status }: Rejection): void {
@@ -299,24 +299,24 @@ export class Api {
     else if (this.#deps.outbound.leading) sendStatus(this.#deps.bus, request.reply, status);
   }
 
-  #send(type: string, { reply, subject = "", text }: ApiRequest, answer: object): void {
+  #send(type: string, { reply, subject = "", text }: ApiRequest, result: object): void {
     const { bus, outbound, journal } = this.#deps;
     if (!outbound.leading) return;
-    const response = this.#jsonOf(type, answer);
+    const response = this.#jsonOf(type, result);
     const bytes = encoder.encode(response);
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
     if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes);
     else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length);
     // The audit advisory must not reveal messages to its subscribers.
-    if (!("message" in answer)) this.#advisories.audit({ server: journal.nodeId, subject, request: text, response });
+    if (!("message" in result)) this.#advisories.audit({ server: journal.nodeId, subject, request: text, response });
   }
 
-  #jsonOf(type: string, answer: object): string {
-    const isRefused = isApiError(answer);
+  #jsonOf(type: string, result: object): string {
+    const isRefused = isApiError(result);
     if (isRefused) this.errors++;
     return JSON.stringify({
       type: `io.nats.jetstream.api.v1.${type}`,
-      ...(isRefused ? { error: answer, ...ZERO_RESULTS.get(type) } : answer),
+      ...(isRefused ? { error: result, ...ZERO_RESULTS.get(type) } : result),
     });
   }
 }
@@ -331,12 +331,12 @@ function payloadRejection(size: number, text: string): Rejection | undefined {
 }
 
 /** A nats-server asks for its own API level when it creates the consumer of a mirror or source, which this server can feed. */
-function levelRejection(message: Inbound, { answer }: ApiOperation, text: string): Rejection | undefined {
+function levelRejection(message: Inbound, { replyType }: ApiOperation, text: string): Rejection | undefined {
   const { buffer, headersStart, payloadStart } = message;
   if (headersStart === payloadStart) return undefined;
   const headers = decoder.decode(buffer.subarray(headersStart, payloadStart));
   const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
   if (required === undefined || !exceedsApiLevel(required)) return undefined;
-  const isForOrigin = answer.startsWith("consumer_") && /"(direct|sourcing)": *true/.test(text);
+  const isForOrigin = replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/.test(text);
   return isForOrigin ? undefined : { error: ApiErrors.apiLevelRequired, status: "412 Required Api Level" };
 }

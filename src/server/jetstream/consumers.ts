@@ -65,35 +65,35 @@ export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
     deps.mutations.run(keyOf(request.names[0] ?? "", request.names[1] ?? ""), () => handle(request));
   return {
     "CONSUMER.CREATE": {
-      answer: "consumer_create_response",
+      replyType: "consumer_create_response",
       isRepeatable: true,
       handle: (request) => create(deps, request, false),
     },
     "CONSUMER.DURABLE.CREATE": {
-      answer: "consumer_create_response",
+      replyType: "consumer_create_response",
       isRepeatable: true,
       handle: (request) => create(deps, request, true),
     },
     "CONSUMER.INFO": {
-      answer: "consumer_info_response",
+      replyType: "consumer_info_response",
       isRepeatable: true,
       handle: named((channel, consumer) => infoOf(deps, channel, consumer)),
     },
     "CONSUMER.DELETE": {
-      answer: "consumer_delete_response",
+      replyType: "consumer_delete_response",
       handle: serialized(named((channel, consumer) => remove(deps, channel, consumer))),
     },
     "CONSUMER.PAUSE": {
-      answer: "consumer_pause_response",
+      replyType: "consumer_pause_response",
       isRepeatable: true,
       handle: serialized((request) => named((channel, consumer) => pause(deps, channel, consumer, request))(request)),
     },
     "CONSUMER.RESET": {
-      answer: "consumer_reset_response",
+      replyType: "consumer_reset_response",
       handle: serialized((request) => named((channel, consumer) => reset(deps, channel, consumer, request))(request)),
     },
     "CONSUMER.NAMES": {
-      answer: "consumer_names_response",
+      replyType: "consumer_names_response",
       isRepeatable: true,
       handle: (request) =>
         onStream(deps, request, (channel) => {
@@ -102,7 +102,7 @@ export function consumerOperations(deps: ConsumerDependencies): ApiOperations {
         }),
     },
     "CONSUMER.LIST": {
-      answer: "consumer_list_response",
+      replyType: "consumer_list_response",
       isRepeatable: true,
       handle: (request) =>
         onStream(deps, request, (channel) => {

@@ -31,7 +31,7 @@ export class FlowWindow {
     this.#requested = this.#inFlight;
   }
 
-  answered(): void {
+  replied(): void {
     this.#inFlight -= this.#requested ?? 0;
     this.#requested = undefined;
     // One large message can overfill the window. The next message must fit, because only it triggers the next request.

@@ -9,7 +9,7 @@ Deno.test("a window sends a request when half full, stalls when full, and grows 
   assert.ok(window.sent(1), "half of two megabytes");
   assert.ok(!window.sent(MEGABYTE), "one question at a time");
   assert.ok(window.isFull);
-  window.answered();
+  window.replied();
   assert.ok(!window.isFull);
   assert.ok(!window.sent(MEGABYTE), "one was not spoken of, and two of four are no more than half");
   assert.ok(window.sent(1));
@@ -20,7 +20,7 @@ Deno.test("a reply always reopens the window, however large the messages were", 
   assert.ok(window.sent(1_100_000));
   assert.ok(!window.sent(60_000_000));
   assert.ok(window.isFull);
-  window.answered();
+  window.replied();
   assert.ok(!window.isFull);
   assert.ok(window.sent(1));
 });

@@ -75,7 +75,7 @@ export class HeldRequests {
   }
 
   /** On the leader, returns whether an earlier leader has answered a request that arrives only now. */
-  takeAnswered(operation: ApiOperation, request: ApiRequest): boolean {
+  takeReplied(operation: ApiOperation, request: ApiRequest): boolean {
     if (this.#cluster === undefined || !isWrite(operation)) return false;
     return this.#cluster.replies.ledger.takeDecided(this.#keyOf({ operation, request }), this.#cluster.clock.now());
   }
@@ -99,8 +99,8 @@ export class HeldRequests {
   }
 
   /** Forgets requests that have been answered. */
-  drop(answered: readonly HeldRequest[]): void {
-    const dropped = new Set(answered);
+  drop(replied: readonly HeldRequest[]): void {
+    const dropped = new Set(replied);
     this.#others = this.#others.filter((held) => !dropped.has(held));
   }
 
@@ -122,7 +122,7 @@ export class HeldRequests {
   }
 
   #keyOf({ operation, request }: Omit<HeldRequest, "at">): RequestKey {
-    const content = `${operation.answer} ${request.names.join(".")} ${request.text}`;
+    const content = `${operation.replyType} ${request.names.join(".")} ${request.text}`;
     return apiKey(request.reply, qualifiedName(this.#cluster?.account ?? STREAMING_ACCOUNT, content));
   }
 
@@ -143,6 +143,6 @@ function sharedReplySubjects(requests: readonly HeldRequest[]): ReadonlySet<stri
   return shared;
 }
 
-function isWrite({ isRepeatable, answer }: ApiOperation): boolean {
-  return isRepeatable === true && WRITE_REPLY.test(answer);
+function isWrite({ isRepeatable, replyType }: ApiOperation): boolean {
+  return isRepeatable === true && WRITE_REPLY.test(replyType);
 }

@@ -4,8 +4,8 @@ import { ReplyLog } from "../requests/mod.ts";
 import type { ApiOperation } from "./api.ts";
 import { type HeldRequest, HeldRequests } from "./held_requests.ts";
 
-const repeatable: ApiOperation = { answer: "a", isRepeatable: true, handle: () => undefined };
-const once: ApiOperation = { answer: "b", handle: () => undefined };
+const repeatable: ApiOperation = { replyType: "a", isRepeatable: true, handle: () => undefined };
+const once: ApiOperation = { replyType: "b", handle: () => undefined };
 
 function held(operation: ApiOperation, at: number): HeldRequest {
   return { operation, request: { names: [String(at)], text: "", reply: new Uint8Array(0) }, at };
@@ -39,7 +39,7 @@ Deno.test("the next leader replays neither an answered write nor a read whose re
   const leader = new ReplyLog({
     commitReplies: (keys) => Promise.resolve(keys.forEach((key) => follower.ledger.decided(key, 0))),
   }, clock);
-  const create: ApiOperation = { ...repeatable, answer: "stream_create_response" };
+  const create: ApiOperation = { ...repeatable, replyType: "stream_create_response" };
   const request = (operation: ApiOperation, at: number, inbox: number) => {
     const { request } = held(operation, at);
     return { operation, at, request: { ...request, reply: Uint8Array.of(inbox) } };
@@ -55,5 +55,5 @@ Deno.test("the next leader replays neither an answered write nor a read whose re
   await clock.settle();
   assert.equal(sent, 2);
   assert.deepEqual(times(requests.take(10).others), [2, 5]);
-  assert.ok(requests.takeAnswered(create, late.request));
+  assert.ok(requests.takeReplied(create, late.request));
 });

@@ -21,11 +21,11 @@ export function leadershipOperations(deps: ConsumerDependencies): ApiOperations 
       : stepDown(deps, fieldsOf(request));
   return {
     "STREAM.LEADER.STEPDOWN": {
-      answer: "stream_leader_stepdown_response",
+      replyType: "stream_leader_stepdown_response",
       handle: (request) => onStream(deps, request, () => transfer(request)),
     },
     "CONSUMER.LEADER.STEPDOWN": {
-      answer: "consumer_leader_stepdown_response",
+      replyType: "consumer_leader_stepdown_response",
       handle: (request) =>
         onStream(deps, request, (channel) => {
           const exists = findConsumer(channel, request.names[1] ?? "") !== undefined;

@@ -17,7 +17,7 @@ export function messageOperations(deps: StreamDependencies): ApiOperations {
   const followerGets = new FollowerGets(deps);
   return {
     "STREAM.MSG.GET": {
-      answer: "stream_msg_get_response",
+      replyType: "stream_msg_get_response",
       isRepeatable: true,
       handle: (request) => {
         const wanted = readGetRequest(fieldsOf(request));
@@ -30,11 +30,11 @@ export function messageOperations(deps: StreamDependencies): ApiOperations {
       },
     },
     "STREAM.MSG.DELETE": {
-      answer: "stream_msg_delete_response",
+      replyType: "stream_msg_delete_response",
       handle: (request) => onStream(deps, request, (channel) => remove(deps, channel, request)),
     },
     "DIRECT.GET": {
-      answer: "",
+      replyType: "",
       isRepeatable: true,
       handle: (request) => getDirectly(deps, request),
       onFollower: (request) => followerGets.prepare(request),

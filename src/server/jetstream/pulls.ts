@@ -17,9 +17,9 @@ export interface PullOperationDependencies extends ConsumerDependencies {
 
 export function pullOperations(deps: PullOperationDependencies): ApiOperations {
   return {
-    "CONSUMER.UNPIN": { answer: "consumer_unpin_response", handle: (request) => unpin(deps, request) },
+    "CONSUMER.UNPIN": { replyType: "consumer_unpin_response", handle: (request) => unpin(deps, request) },
     "CONSUMER.MSG.NEXT": {
-      answer: "",
+      replyType: "",
       handle: async (request) => {
         const { names: [, name = ""], reply, text } = request;
         const channel = findStream(deps.machine, request);

@@ -109,7 +109,7 @@ export class PushReceivers implements Receivers {
   flowReplied(subject: string): boolean {
     if (subject !== this.#flowRequest || subject === "") return false;
     this.#flowRequest = "";
-    this.#window.answered();
+    this.#window.replied();
     return true;
   }
 

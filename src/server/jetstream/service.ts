@@ -73,7 +73,7 @@ export class JetStream {
       await deps.publisher.flush();
       await Promise.all(this.#services.values().map((service) => service.removeAcknowledged()));
     });
-    deps.publisher.answerPlain({
+    deps.publisher.setPlainReplies({
       settled: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.settled(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
       reply: (channel, subject, outcome) =>

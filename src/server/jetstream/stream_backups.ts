@@ -33,10 +33,10 @@ export class StreamBackups {
   get operations(): ApiOperations {
     return {
       "STREAM.SNAPSHOT": {
-        answer: "stream_snapshot_response",
+        replyType: "stream_snapshot_response",
         handle: (request) => onStream(this.#deps, request, (channel) => this.#snapshot(channel, request)),
       },
-      "STREAM.RESTORE": { answer: "stream_restore_response", handle: (request) => this.#restore(request) },
+      "STREAM.RESTORE": { replyType: "stream_restore_response", handle: (request) => this.#restore(request) },
     };
   }
 

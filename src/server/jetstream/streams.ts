@@ -74,13 +74,13 @@ export function streamOperations(deps: StreamDependencies & RetentionDependencie
     queue.run(foldCase(request.names[0] ?? ""), () => handle(request));
   return {
     "STREAM.CREATE": {
-      answer: "stream_create_response",
+      replyType: "stream_create_response",
       isRepeatable: true,
       handle: inOrder((request) => create(deps, request)),
     },
-    "STREAM.UPDATE": { answer: "stream_update_response", handle: inOrder((request) => update(deps, request)) },
+    "STREAM.UPDATE": { replyType: "stream_update_response", handle: inOrder((request) => update(deps, request)) },
     "STREAM.INFO": {
-      answer: "stream_info_response",
+      replyType: "stream_info_response",
       isRepeatable: true,
       handle: (request) => {
         const fields = fieldsOf(request);
@@ -94,15 +94,15 @@ export function streamOperations(deps: StreamDependencies & RetentionDependencie
       },
     },
     "STREAM.DELETE": {
-      answer: "stream_delete_response",
+      replyType: "stream_delete_response",
       handle: inOrder((request) => onStream(deps, request, (channel) => remove(deps, channel))),
     },
     "STREAM.PURGE": {
-      answer: "stream_purge_response",
+      replyType: "stream_purge_response",
       handle: inOrder((request) => onStream(deps, request, (channel) => purge(deps, channel, request))),
     },
     "STREAM.NAMES": {
-      answer: "stream_names_response",
+      replyType: "stream_names_response",
       isRepeatable: true,
       handle: (request) => {
         const { items, ...page } = pageOf(request, streamsFor(deps, request), NAMES_MAX);
@@ -110,7 +110,7 @@ export function streamOperations(deps: StreamDependencies & RetentionDependencie
       },
     },
     "STREAM.LIST": {
-      answer: "stream_list_response",
+      replyType: "stream_list_response",
       isRepeatable: true,
       handle: async (request) => {
         const { items, ...page } = pageOf(request, streamsFor(deps, request), LIST_MAX);

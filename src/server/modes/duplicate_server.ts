@@ -14,14 +14,14 @@ const REPLY_TIMEOUT: Millis = 250;
 export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, nuid: Nuid): Promise<void> {
   const { clusterId } = info;
   const probe = ConnectRequest.encode({ clientId: clusterId, heartbeatInbox: `_INBOX.${nuid.next()}` });
-  const answer = await bus.request(info.discovery, probe, REPLY_TIMEOUT);
-  if (answer.kind === "disconnected") {
+  const reply = await bus.request(info.discovery, probe, REPLY_TIMEOUT);
+  if (reply.kind === "disconnected") {
     throw new StartFailed("request error detecting another server instance: nats: connection closed");
   }
-  if (answer.kind !== "reply") return;
+  if (reply.kind !== "reply") return;
   let response: ConnectResponse;
   try {
-    response = ConnectResponse.decode(answer.payload);
+    response = ConnectResponse.decode(reply.payload);
   } catch (error) {
     throw new StartFailed(`unmarshall error while detecting another server instance: ${(error as Error).message}`);
   }

@@ -15,7 +15,7 @@ class Fixture {
   readonly asked: string[] = [];
 
   /** Replies to connect requests with these bytes, after a delay. */
-  answer(payload: Uint8Array, after = 0): void {
+  respond(payload: Uint8Array, after = 0): void {
     const bus = this.net.connect("other");
     bus.subscribe("_STAN.discover.cid", (message) => {
       this.asked.push(ConnectRequest.decode(message.buffer, message.payloadStart, message.payloadEnd).clientId);
@@ -56,27 +56,27 @@ Deno.test("the start continues when a subscriber does not reply", async () => {
 
 Deno.test("another server that registers the probe is asked to close it", async () => {
   const fixture = new Fixture();
-  fixture.answer(ConnectResponse.encode({ closeRequests: "closing" }), 20);
+  fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }), 20);
   assert.equal(await fixture.detect(), `${found} after 20 ms`);
   assert.deepEqual(fixture.asked, ["cid", "close cid"]);
 });
 
 Deno.test("another server that refuses the probe is detected too", async () => {
   const fixture = new Fixture();
-  fixture.answer(ConnectResponse.encode({ error: "stan: clientID already registered" }));
+  fixture.respond(ConnectResponse.encode({ error: "stan: clientID already registered" }));
   assert.equal(await fixture.detect(), `${found} after 0 ms`);
   assert.deepEqual(fixture.asked, ["cid"]);
 });
 
 Deno.test("a reply after the timeout is ignored", async () => {
   const fixture = new Fixture();
-  fixture.answer(ConnectResponse.encode({ closeRequests: "closing" }), 251);
+  fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }), 251);
   assert.equal(await fixture.detect(), "nobody after 250 ms");
 });
 
 Deno.test("a malformed reply fails the start", async () => {
   const fixture = new Fixture();
-  fixture.answer(Uint8Array.of(0x0a, 0xff));
+  fixture.respond(Uint8Array.of(0x0a, 0xff));
   assert.match(await fixture.detect(), /^StartFailed: unmarshall error while detecting another server instance: /);
 });
 

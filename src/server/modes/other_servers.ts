@@ -44,7 +44,7 @@ export class OtherServers {
   }
 
   /** Records the servers that replied to a request to all. Absent servers with unknown channels are forgotten. */
-  answered(present: ReadonlySet<string>): void {
+  replied(present: ReadonlySet<string>): void {
     for (const { server, channels } of this.list) {
       if (channels.length === 0 && !present.has(server)) this.#known.delete(server);
     }

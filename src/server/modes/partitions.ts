@@ -114,14 +114,14 @@ export class Partitions {
     let conflict: StartFailed | undefined;
     let endWait = () => {};
     const replies = bus.subscribe(inbox, (message) => {
-      const answer = decoded(message);
-      if (answer === undefined || answer.serverId === serverId) return;
+      const response = decoded(message);
+      if (response === undefined || response.serverId === serverId) return;
       lastHeard = clock.now();
-      present.add(answer.serverId);
-      if (answer.data.length > 0) {
-        const channel = new TextDecoder().decode(answer.data);
+      present.add(response.serverId);
+      if (response.data.length > 0) {
+        const channel = new TextDecoder().decode(response.data);
         conflict ??= new StartFailed(
-          `channel "${channel}" causes conflict with channels on server "${answer.serverId}"`,
+          `channel "${channel}" causes conflict with channels on server "${response.serverId}"`,
         );
         endWait();
       }
@@ -139,7 +139,7 @@ export class Partitions {
       });
     }
     replies.unsubscribe();
-    if (conflict === undefined) this.#others.answered(present);
+    if (conflict === undefined) this.#others.replied(present);
     return conflict;
   }
 

@@ -73,13 +73,16 @@ class Fixture {
   /** Sends a raw request and returns the replies that arrive within a second. */
   async ask(payload: Uint8Array, withReply = true): Promise<Uint8Array[]> {
     const bus = this.net.connect("stranger");
-    const answers: Uint8Array[] = [];
-    bus.subscribe("answers", (message) => answers.push(message.buffer.slice(message.payloadStart, message.payloadEnd)));
+    const responses: Uint8Array[] = [];
+    bus.subscribe(
+      "answers",
+      (message) => responses.push(message.buffer.slice(message.payloadStart, message.payloadEnd)),
+    );
     if (withReply) bus.publishRequest(subject, encoder.encode("answers"), payload);
     else bus.publish(subject, payload);
     await this.clock.advance(1_000);
     await bus.close();
-    return answers;
+    return responses;
   }
 }
 
@@ -192,8 +195,8 @@ Deno.test("requests that are malformed, empty, a server's own or without a reply
   ];
   for (const payload of silent) assert.deepEqual(await fixture.ask(payload), []);
   assert.deepEqual(await fixture.ask(request("x", "foo"), false), []);
-  const [answer] = await fixture.ask(request("x", "bar", "foo"));
-  const { type: kind, serverId, data } = CtrlMsg.decode(answer!, 0, answer!.length);
+  const [response] = await fixture.ask(request("x", "bar", "foo"));
+  const { type: kind, serverId, data } = CtrlMsg.decode(response!, 0, response!.length);
   assert.deepEqual([kind, serverId, new TextDecoder().decode(data)], [type, "a", "foo"]);
   const [fine] = await fixture.ask(request("x", "bar"));
   assert.equal(CtrlMsg.decode(fine!, 0, fine!.length).data.length, 0);

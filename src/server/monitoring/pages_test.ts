@@ -20,8 +20,8 @@ function server(names: readonly string[], change: Partial<Monitored> = {}): Moni
 // deno-lint-ignore no-explicit-any
 function page(path: string, monitored: Monitored): any {
   const [name, query] = path.split("?");
-  const answer = streamingPage(`/streaming/${name}`, new URLSearchParams(query), monitored)!;
-  return answer.status === 200 ? JSON.parse(answer.body) : answer;
+  const response = streamingPage(`/streaming/${name}`, new URLSearchParams(query), monitored)!;
+  return response.status === 200 ? JSON.parse(response.body) : response;
 }
 
 Deno.test("names are sorted by their bytes", () => {

@@ -39,8 +39,8 @@ export class LeaseQueue {
   }
 
   /** As {@link run}, for a reply to a client. It is dropped if it would be too late or if too many are queued. */
-  answer(answer: () => void): void {
-    this.#run(answer, this.#clock.now() + REPLY_TIMEOUT);
+  reply(response: () => void): void {
+    this.#run(response, this.#clock.now() + REPLY_TIMEOUT);
   }
 
   /** Drops the queue, because this server no longer leads. */

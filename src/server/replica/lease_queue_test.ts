@@ -10,7 +10,7 @@ function setUp(leading: boolean, holdsLease: boolean) {
   return {
     ...{ leadership, clock, queue, said },
     say: (text: string) => queue.run(() => void said.push(text)),
-    answer: (text: string) => queue.answer(() => void said.push(text)),
+    answer: (text: string) => queue.reply(() => void said.push(text)),
   };
 }
 

@@ -102,12 +102,12 @@ export class Outbound {
   /**
    * As {@link whenLeased}, for a reply that no commit backs: without the lease, another leader may have newer state.
    */
-  replyWhenLeased(answer: () => void): void {
-    this.#leaseQueue.answer(answer);
+  replyWhenLeased(send: () => void): void {
+    this.#leaseQueue.reply(send);
   }
 
   /** Sends the result of a committed operation, if the request has a reply subject. */
-  answer(reply: Uint8Array | undefined, payload: Uint8Array): void {
+  sendReply(reply: Uint8Array | undefined, payload: Uint8Array): void {
     if (reply !== undefined && this.#leading) this.#bus.publish(reply, payload);
   }
 

@@ -93,7 +93,7 @@ function readWhole(
   let isStopped = false;
   const read = (next: Sequence): Awaitable<Sequence | undefined> => {
     try {
-      const answer = readWithPlaceholders(
+      const response = readWithPlaceholders(
         messages,
         next,
         to,
@@ -101,7 +101,7 @@ function readWhole(
         (...message) => !(isStopped = !visit(...message)),
       );
       const readOn = (reached: Sequence) => isStopped || reached > to ? undefined : read(reached);
-      return isLater(answer) ? answer.then(readOn).catch(tolerate) : readOn(answer);
+      return isLater(response) ? response.then(readOn).catch(tolerate) : readOn(response);
     } catch (error) {
       return tolerate(error);
     }
@@ -110,6 +110,6 @@ function readWhole(
 }
 
 /** Calls `next` with the result, synchronously if it is available. */
-function after<T, U>(answer: Awaitable<T>, next: (answer: T) => Awaitable<U>): Awaitable<U> {
-  return isLater(answer) ? answer.then(next) : next(answer);
+function after<T, U>(response: Awaitable<T>, next: (response: T) => Awaitable<U>): Awaitable<U> {
+  return isLater(response) ? response.then(next) : next(response);
 }

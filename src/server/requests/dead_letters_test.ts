@@ -46,12 +46,12 @@ Deno.test("nothing is committed while a node lacks dead-letter support, and the 
 
 Deno.test("a move in flight is not proposed twice, and is proposed again after a failure", async () => {
   const commits: (readonly Operation[])[] = [];
-  const answers: PromiseWithResolvers<never>[] = [];
+  const responses: PromiseWithResolvers<never>[] = [];
   const { clock, letters, letter } = exhausted({
     commit(operations: readonly Operation[]) {
       commits.push(operations);
-      answers.push(Promise.withResolvers());
-      return answers.at(-1)!.promise;
+      responses.push(Promise.withResolvers());
+      return responses.at(-1)!.promise;
     },
   });
   for (let i = 0; i < 3; i++) {
@@ -59,7 +59,7 @@ Deno.test("a move in flight is not proposed twice, and is proposed again after a
     await clock.advance(10);
   }
   assert.deepEqual(commits.map((each) => each.map(({ kind }) => kind)), [["create channel", "publish"]]);
-  answers[0]!.reject(new NotCommitted("store", "no room"));
+  responses[0]!.reject(new NotCommitted("store", "no room"));
   await clock.advance(10);
   assert.match(letters.problem, /yet: no room$/);
   letters.add(letter);

@@ -52,7 +52,7 @@ export class Publisher {
   readonly #bus: MessageBus;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #answers: PublishReplies;
+  readonly #responses: PublishReplies;
   readonly #offsets = new PubMsgOffsets();
   readonly #names: KnownNames;
   readonly #limit: number;
@@ -102,7 +102,7 @@ export class Publisher {
     this.#bus = deps.bus;
     this.#clock = deps.clock;
     this.#log = deps.log;
-    this.#answers = new PublishReplies(deps);
+    this.#responses = new PublishReplies(deps);
     this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
     this.#queue = new PublishQueue(this.#limit);
     this.#allowance = deps.room ?? bufferSizes().publishes;
@@ -110,7 +110,7 @@ export class Publisher {
 
   /** The refusal counts by reason. */
   get refused(): RefusedPublishes {
-    return this.#answers.refused;
+    return this.#responses.refused;
   }
 
   /** Publishes are refused while this many bytes wait to be committed. */
@@ -120,7 +120,7 @@ export class Publisher {
 
   /** Makes the refusals of all kinds of request final. */
   get replies(): ReplyLog {
-    return this.#answers.replies;
+    return this.#responses.replies;
   }
 
   /** Handles one STAN publish. */
@@ -129,9 +129,9 @@ export class Publisher {
     const offsets = this.#offsets;
     if (!offsets.decode(buffer, message.payloadStart, message.payloadEnd)) {
       if (this.#isControl(message)) return;
-      return this.#answers.refuseMalformed(message, offsets);
+      return this.#responses.refuseMalformed(message, offsets);
     }
-    if (this.#answers.takeRefused(message, offsets)) return;
+    if (this.#responses.takeRefused(message, offsets)) return;
     if (offsets.guidEnd === offsets.guidStart) return this.#refuse(message, Text.invalidPublishRequest);
     const channel = this.#names.channelAt(buffer, offsets.subjectStart, offsets.subjectEnd);
     if (channel === undefined) {
@@ -140,7 +140,7 @@ export class Publisher {
     if (this.#log.tracing) this.#traceReceived(buffer);
     const client = this.#names.clientOf(buffer, this.#offsets);
     if (this.#known !== undefined && this.#isStored(buffer, client, this.#known)) {
-      return this.#answers.acknowledgeStored(message, offsets);
+      return this.#responses.acknowledgeStored(message, offsets);
     }
     if (client === undefined) return this.#unknown(message);
     const size = offsets.dataEnd - offsets.dataStart + offsets.subjectEnd - offsets.subjectStart +
@@ -228,8 +228,8 @@ export class Publisher {
   }
 
   /** Sets the object that replies to JetStream publishes. */
-  answerPlain(answers: PlainReplies): void {
-    this.#answers.plain = answers;
+  setPlainReplies(responses: PlainReplies): void {
+    this.#responses.plain = responses;
   }
 
   /** Replays a buffered STAN publish, unless it is already stored; its ack is then repeated elsewhere. */
@@ -271,9 +271,9 @@ export class Publisher {
 
   /** Proposes all queued batches, so that the next commit follows them. Resolves when they have their replies. */
   flush(): Awaitable<void> {
-    let answered: Awaitable<void> = undefined;
-    for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) answered = this.#send(batch);
-    return answered;
+    let replied: Awaitable<void> = undefined;
+    for (let batch = this.#queue.take(); batch !== undefined; batch = this.#queue.take()) replied = this.#send(batch);
+    return replied;
   }
 
   /** As {@link flush}, but also waits for the batches that were already in flight. */
@@ -344,7 +344,7 @@ export class Publisher {
   }
 
   #settled(batch: PublishBatch, outcomes: readonly Outcome[]): void {
-    this.#answers.settled(batch, outcomes);
+    this.#responses.settled(batch, outcomes);
     this.latency.add((this.#clock.now() - batch.began) / 1_000, batch.count);
     if (batch.count <= FEW_MESSAGES && this.#inFlight.size === 1) this.#bus.push?.();
     this.#release(batch);
@@ -352,18 +352,18 @@ export class Publisher {
 
   /** Repeats the acks that an earlier leader may not have sent. */
   acknowledgeAgain(messages: PackedMessages): void {
-    this.#answers.again(messages);
+    this.#responses.again(messages);
   }
 
   /** Repeats the reply to a JetStream publish that an earlier leader committed. */
   replyAgain(channel: string, subject: Uint8Array, outcome: Stored | ApiError): void {
-    this.#answers.plain?.reply(channel, subject, outcome);
+    this.#responses.plain?.reply(channel, subject, outcome);
   }
 
   #failed(batch: PublishBatch, error: unknown): void {
     if (!(error instanceof NotCommitted)) throw error;
     // Followers have buffered these requests, so the next leader replays and acknowledges them.
-    if (!mayYetCommit(error) || !this.#clustered) this.#answers.failed(batch, error);
+    if (!mayYetCommit(error) || !this.#clustered) this.#responses.failed(batch, error);
     this.#release(batch);
   }
 
@@ -379,7 +379,7 @@ export class Publisher {
 
   /** Refuses the request that was decoded last. */
   #refuse(message: Inbound, error: string, reason?: RefusalReason): void {
-    this.#answers.refuse(message, this.#offsets, error, reason);
+    this.#responses.refuse(message, this.#offsets, error, reason);
   }
 
   #traceReceived(buffer: Uint8Array): void {

@@ -85,11 +85,11 @@ class Fixture {
   /** The reply's error, empty for an ack; or why there was no reply. */
   async publish(subject: string, fields: Partial<PubMsg> = {}): Promise<string> {
     const message = PubMsg.encode({ clientId: "me", guid: "g", subject, ...fields });
-    const answered = this.client.request("_STAN.pub.cid.x", message, 1_000);
+    const replied = this.client.request("_STAN.pub.cid.x", message, 1_000);
     await this.clock.advance(1_000);
-    const answer = await answered;
-    if (answer.kind !== "reply") return answer.kind;
-    const { guid, error } = PubAck.decode(answer.payload);
+    const response = await replied;
+    if (response.kind !== "reply") return response.kind;
+    const { guid, error } = PubAck.decode(response.payload);
     assert.equal(guid, fields.guid ?? "g");
     return error;
   }
@@ -144,7 +144,7 @@ Deno.test("a refused channel creation is reported to its publishers and leaves n
 
 Deno.test("a failed commit refuses the publisher unless the next leader may replay the request", async () => {
   for (
-    const [clustered, code, answer] of [
+    const [clustered, code, response] of [
       [false, "unknown", "sorry"],
       [true, "store", "sorry"],
       [true, "unknown", "timeout"],
@@ -153,7 +153,7 @@ Deno.test("a failed commit refuses the publisher unless the next leader may repl
   ) {
     const fixture = new Fixture(clustered);
     fixture.failure = new NotCommitted(code, "sorry");
-    assert.equal(await fixture.publish("foo"), answer);
+    assert.equal(await fixture.publish("foo"), response);
   }
 });
 
@@ -207,10 +207,10 @@ Deno.test("the bytes in flight are limited, and publishers get backpressure whil
   fixture.commits = 0;
   const committed = Promise.withResolvers<void>();
   fixture.agreement = committed.promise;
-  const answers: Promise<unknown>[] = [];
+  const responses: Promise<unknown>[] = [];
   for (let i = 0; i < 60; i++) {
     const message = PubMsg.encode({ clientId: "me", guid: `${i}`, subject: "foo", data: new Uint8Array(100) });
-    answers.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
+    responses.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
   }
   await fixture.clock.advance(0);
   // Ten messages fill a batch.
@@ -218,7 +218,7 @@ Deno.test("the bytes in flight are limited, and publishers get backpressure whil
   assert.ok(fixture.heldBack.length > 0);
   committed.resolve();
   await fixture.clock.advance(1_000);
-  await Promise.all([...fixture.heldBack, ...answers]);
+  await Promise.all([...fixture.heldBack, ...responses]);
   assert.equal(fixture.publisher.refused.counts.busy, 0);
   assert.deepEqual([fixture.commits, fixture.machine.state.channels.get("foo")?.last], [6, 61]);
 });
@@ -228,17 +228,17 @@ Deno.test("publishers get backpressure while replies are slow", async () => {
   await fixture.publish("foo");
   const committed = Promise.withResolvers<void>();
   fixture.agreement = committed.promise;
-  const answers: Promise<unknown>[] = [];
+  const responses: Promise<unknown>[] = [];
   for (const [wait, heldBack] of [[0, 0], [50, 0], [1, 0], [0, 1]] as const) {
     await fixture.clock.advance(wait);
     const message = PubMsg.encode({ clientId: "me", guid: "g", subject: "foo" });
-    answers.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
+    responses.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
     await fixture.clock.advance(0);
     assert.equal(fixture.heldBack.length, heldBack, `${wait}`);
   }
   committed.resolve();
   await fixture.clock.advance(10);
-  await Promise.all([...fixture.heldBack, ...answers]);
+  await Promise.all([...fixture.heldBack, ...responses]);
   await fixture.publish("foo");
   assert.equal(fixture.heldBack.length, 1);
 });

@@ -63,8 +63,8 @@ export class Sessions {
   connect(message: Inbound): void {
     const reply = replyTo(message);
     const request = decoded(ConnectRequest, message);
-    const answer = (response: Partial<ConnectResponse>) =>
-      this.#deps.outbound.answer(reply, ConnectResponse.encode(response));
+    const respond = (response: Partial<ConnectResponse>) =>
+      this.#deps.outbound.sendReply(reply, ConnectResponse.encode(response));
     const admitted = admitConnect(request);
     if (isRefusal(admitted)) return this.#refused(reply, request, admitted.text);
     const { clientId } = admitted;
@@ -72,7 +72,7 @@ export class Sessions {
     this.#connecting.add(clientId);
     this.#register(admitted)
       .then((failure) => {
-        if (failure === undefined) answer(this.#welcome(request!));
+        if (failure === undefined) respond(this.#welcome(request!));
         else if (failure !== "elsewhere") this.#refused(reply, request, failure.text);
       })
       .finally(() => this.#connecting.delete(clientId));
@@ -85,7 +85,7 @@ export class Sessions {
     const request = decoded(ConnectRequest, message);
     const client = this.#deps.machine.state.clients.get(request?.clientId ?? "");
     if (client === undefined || client.heartbeatInbox !== request!.heartbeatInbox) return;
-    this.#deps.outbound.answer(replyTo(message), ConnectResponse.encode(this.#welcome(request!)));
+    this.#deps.outbound.sendReply(replyTo(message), ConnectResponse.encode(this.#welcome(request!)));
   }
 
   ping(message: Inbound): void {
@@ -94,18 +94,18 @@ export class Sessions {
     if (request === undefined) return;
     const reply = replyTo(message)!;
     // The ping is queued, because a client that lost pings with the old leader should not lose another.
-    this.#deps.outbound.replyWhenLeased(() => this.#answerPing(request, reply));
+    this.#deps.outbound.replyWhenLeased(() => this.#replyToPing(request, reply));
   }
 
-  #answerPing(request: Ping, reply: Uint8Array): void {
+  #replyToPing(request: Ping, reply: Uint8Array): void {
     const { machine, outbound, clock } = this.#deps;
     const pinging = admitPing(machine.state, request);
     if (pinging.kind === "refused") {
-      return this.#deps.outbound.answer(reply, PingResponse.encode({ error: pinging.text }));
+      return this.#deps.outbound.sendReply(reply, PingResponse.encode({ error: pinging.text }));
     }
     machine.pinged(pinging.client, clock.now());
     outbound.perform(machine.takeEffects());
-    this.#deps.outbound.answer(reply, EMPTY);
+    this.#deps.outbound.sendReply(reply, EMPTY);
   }
 
   close(message: Inbound): void {
@@ -120,14 +120,14 @@ export class Sessions {
     }
     this.#disconnect(admitted.clientId).then((failure) => {
       if (failure === "elsewhere") return;
-      if (failure === undefined) this.#deps.outbound.answer(reply, EMPTY);
+      if (failure === undefined) this.#deps.outbound.sendReply(reply, EMPTY);
       else this.#refuse(reply, CloseResponse.encode({ error: failure.text }));
     });
   }
 
   /** Repeats the reply to an executed close, which an earlier leader may not have sent. */
   closedBefore(message: Inbound): void {
-    this.#deps.outbound.answer(replyTo(message), EMPTY);
+    this.#deps.outbound.sendReply(replyTo(message), EMPTY);
   }
 
   /** Sends a heartbeat to a client as soon as this server holds the lease, and passes the result to the machine. */
@@ -140,12 +140,12 @@ export class Sessions {
     const { machine, outbound, bus, clock, heartbeatTimeout } = this.#deps;
     const isCurrent = () => outbound.leading && machine.state.clients.get(client.id) === client;
     if (!isCurrent()) return;
-    const answer = await bus.request(client.heartbeatInbox, EMPTY, heartbeatTimeout);
+    const result = await bus.request(client.heartbeatInbox, EMPTY, heartbeatTimeout);
     if (!isCurrent()) return;
-    const answered = answer.kind === "reply";
+    const replied = result.kind === "reply";
     // A missed heartbeat does not count while this server lacks the lease.
-    if (!answered && !outbound.holdsLease) return this.heartbeat(client.id);
-    machine.heartbeat(client.id, answered, clock.now());
+    if (!replied && !outbound.holdsLease) return this.heartbeat(client.id);
+    machine.heartbeat(client.id, replied, clock.now());
     outbound.perform(machine.takeEffects());
   }
 
@@ -165,10 +165,10 @@ export class Sessions {
     const old = machine.state.clients.get(admitted.clientId);
     if (old !== undefined) {
       const { leaderEpoch } = outbound;
-      const answer = await bus.request(old.heartbeatInbox, EMPTY, DUPLICATE_CHECK_TIMEOUT);
+      const result = await bus.request(old.heartbeatInbox, EMPTY, DUPLICATE_CHECK_TIMEOUT);
       // Another leader has replayed this request, which must not close the connection that it created there.
       if (outbound.leaderEpoch !== leaderEpoch) return "elsewhere";
-      if (answer.kind === "reply") return { text: Text.clientIdRegistered };
+      if (result.kind === "reply") return { text: Text.clientIdRegistered };
       // The same connection retried after a lost reply. Replacing it would drop the subscriptions it has made since.
       if (isSameConnection(machine.state.clients.get(admitted.clientId), admitted)) return undefined;
     }
@@ -215,7 +215,7 @@ export class Sessions {
   /** Sends a refusal once no later leader can replay the request. */
   #refuse(reply: Uint8Array | undefined, response: Uint8Array): void {
     const { publisher, outbound } = this.#deps;
-    publisher.replies.refuse(reply, () => outbound.answer(reply, response));
+    publisher.replies.refuse(reply, () => outbound.sendReply(reply, response));
   }
 
   #welcome(request: ConnectRequest): Partial<ConnectResponse> {

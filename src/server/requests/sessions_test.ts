@@ -16,13 +16,13 @@ class Fixture {
   readonly net = new MemoryNet(this.clock);
   readonly client = this.net.connect("client");
   readonly machine = new Machine(SETTINGS);
-  readonly answers: string[] = [];
+  readonly responses: string[] = [];
 
   constructor() {
     const bus = this.net.connect("server");
     const outbound = {
       leaderEpoch: 1,
-      answer: (to: Uint8Array, payload: Uint8Array) => bus.publish(to, payload),
+      response: (to: Uint8Array, payload: Uint8Array) => bus.publish(to, payload),
       replyWhenLeased: (run: () => void) => run(),
     };
     const journal = {
@@ -42,7 +42,7 @@ class Fixture {
     );
     bus.subscribe("connect", (message) => sessions.connect(message));
     this.client.subscribe("answers", ({ buffer, payloadStart, payloadEnd }) => {
-      this.answers.push(ConnectResponse.decode(buffer.subarray(payloadStart, payloadEnd)).error || "welcome");
+      this.responses.push(ConnectResponse.decode(buffer.subarray(payloadStart, payloadEnd)).error || "welcome");
     });
     // The client is subscribed but does not reply.
     this.client.subscribe("hb", () => {});
@@ -61,7 +61,7 @@ Deno.test("an unresponsive client that retries on the same connection keeps its 
   await fixture.connect("one");
   const registered = fixture.machine.state.clients.get("me");
   await fixture.connect("one");
-  assert.deepEqual(fixture.answers, ["welcome", "welcome"]);
+  assert.deepEqual(fixture.responses, ["welcome", "welcome"]);
   assert.equal(fixture.machine.state.clients.get("me"), registered);
 });
 
@@ -70,6 +70,6 @@ Deno.test("an unresponsive client loses its id to another connection", async () 
   await fixture.connect("one");
   const registered = fixture.machine.state.clients.get("me");
   await fixture.connect("two");
-  assert.deepEqual(fixture.answers, ["welcome", "welcome"]);
+  assert.deepEqual(fixture.responses, ["welcome", "welcome"]);
   assert.notEqual(fixture.machine.state.clients.get("me"), registered);
 });

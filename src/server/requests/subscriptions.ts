@@ -79,13 +79,13 @@ export class Subscriptions {
     const channel = this.#deps.machine.state.channels.get(request?.subject ?? "");
     for (const { inbox, clientId, ackInbox } of channel?.byAckInbox.values() ?? []) {
       if (inbox !== request!.inbox || clientId !== request!.clientId) continue;
-      return this.#deps.outbound.answer(replyTo(message), SubscriptionResponse.encode({ ackInbox }));
+      return this.#deps.outbound.sendReply(replyTo(message), SubscriptionResponse.encode({ ackInbox }));
     }
   }
 
   /** Repeats the reply to an executed unsubscribe or close, which an earlier leader may not have sent. */
   endedBefore(message: Inbound): void {
-    this.#deps.outbound.answer(replyTo(message), EMPTY);
+    this.#deps.outbound.sendReply(replyTo(message), EMPTY);
   }
 
   /** `remove`: unsubscribe; otherwise close, which keeps a durable. */
@@ -103,7 +103,7 @@ export class Subscriptions {
     if (isRefusal(admitted)) return this.#refuseNow(refuse, admitted.text);
     journal.flushReports();
     this.#commit(admitted.channel, [admitted])
-      .then(([outcome]) => isRefusal(outcome!) ? refuse(outcome.text) : this.#deps.outbound.answer(reply, EMPTY))
+      .then(([outcome]) => isRefusal(outcome!) ? refuse(outcome.text) : this.#deps.outbound.sendReply(reply, EMPTY))
       .catch((error: unknown) => this.#failed(refuse, error));
   }
 
@@ -150,7 +150,7 @@ export class Subscriptions {
   #begin(channel: string, outcome: Extract<Outcome, { kind: "subscribed" }>, reply: Uint8Array | undefined): void {
     const { machine, outbound } = this.#deps;
     if (!outbound.leading) return;
-    this.#deps.outbound.answer(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
+    this.#deps.outbound.sendReply(reply, SubscriptionResponse.encode({ ackInbox: outcome.ackInbox }));
     const subscription = machine.state.channels.get(channel)?.subscriptions.get(outcome.subscriptionId);
     // The whole start waits for the lease. Refused redeliveries would come an ack wait later, after newer messages.
     if (subscription !== undefined) outbound.whenLeased(() => this.#start(subscription, outcome.ackInbox));
@@ -200,6 +200,6 @@ export class Subscriptions {
   #refuse(reply: Uint8Array | undefined, error: string, lines: () => string | readonly string[]): void {
     this.#deps.refusals.error(lines);
     const { publisher, outbound } = this.#deps;
-    publisher.replies.refuse(reply, () => outbound.answer(reply, SubscriptionResponse.encode({ error })));
+    publisher.replies.refuse(reply, () => outbound.sendReply(reply, SubscriptionResponse.encode({ error })));
   }
 }

@@ -76,8 +76,8 @@ export class EncryptedLog implements MessageLog {
         return false;
       }
     });
-    const finish = (answer: Sequence) => {
-      if (failure === undefined) return answer;
+    const finish = (response: Sequence) => {
+      if (failure === undefined) return response;
       if (visited === 0) throw failure.error;
       return failure.sequence;
     };

@@ -90,16 +90,16 @@ export function heartbeatDue(context: Context, client: Client): void {
 }
 
 /** Handles the reply to a heartbeat, or its timeout. */
-export function heartbeat(context: Context, client: Client, answered: boolean, now: Millis): void {
+export function heartbeat(context: Context, client: Client, replied: boolean, now: Millis): void {
   if (!context.leading || !client.awaitingHeartbeat) return;
   client.awaitingHeartbeat = false;
   const wasSuspect = client.missedHeartbeats > 0;
-  client.missedHeartbeats = answered ? 0 : client.missedHeartbeats + 1;
-  if (wasSuspect === answered) {
-    for (const subscription of client.subscriptions) subscription.suspect = !answered;
+  client.missedHeartbeats = replied ? 0 : client.missedHeartbeats + 1;
+  if (wasSuspect === replied) {
+    for (const subscription of client.subscriptions) subscription.suspect = !replied;
   }
   const { heartbeatInterval, heartbeatFailCount } = context.settings;
-  armHeartbeat(context, client, now + (client.pinged && !answered ? HEARTBEAT_RETRY : heartbeatInterval));
+  armHeartbeat(context, client, now + (client.pinged && !replied ? HEARTBEAT_RETRY : heartbeatInterval));
   if (client.missedHeartbeats <= heartbeatFailCount) return;
   context.log("error", `[Client:${client.id}] Timed out on heartbeats`);
   context.emit({ kind: "evict client", clientId: client.id });

@@ -5,14 +5,14 @@ import { StartPosition } from "../../protocol/client_messages.ts";
 const FAST = { heartbeatInterval: 50, heartbeatTimeout: 10, heartbeatFailCount: 5 };
 
 /** Waits for the heartbeat of `client`, optionally replies, and returns the elapsed time. */
-function beat(driver: MachineDriver, client: string, answered: boolean): number {
+function beat(driver: MachineDriver, client: string, replied: boolean): number {
   const start = driver.now;
   driver.heartbeats.length = 0;
   while (!driver.heartbeats.includes(client)) {
     assert.ok(driver.now - start < 1_000_000, `no heartbeat for ${client}`);
     driver.advance(1);
   }
-  driver.heartbeat(client, answered);
+  driver.heartbeat(client, replied);
   return driver.now - start;
 }
 

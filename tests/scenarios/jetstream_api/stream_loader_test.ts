@@ -122,7 +122,7 @@ virtualTest("a half-loaded stream is invisible, and the next leader deletes it",
     error
   );
   await harness.pass(2_000);
-  assert.equal(await harness.agreed((node) => node.server!.machine.state.channels.get("half")?.last), 2);
+  assert.equal(await harness.converged((node) => node.server!.machine.state.channels.get("half")?.last), 2);
   assert.equal((await client.api("STREAM.NAMES")).total, 0);
   assert.equal((await client.api("STREAM.INFO.half")).error.err_code, 10059);
   await harness.connect("stan");
@@ -131,7 +131,7 @@ virtualTest("a half-loaded stream is invisible, and the next leader deletes it",
   await client.api("STREAM.CREATE.any", { name: "any" });
   await client.api("STREAM.LEADER.STEPDOWN.any");
   await harness.pass(3_000);
-  assert.equal(await harness.agreed((node) => node.server!.machine.state.channels.has("half")), false);
+  assert.equal(await harness.converged((node) => node.server!.machine.state.channels.has("half")), false);
   stalled.resolve();
   await harness.pass(100);
   assert.ok(await loading instanceof NotCommitted);
@@ -144,7 +144,7 @@ virtualTest("a consumer that is refused fails the whole load", threeNodes, async
   const config = { name: "queue", retention: "workqueue" };
   const refusal = await load(cluster, { config, messages: [message(1, "queue")], consumers });
   assert.match(refusal!.description, /consumer "b": multiple non-filtered consumers/);
-  assert.equal(await cluster.harness.agreed((node) => node.server!.machine.state.channels.size), 0);
+  assert.equal(await cluster.harness.converged((node) => node.server!.machine.state.channels.size), 0);
 });
 
 virtualTest("a node that missed a load gets the stream and its gaps from a snapshot", threeNodes, async (cluster) => {

@@ -61,10 +61,10 @@ export class NatsConnection implements ClientBus {
   request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
     return new Promise((resolve) => {
       const inbox = `_INBOX.${this.#name}.${++this.#requests}`;
-      const settle = (answer: BusReply) => {
+      const settle = (response: BusReply) => {
         cancel();
         listening.unsubscribe();
-        resolve(answer);
+        resolve(response);
       };
       const cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
       const listening = this.subscribe(inbox, ({ buffer, payloadStart, payloadEnd, noResponders }) => {

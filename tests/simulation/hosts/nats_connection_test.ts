@@ -18,9 +18,9 @@ Deno.test("concurrent requests each get their own reply", async () => {
     echo!.publish(buffer.slice(replyStart, replyEnd), buffer.slice(payloadStart, payloadEnd));
   });
   await clock.advance(10);
-  const answers = Promise.all(clients.map((client, i) => client.request("echo", new Uint8Array([i]), 1_000)));
+  const responses = Promise.all(clients.map((client, i) => client.request("echo", new Uint8Array([i]), 1_000)));
   await clock.advance(10);
-  assert.deepEqual(await answers, [0, 1, 2].map((i) => ({ kind: "reply", payload: new Uint8Array([i]) })));
+  assert.deepEqual(await responses, [0, 1, 2].map((i) => ({ kind: "reply", payload: new Uint8Array([i]) })));
   const closed = server.close();
   await clock.advance(5_000);
   await closed;

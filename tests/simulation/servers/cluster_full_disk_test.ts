@@ -33,9 +33,9 @@ for (const who of ["a follower", "the leader"]) {
       for (let i = 21; i <= 30; i++) {
         assert.equal(await sim.publish("me", i % 3 === 0 ? "foo" : "bar", `message ${i}`), "");
       }
-      const all = await sim.agreed(contents);
+      const all = await sim.converged(contents);
       assert.equal(new Set(all.map((line) => line.replace(/ \d+ /, " "))).size, all.length, all.join("\n"));
-      await sim.agreed((node) => node.server!.machine.state.digest);
+      await sim.converged((node) => node.server!.machine.state.digest);
       await sim.pass(5_000);
       assert.ok(victim.alive, victim.fatal);
     } finally {
@@ -55,8 +55,8 @@ Deno.test("a follower with a full disk defers a subscription to a new channel, a
     victim.files.onCall = undefined;
     assert.equal(await sim.publish("me", "new", "message 1"), "");
     await sim.received(held, 1);
-    await sim.agreed((node) => node.server!.machine.state.digest);
-    await sim.agreed((node) => [...node.server!.machine.state.channels.get("new")?.subscriptions.keys() ?? []]);
+    await sim.converged((node) => node.server!.machine.state.digest);
+    await sim.converged((node) => [...node.server!.machine.state.channels.get("new")?.subscriptions.keys() ?? []]);
     await sim.pass(5_000);
     assert.ok(victim.alive, victim.fatal);
   } finally {

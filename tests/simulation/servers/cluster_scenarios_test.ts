@@ -109,14 +109,14 @@ test("closing a connection removes client and subscriptions on all nodes", async
   await sim.subscribe("me", "foo");
   await sim.subscribe("me", "foo", { durableName: "d" });
   assert.equal(await sim.close("me"), "");
-  assert.deepEqual(await sim.agreed(view), { clients: [], channels: [["foo", [[2, "me", "d", true]]]] });
+  assert.deepEqual(await sim.converged(view), { clients: [], channels: [["foo", [[2, "me", "d", true]]]] });
 });
 
 test("a client that crashed and connects again is known by its new inbox everywhere", async (sim) => {
   await sim.connect("me", "first");
   sim.silence("me", "first");
   assert.equal(await sim.connect("me", "second"), "");
-  assert.deepEqual(await sim.agreed(view), { clients: [["me", "_INBOX.hb.me.second"]], channels: [] });
+  assert.deepEqual(await sim.converged(view), { clients: [["me", "_INBOX.hb.me.second"]], channels: [] });
   await sim.failOver();
   assert.equal(await sim.ping("second"), "");
   assert.equal(await sim.ping("first"), Text.unknownConnection);
@@ -137,12 +137,12 @@ test("a client that answers no heartbeats is dropped, after a fail-over too", as
 });
 
 test("a ping with an unknown connection id gets one error, from the leader alone", async (sim) => {
-  let answers = 0;
-  sim.client.subscribe("pongs", () => answers++);
+  let responses = 0;
+  sim.client.subscribe("pongs", () => responses++);
   const text = new TextEncoder();
   sim.client.publishRequest(text.encode("_STAN.discover.sim.pings"), text.encode("pongs"), Uint8Array.of(10, 1, 120));
   await sim.pass(1_000);
-  assert.equal(answers, 1);
+  assert.equal(responses, 1);
   assert.equal(await sim.ping("x"), Text.unknownConnection);
 });
 
@@ -186,7 +186,7 @@ test("with replace_durable the old one is closed on all nodes", async (sim) => {
   await publishAll(sim, "foo", "1");
   await sim.received(second, 1);
   assert.deepEqual(first.received, []);
-  assert.deepEqual((await sim.agreed(view) as { channels: unknown }).channels, [["foo", [[1, "me", "d", false]]]]);
+  assert.deepEqual((await sim.converged(view) as { channels: unknown }).channels, [["foo", [[1, "me", "d", false]]]]);
 }, { replaceDurable: true });
 
 const ONE_SUBSCRIPTION = {
@@ -211,7 +211,7 @@ test("subscription ids are not used again after deletion, snapshot and restart",
   for (let i = 0; i < 100; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
   await sim.restartAll();
   await sim.subscribe("me", "foo");
-  const { channels } = await sim.agreed(view) as { channels: [string, [number][]][] };
+  const { channels } = await sim.converged(view) as { channels: [string, [number][]][] };
   assert.deepEqual(channels.map(([, subscriptions]) => subscriptions.map(([id]) => id)), [[2]]);
 });
 
@@ -243,7 +243,7 @@ test("a member that leaves hands over what it had, and followers agree", async (
   await sim.pass(3_000);
   const pending = (node: SimulatedNode) =>
     [...node.server!.machine.state.channels.get("foo")!.subscriptions.values()].map((each) => [...each.pending.keys()]);
-  assert.deepEqual(await sim.agreed(pending), [[]]);
+  assert.deepEqual(await sim.converged(pending), [[]]);
 });
 
 const ONE_CHANNEL = { ...DEFAULT_LIMITS, maxChannels: 1 };
@@ -288,7 +288,7 @@ test("a follower that was away while the log was compacted catches up completely
   for (let i = 0; i < 150; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
   const back = sim.restart(away);
   await sim.clock.until(() => lastOf(back) === 150, 20_000, "all messages on the node that was away");
-  const seen = await sim.agreed(view);
+  const seen = await sim.converged(view);
   assert.deepEqual((seen as { clients: unknown[] }).clients.length, 1);
   assert.ok(back.log.lines.some((line) => line.includes("installed snapshot")), "it came by a snapshot");
 });
@@ -308,7 +308,7 @@ test(
       const messages = node.server?.recorder.channels.get("foo")?.messages;
       return [messages?.first, messages?.last];
     };
-    assert.deepEqual(await sim.agreed(bounds), [147, 151]);
+    assert.deepEqual(await sim.converged(bounds), [147, 151]);
   },
   { limits: FIVE_MESSAGES },
 );
@@ -323,7 +323,7 @@ Deno.test("where the limits of nodes differ, those of the leader apply on every 
     await sim.connect("me");
     for (let i = 0; i < 20; i++) assert.equal(await sim.publish("me", "foo", String(i)), "");
     const counts = (node: SimulatedNode) => node.server?.recorder.channels.get("foo")?.messages.count;
-    assert.equal(await sim.agreed(counts), kept[leader.name]);
+    assert.equal(await sim.converged(counts), kept[leader.name]);
     await sim.pass(3_000);
     for (const node of sim.nodes.values()) {
       const warned = node.log.lines.some((line) => line.startsWith("WRN The limits that the cluster committed"));
@@ -343,7 +343,7 @@ test("when everything has expired numbering goes on, on every leader, and nobody
   await sim.received(held, 3);
   await sim.pass(5_000);
   const counts = (node: SimulatedNode) => node.server!.recorder.channels.get("foo")!.messages.count;
-  assert.equal(await sim.agreed(counts), 0);
+  assert.equal(await sim.converged(counts), 0);
   await sim.failOver();
   await publishAll(sim, "foo", "4");
   await sim.clock.until(() => sequences(held).includes(4), 10_000, "the fourth message");
@@ -357,9 +357,9 @@ test("a leader whose clock is wrong lets nothing expire, and the next one is not
   await publishAll(sim, "foo", "2");
   await sim.pass(1_000);
   const counts = (node: SimulatedNode) => node.server!.recorder.channels.get("foo")!.messages.count;
-  assert.equal(await sim.agreed(counts), 2);
+  assert.equal(await sim.converged(counts), 2);
   await sim.pass(30_000);
-  assert.equal(await sim.agreed(counts), 2);
+  assert.equal(await sim.converged(counts), 2);
   assert.ok(leader.log.lines.some((line) => line.includes("expiry waits until most clocks agree")));
   leader.clock.shiftWall(-7_200_000_000_000n);
   await sim.clock.until(() => counts(leader) < 2, 20_000, "the expiry of the first message");
@@ -375,9 +375,9 @@ test("after a leader whose clock was years ahead, messages carry the right time 
   await sim.pass(70_000);
   await publishAll(sim, "foo", "2");
   const lastTime = (node: SimulatedNode) => `${node.server!.recorder.channels.get("foo")!.messages.lastTimestamp}`;
-  const ahead = BigInt(await sim.agreed(lastTime)) - sim.clock.wall();
+  const ahead = BigInt(await sim.converged(lastTime)) - sim.clock.wall();
   assert.ok(ahead <= 0n && ahead > -60_000_000_000n, `${ahead}`);
-  await sim.agreed((node) => node.server!.machine.state.digest);
+  await sim.converged((node) => node.server!.machine.state.digest);
 });
 
 const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxInactivity: 3_000_000_000n }] };
@@ -404,7 +404,7 @@ test("a channel with traffic on the leader stays on the followers", async (sim) 
     await publishAll(sim, "foo", String(i));
     await sim.pass(1_000);
   }
-  assert.equal(await sim.agreed((node) => node.server!.machine.state.channels.has("foo")), true);
+  assert.equal(await sim.converged((node) => node.server!.machine.state.channels.has("foo")), true);
 }, { limits: IDLE });
 
 function lastOf(node: SimulatedNode): number {

@@ -13,7 +13,7 @@ async function stopped(store = {}): Promise<{ sim: Harness; disks: Map<string, M
   const sim = await Harness.start({}, 1, { store });
   await sim.connect("me");
   for (let i = 1; i <= COUNT; i++) assert.equal(await sim.publish("me", "foo", `message ${i};`), "");
-  const texts = await sim.agreed((node) => stored(node));
+  const texts = await sim.converged((node) => stored(node));
   await sim.pass(500);
   const nodes = [...sim.nodes.values()];
   let open = nodes.length;

@@ -154,18 +154,18 @@ for (const [what, damage, says, kept] of DAMAGES) {
     tells(back, says);
     tells(back, kept);
     await publish(sim, 1);
-    assert.equal((await sim.agreed(stored)).length, 151);
-    assert.equal((await sim.agreed((node) => stored(node, "bar"))).length, 5);
-    await sim.agreed((node) => node.server!.machine.state.digest);
+    assert.equal((await sim.converged(stored)).length, 151);
+    assert.equal((await sim.converged((node) => stored(node, "bar"))).length, 5);
+    await sim.converged((node) => node.server!.machine.state.digest);
     // The repair survives a restart.
     sim.restart(back);
-    assert.equal((await sim.agreed(stored)).length, 151);
+    assert.equal((await sim.converged(stored)).length, 151);
   });
 }
 
 test("what others have in their logs, and have not stored yet, is not lost", async (sim) => {
   await publish(sim, 60);
-  await sim.agreed(stored);
+  await sim.converged(stored);
   const leader = await sim.leader();
   const { followers } = sim;
   for (const { files } of followers) {
@@ -189,7 +189,7 @@ test("what the log still holds needs no other node", async (sim) => {
   await publish(sim, 30);
   await sim.pass(500);
   const back = await restartWith(sim, sim.followers[0]!, (files) => ruin(files, 1));
-  assert.equal((await sim.agreed(stored)).length, 30);
+  assert.equal((await sim.converged(stored)).length, 30);
   tells(back, /done: nothing of channel "foo" could be kept/);
   assert.doesNotMatch(back.log.lines.join("\n"), /is fetched from other nodes/);
 });
@@ -199,7 +199,7 @@ test("messages evicted by limits are not treated as lost", async (sim) => {
   await sim.pass(500);
   for (const node of sim.followers) {
     const back = await restartWith(sim, node, (files) => assert.ok(!files.exists(`${FOO}/msgs.1.dat`)));
-    assert.equal((await sim.agreed(stored)).length, 30);
+    assert.equal((await sim.converged(stored)).length, 30);
     tells(back, /disagreed: nothing/);
   }
 }, 30);
@@ -211,7 +211,7 @@ test("the beginning is lost where limits had evicted some: only the rest is fetc
     const slices = files.list(FOO).flatMap(({ name }) => /^msgs\.(\d+)\.dat$/.exec(name)?.[1] ?? []).map(Number);
     remove(files, Math.min(...slices));
   });
-  assert.equal((await sim.agreed(stored)).length, 30);
+  assert.equal((await sim.converged(stored)).length, 30);
   tells(back, /disagreed: channel "foo": messages 121 to \d+ are missing before file/);
 }, 30);
 
@@ -225,7 +225,7 @@ test("damage on a majority: everybody starts, and gets all from the one that has
     sim.begin(name, files);
   }
   await sim.leader();
-  assert.equal((await sim.agreed(stored)).length, 150);
+  assert.equal((await sim.converged(stored)).length, 150);
 });
 
 Deno.test("a cluster of one node refuses a damaged channel with the store's own text, and leaves it as it is", async () => {
@@ -277,13 +277,13 @@ test("a node that repairs its store may be killed at any step: the next start go
     if (back.alive) back.kill();
     const survives = moment % 3;
     sim.begin(name, survives === 2 ? back.files.afterKill() : back.files.afterCrash(() => survives));
-    assert.equal((await sim.agreed(stored)).length, 90, `killed at step ${2 * moment}`);
+    assert.equal((await sim.converged(stored)).length, 90, `killed at step ${2 * moment}`);
   }
 });
 
 test("all lost the end of a channel, and their logs hold only a part of it: what is before stays, and what comes next", async (sim) => {
   await publish(sim, 150);
-  await sim.agreed(stored);
+  await sim.converged(stored);
   await sim.pass(500);
   const left = [...sim.nodes.values()].map((node) => [node.name, node.files.afterKill()] as const);
   for (const node of sim.nodes.values()) node.kill();
@@ -293,7 +293,7 @@ test("all lost the end of a channel, and their logs hold only a part of it: what
   }
   await sim.leader();
   await publish(sim, 3);
-  await sim.agreed((node) => stored(node).at(-1));
+  await sim.converged((node) => stored(node).at(-1));
   // How much of the tail each node finds in its log depends on its last snapshot.
   for (const node of sim.nodes.values()) {
     const sequences = sequencesOf(node);
@@ -310,7 +310,7 @@ test("all lost the end of a channel, and their logs hold only a part of it: what
   // The next start does not report this as corruption.
   const before = [...sim.nodes.values()].map(sequencesOf);
   await sim.restartAll();
-  await sim.agreed((node) => stored(node).at(-1));
+  await sim.converged((node) => stored(node).at(-1));
   assert.deepEqual([...sim.nodes.values()].map(sequencesOf), before);
   for (const node of sim.nodes.values()) assert.doesNotMatch(node.log.lines.join("\n"), /disagreed: (?!nothing)/);
 });

@@ -9,7 +9,7 @@ function test(name: string, run: (sim: Harness) => Promise<void>): void {
     try {
       await sim.connect("me");
       await publish(sim, 5);
-      await sim.agreed(stored);
+      await sim.converged(stored);
       await run(sim);
     } finally {
       sim.stop();
@@ -56,9 +56,9 @@ test("a follower whose state differs is reported, stops, and is rebuilt", async 
     20_000,
     "three voters",
   );
-  assert.equal((await sim.agreed(stored)).length, 11);
-  await sim.agreed((node) => node.server!.machine.state.digest);
-  assert.equal(await sim.agreed((node) => node.server!.machine.state.channels.get("foo")!.lastSubscriptionId), 0);
+  assert.equal((await sim.converged(stored)).length, 11);
+  await sim.converged((node) => node.server!.machine.state.digest);
+  assert.equal(await sim.converged((node) => node.server!.machine.state.channels.get("foo")!.lastSubscriptionId), 0);
   await sim.pass(10_000);
   assert.ok([...sim.nodes.values()].every((node) => node.alive));
   assert.ok(again.log.lines.some((line) => line.includes("the former state was moved to /raft/sim/damaged")));
@@ -73,8 +73,8 @@ test("a leader whose state differs from the majority's is the one that stops", a
   await sim.leader();
   await publish(sim, 3);
   sim.restart(leader);
-  assert.equal((await sim.agreed(stored)).length, 11);
-  await sim.agreed((node) => node.server!.machine.state.digest);
+  assert.equal((await sim.converged(stored)).length, 11);
+  await sim.converged((node) => node.server!.machine.state.digest);
 });
 
 test("without a majority digest no node stops, but the divergence is reported", async (sim) => {

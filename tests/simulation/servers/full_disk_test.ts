@@ -63,13 +63,13 @@ class Alone {
 
   /** Publishes everything in one turn, and returns the error text of each publish. */
   async publish(...messages: readonly (readonly [channel: string, payload: string])[]): Promise<string[]> {
-    const answers = messages.map(async ([channel, payload]) => {
+    const responses = messages.map(async ([channel, payload]) => {
       const guid = `g${++this.#count}`;
       const message = PubMsg.encode({ clientId: "me", guid, subject: channel, data: text.encode(payload) });
-      const answer = await this.client.request(`_STAN.pub.alone.${channel}`, message, 5_000);
-      return answer.kind === "reply" ? PubAck.decode(answer.payload).error : answer.kind;
+      const response = await this.client.request(`_STAN.pub.alone.${channel}`, message, 5_000);
+      return response.kind === "reply" ? PubAck.decode(response.payload).error : response.kind;
     });
-    return await this.#settled(Promise.all(answers));
+    return await this.#settled(Promise.all(responses));
   }
 
   async #settled<T>(promise: Promise<T>): Promise<T> {

@@ -134,7 +134,7 @@ export class Harness {
   }
 
   /** Waits until `of` returns the same value for every live node, and returns it. */
-  async agreed<T>(of: (node: SimulatedNode) => T): Promise<T> {
+  async converged<T>(of: (node: SimulatedNode) => T): Promise<T> {
     const alive = () => [...this.nodes.values()].filter((node) => node.alive);
     const same = () => new Set(alive().map((node) => JSON.stringify(of(node)))).size === 1;
     await this.clock.until(same, 20_000, "agreement of all nodes");
@@ -144,10 +144,10 @@ export class Harness {
   /** Sends a request and waits for the reply in virtual time. Returns `undefined` if none arrives within `limit`. */
   async request(subject: string, payload: Uint8Array, limit = 2_000): Promise<Uint8Array | undefined> {
     let isOver = false;
-    const answered = this.client.request(subject, payload, limit).finally(() => isOver = true);
+    const replied = this.client.request(subject, payload, limit).finally(() => isOver = true);
     await this.clock.until(() => isOver, limit + 1_000, `an answer on ${subject}`);
-    const answer = await answered;
-    return answer.kind === "reply" ? answer.payload : undefined;
+    const reply = await replied;
+    return reply.kind === "reply" ? reply.payload : undefined;
   }
 
   /** Connects and returns the error text. The client replies to heartbeats until {@link silence}. */
@@ -158,11 +158,11 @@ export class Harness {
       if (!this.#beating.has(heartbeatInbox) || message.replyEnd === message.replyStart) return;
       this.client.publish(message.buffer.slice(message.replyStart, message.replyEnd), new Uint8Array(0));
     });
-    const answer = await this.request(
+    const reply = await this.request(
       `_STAN.discover.${CLUSTER}`,
       ConnectRequest.encode({ clientId, heartbeatInbox, protocol: 1, connId: text.encode(connId) }),
     );
-    return answer === undefined ? "no answer" : ConnectResponse.decode(answer).error;
+    return reply === undefined ? "no answer" : ConnectResponse.decode(reply).error;
   }
 
   /** Stops replying to the client's heartbeats. */
@@ -171,13 +171,13 @@ export class Harness {
   }
 
   async close(clientId: string): Promise<string> {
-    const answer = await this.request(`_STAN.close.${CLUSTER}`, CloseRequest.encode({ clientId }));
-    return answer === undefined ? "no answer" : SubscriptionResponse.decode(answer).error;
+    const reply = await this.request(`_STAN.close.${CLUSTER}`, CloseRequest.encode({ clientId }));
+    return reply === undefined ? "no answer" : SubscriptionResponse.decode(reply).error;
   }
 
   async ping(connId: string): Promise<string> {
-    const answer = await this.request(`_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: text.encode(connId) }));
-    return answer === undefined ? "no answer" : PingResponse.decode(answer).error;
+    const reply = await this.request(`_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: text.encode(connId) }));
+    return reply === undefined ? "no answer" : PingResponse.decode(reply).error;
   }
 
   /** Publishes and returns the ack's error text, which is empty on success. */
@@ -188,8 +188,8 @@ export class Harness {
       subject: channel,
       data: text.encode(payload),
     });
-    const answer = await this.request(`_STAN.pub.${CLUSTER}.${channel}`, message);
-    return answer === undefined ? "no answer" : PubAck.decode(answer).error;
+    const reply = await this.request(`_STAN.pub.${CLUSTER}.${channel}`, message);
+    return reply === undefined ? "no answer" : PubAck.decode(reply).error;
   }
 
   /** Throws with the server's text when the subscription is refused. */
@@ -206,7 +206,7 @@ export class Harness {
       held.received.push({ sequence, payload, redelivered, count, at: this.clock.now() });
       if (held.auto && held.ackInbox !== "") this.ack(held, sequence);
     });
-    const answer = await this.request(
+    const reply = await this.request(
       `_STAN.sub.${CLUSTER}`,
       SubscriptionRequest.encode({
         clientId,
@@ -218,7 +218,7 @@ export class Harness {
         ...options,
       }),
     );
-    const response = answer === undefined ? { error: "no answer", ackInbox: "" } : SubscriptionResponse.decode(answer);
+    const response = reply === undefined ? { error: "no answer", ackInbox: "" } : SubscriptionResponse.decode(reply);
     if (response.error !== "") throw new Error(response.error);
     held.ackInbox = response.ackInbox;
     // Messages may have arrived before this step, though not before the response.
@@ -234,8 +234,8 @@ export class Harness {
   async end(how: "unsub" | "subclose", clientId: string, held: HeldSubscription): Promise<string> {
     held.auto = false;
     const request = UnsubscribeRequest.encode({ clientId, subject: held.channel, inbox: held.ackInbox });
-    const answer = await this.request(`_STAN.${how}.${CLUSTER}`, request);
-    return answer === undefined ? "no answer" : SubscriptionResponse.decode(answer).error;
+    const reply = await this.request(`_STAN.${how}.${CLUSTER}`, request);
+    return reply === undefined ? "no answer" : SubscriptionResponse.decode(reply).error;
   }
 
   /** Waits until the subscription has received `count` messages. */

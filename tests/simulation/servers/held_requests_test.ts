@@ -15,17 +15,17 @@ import { connectedTest as test, type Harness } from "./harness.ts";
 const text = new TextEncoder();
 
 interface Asked {
-  readonly answers: Uint8Array[];
+  readonly responses: Uint8Array[];
   readonly at: number[];
 }
 
 /** Sends a request, and collects every reply with its latency. */
 function ask(sim: Harness, subject: string, payload: Uint8Array): Asked {
-  const asked: Asked = { answers: [], at: [] };
+  const asked: Asked = { responses: [], at: [] };
   const reply = `_INBOX.asked.${asking++}`;
   const begun = sim.clock.now();
   sim.client.subscribe(reply, ({ buffer, payloadStart, payloadEnd }: Inbound) => {
-    asked.answers.push(buffer.slice(payloadStart, payloadEnd));
+    asked.responses.push(buffer.slice(payloadStart, payloadEnd));
     asked.at.push(sim.clock.now() - begun);
   });
   sim.client.publishRequest(text.encode(`_STAN.${subject}.${CLUSTER}`), text.encode(reply), payload);
@@ -46,11 +46,11 @@ function subscribing(inbox: string, more: Partial<SubscriptionRequest> = {}): Ui
 
 /** Asserts exactly one timely, successful reply. */
 function inTime(
-  { answers, at }: Asked,
+  { responses, at }: Asked,
   decode: (bytes: Uint8Array) => { error: string } = ConnectResponse.decode,
 ): void {
-  assert.equal(answers.length, 1, `${answers.length} answers`);
-  assert.equal(decode(answers[0]!).error, "");
+  assert.equal(responses.length, 1, `${responses.length} answers`);
+  assert.equal(decode(responses[0]!).error, "");
   assert.ok(at[0]! < 1_500, `after ${at[0]} ms`);
 }
 
@@ -78,7 +78,7 @@ test("every kind of request that is sent while nobody leads is answered by the n
   for (const asked of [connected, subscribed, closed, unsubscribed, ended]) inTime(asked);
   const { clients } = (await sim.leader()).server!.machine.state;
   assert.deepEqual([...clients.keys()].sort(), ["me", "new"]);
-  assert.deepEqual((await sim.agreed(subscriptionsOf)).sort(), [durable.inbox, "_INBOX.one"].sort());
+  assert.deepEqual((await sim.converged(subscriptionsOf)).sort(), [durable.inbox, "_INBOX.one"].sort());
 });
 
 test("a request that the old leader executed without a reply is answered by the next one, not repeated", async (sim) => {
@@ -90,14 +90,14 @@ test("a request that the old leader executed without a reply is answered by the 
   const subscribed = ask(sim, "sub", subscribing("_INBOX.one", { queueGroup: "g" }));
   await sim.pass(100);
   assert.equal(old.server!.machine.state.clients.size, 2);
-  assert.deepEqual([connected.answers.length, subscribed.answers.length], [0, 0]);
+  assert.deepEqual([connected.responses.length, subscribed.responses.length], [0, 0]);
   old.kill();
   sim.net.loses = () => false;
   await sim.pass(5_000);
   inTime(connected);
   inTime(subscribed, SubscriptionResponse.decode);
-  assert.deepEqual(await sim.agreed(subscriptionsOf), ["_INBOX.one"]);
-  const { ackInbox } = SubscriptionResponse.decode(subscribed.answers[0]!);
+  assert.deepEqual(await sim.converged(subscriptionsOf), ["_INBOX.one"]);
+  const { ackInbox } = SubscriptionResponse.decode(subscribed.responses[0]!);
   assert.ok((await sim.leader()).server!.machine.state.channels.get("foo")!.byAckInbox.has(ackInbox));
 });
 
@@ -112,17 +112,17 @@ test("a request that was executed and undone before the leader died is not repla
   assert.equal(await sim.connect("twice", "second"), "");
   await sim.failOver();
   await sim.pass(3_000);
-  const clients = await sim.agreed((node) => [...node.server!.machine.state.clients.keys()]);
+  const clients = await sim.converged((node) => [...node.server!.machine.state.clients.keys()]);
   assert.deepEqual(clients.sort(), ["me", "twice"]);
-  assert.deepEqual(await sim.agreed(subscriptionsOf), []);
+  assert.deepEqual(await sim.converged(subscriptionsOf), []);
 });
 
 test("a second client under an id whose holder answers is refused by the next leader too, once it holds the lease", async (sim) => {
   (await sim.leader()).kill();
   const refused = ask(sim, "discover", connecting("me", "_INBOX.hb.other"));
   await sim.pass(5_000);
-  assert.equal(refused.answers.length, 1);
-  assert.equal(ConnectResponse.decode(refused.answers[0]!).error, "stan: clientID already registered");
+  assert.equal(refused.responses.length, 1);
+  assert.equal(ConnectResponse.decode(refused.responses[0]!).error, "stan: clientID already registered");
   assert.ok(refused.at[0]! < 2_000, `after ${refused.at[0]} ms`);
 });
 
@@ -140,7 +140,7 @@ test("requests that their clients have abandoned are not executed", async (sim) 
   sim.restart(follower!);
   await sim.leader();
   await sim.pass(3_000);
-  assert.deepEqual(stale.answers, []);
+  assert.deepEqual(stale.responses, []);
   assert.deepEqual([...(await sim.leader()).server!.machine.state.clients.keys()], ["me"]);
 });
 
@@ -161,7 +161,7 @@ test("clients that come and go during a leadership transfer get no error", async
   await sim.pass(3_000);
   for (const each of asked) inTime(each);
   for (const each of subscribed) inTime(each, SubscriptionResponse.decode);
-  assert.equal((await sim.agreed(subscriptionsOf)).length, subscribed.length);
+  assert.equal((await sim.converged(subscriptionsOf)).length, subscribed.length);
 });
 
 test("a connect that waits for a ping reply is not repeated after another leader has executed it", async (sim) => {
@@ -178,7 +178,7 @@ test("a connect that waits for a ping reply is not repeated after another leader
   await sim.clock.until(() => !first.serving, 2_000, "another leader");
   const second = await sim.leader();
   assert.notEqual(second, first);
-  await sim.clock.until(() => asked.answers.length > 0, 300, "an answer");
+  await sim.clock.until(() => asked.responses.length > 0, 300, "an answer");
   const { clients } = second.server!.machine.state;
   assert.equal(clients.get("gone")!.heartbeatInbox, "_INBOX.hb.again");
   const subscribed = ask(sim, "sub", subscribing("_INBOX.kept", { clientId: "gone" }));
@@ -187,6 +187,6 @@ test("a connect that waits for a ping reply is not repeated after another leader
   void second.journal!.handOver(first.name);
   await sim.clock.until(() => first.serving, 300, "the first leader again");
   await sim.pass(3_000);
-  assert.equal(asked.answers.length, 1);
-  assert.deepEqual(await sim.agreed(subscriptionsOf), ["_INBOX.kept"]);
+  assert.equal(asked.responses.length, 1);
+  assert.deepEqual(await sim.converged(subscriptionsOf), ["_INBOX.kept"]);
 });

@@ -44,7 +44,7 @@ test("a node installs a snapshot that names a channel deleted since, though the 
     "the snapshot",
   );
   await publish(sim, 1, "foo");
-  assert.equal((await sim.agreed(stored)).length, 4);
+  assert.equal((await sim.converged(stored)).length, 4);
 });
 
 test("two of three nodes are started with snapshots that name a channel deleted since, and serve", async (sim) => {
@@ -58,7 +58,7 @@ test("two of three nodes are started with snapshots that name a channel deleted 
   for (const [name, files] of left.slice(1)) sim.begin(name, files);
   await sim.leader();
   await publish(sim, 1, "foo");
-  assert.equal((await sim.agreed(stored)).length, 4);
+  assert.equal((await sim.converged(stored)).length, 4);
 });
 
 test("all nodes lose power just when they have deleted a channel that their snapshots name: two of them serve again", async (sim) => {
@@ -71,7 +71,7 @@ test("all nodes lose power just when they have deleted a channel that their snap
   for (const [name, files] of left.slice(1)) sim.begin(name, files);
   await sim.leader();
   await publish(sim, 1, "foo");
-  assert.equal((await sim.agreed(stored)).length, 4);
+  assert.equal((await sim.converged(stored)).length, 4);
 });
 
 test("a client that subscribes while the channel is being deleted gets all of the next one, whatever the old one still held", async (sim) => {

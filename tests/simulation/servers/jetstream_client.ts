@@ -88,8 +88,8 @@ export class JetStreamClient {
 
   async #insist(subject: string, text: string, headers = ""): Promise<string> {
     for (;;) {
-      const answer = await this.#ask(subject, text, headers);
-      if (answer !== undefined) return answer;
+      const response = await this.#ask(subject, text, headers);
+      if (response !== undefined) return response;
       await this.pause(RETRY);
     }
   }
@@ -98,10 +98,10 @@ export class JetStreamClient {
   #ask(subject: string, text: string, headers = ""): Promise<string | undefined> {
     const inbox = this.#newInbox();
     return new Promise((resolve) => {
-      const settle = (answer: string | undefined) => {
+      const settle = (response: string | undefined) => {
         cancel();
         subscription.unsubscribe();
-        resolve(answer);
+        resolve(response);
       };
       const subscription = this.#bus.subscribe(inbox, (message) => {
         const isStatus = message.noResponders || message.payloadStart > message.headersStart;

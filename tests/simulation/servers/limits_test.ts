@@ -35,7 +35,7 @@ async function committedRange(sim: Harness): Promise<string> {
   await sim.pass(3_000);
   const ranges = [...sim.nodes.values()].filter(({ alive }) => alive).map((node) => `${node.name}: ${range(node)}`);
   assert.equal(new Set(ranges.map((each) => each.split(": ")[1])).size, 1, ranges.join("; "));
-  await sim.agreed((node) => node.server!.machine.state.digest);
+  await sim.converged((node) => node.server!.machine.state.digest);
   return ranges[0]!.split(": ")[1]!;
 }
 

@@ -51,14 +51,14 @@ for (const names of [["a"], ["a", "b", "c"]]) {
         const back = sim.begin(leader.name, files);
         await sim.leader();
         assert.equal(await sim.publish("me", "foo", "message 70"), "");
-        assert.equal((await sim.agreed(stored)).length, 71);
+        assert.equal((await sim.converged(stored)).length, 71);
         assert.match(said(back), says);
         assert.match(said(back), /done: .*server\.dat.* was rebuilt/);
         assert.equal(files.exists(`${RECORD}.damaged`), what !== "is lost");
         // The store is repaired.
         const again = sim.restart(back);
         await sim.leader();
-        assert.equal((await sim.agreed(stored)).length, 71);
+        assert.equal((await sim.converged(stored)).length, 71);
         assert.doesNotMatch(said(again), /server\.dat|server state/);
         assert.equal(again.server!.info.nodeId, leader.name);
         assert.equal(again.server!.info.clusterIdentity, again.journal!.status().identity);
@@ -90,7 +90,7 @@ Deno.test("without a log that identifies the store, the node does not start", as
     copyTree(kept, left, "/raft");
     sim.begin("a", left);
     await sim.leader();
-    assert.equal((await sim.agreed(stored)).length, 1);
+    assert.equal((await sim.converged(stored)).length, 1);
   } finally {
     sim.stop();
   }

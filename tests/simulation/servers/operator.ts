@@ -178,8 +178,8 @@ export class Operator {
   remove(host: Host, force: boolean): void {
     this.#removed.add(host);
     this.#leaving.add(host);
-    void this.#ask("remove", `${host.name}${force ? " force" : ""}`).then((answered) => {
-      if (answered) this.#leaving.delete(host);
+    void this.#ask("remove", `${host.name}${force ? " force" : ""}`).then((replied) => {
+      if (replied) this.#leaving.delete(host);
     });
   }
 
@@ -315,10 +315,10 @@ export class Operator {
   /** Returns whether there was a reply. */
   async #ask(what: "add" | "remove", payload: string): Promise<boolean> {
     const bus = this.#sim.net.connect("operator");
-    const answer = await bus.request(`_STAN.raft.sim.node.${what}`, new TextEncoder().encode(payload), 3_000);
-    const answered = answer.kind === "reply";
-    this.#sim.note(`${what} ${payload}: ${answered ? new TextDecoder().decode(answer.payload) : answer.kind}`);
+    const response = await bus.request(`_STAN.raft.sim.node.${what}`, new TextEncoder().encode(payload), 3_000);
+    const replied = response.kind === "reply";
+    this.#sim.note(`${what} ${payload}: ${replied ? new TextDecoder().decode(response.payload) : response.kind}`);
     void bus.close();
-    return answered;
+    return replied;
   }
 }

@@ -60,12 +60,12 @@ for (const [path, count] of [["the log", 10], ["a snapshot", 150]] as const) {
     const back = restartWith(sim, sim.followers[0]!, (files) => files.removeTree("/raft"));
     await untilNewIncarnation(sim, back);
     await threeVoters(sim);
-    assert.equal((await sim.agreed(stored)).length, count);
+    assert.equal((await sim.converged(stored)).length, count);
     tells(back, /disagreed: streaming state was recovered but cluster log path "\/raft" is empty/);
     if (count > 100) tells(back, /what the store holds, 1 to 1\d\d, is kept: other nodes hold the same/);
     assert.doesNotMatch(back.log.lines.join("\n"), /is dropped/);
     await publish(sim, 5, "after");
-    assert.equal((await sim.agreed(stored)).length, count + 5);
+    assert.equal((await sim.converged(stored)).length, count + 5);
   });
 }
 
@@ -76,7 +76,7 @@ for (const [path, count] of [["the log", 3], ["a snapshot", 150]] as const) {
     `the channel was recreated meanwhile: what the store holds is dropped, by ${path}; nothing is mixed`,
     async (sim) => {
       await publish(sim, 5, "old");
-      assert.equal((await sim.agreed(stored)).length, 5);
+      assert.equal((await sim.converged(stored)).length, 5);
       // Stores lag a little behind the log.
       await sim.pass(2_000);
       const away = sim.followers[0]!;
@@ -90,7 +90,7 @@ for (const [path, count] of [["the log", 3], ["a snapshot", 150]] as const) {
       const back = restartWith(sim, away, (files) => files.removeTree("/raft"));
       await untilNewIncarnation(sim, back);
       if (count > 100) await threeVoters(sim);
-      const texts = await sim.agreed(stored);
+      const texts = await sim.converged(stored);
       assert.equal(texts.length, count);
       assert.ok(texts.every((text) => text.includes("new")), texts.join());
       if (count > 100) tells(back, /what the store holds, 1 to 5, is dropped: no other node holds the same/);
@@ -117,7 +117,7 @@ for (const [path, count] of [["the log", 5], ["a snapshot", 150]] as const) {
     await untilNewIncarnation(sim, back);
     await threeVoters(sim);
     await publish(sim, 2);
-    const texts = await sim.agreed(stored);
+    const texts = await sim.converged(stored);
     assert.equal(texts.length, count + 2);
     assert.ok(texts.every((text) => text.includes("message")), texts.join());
   });
@@ -132,14 +132,14 @@ test("a flipped bit in the log of a whole server: the node comes back, the opera
   });
   await untilNewIncarnation(sim, back);
   await threeVoters(sim);
-  assert.equal((await sim.agreed(stored)).length, 20);
+  assert.equal((await sim.converged(stored)).length, 20);
   assert.ok(back.files.exists("/raft/sim/damaged/log/00000001.wal"));
 });
 
 test("a channel's directory is lost: it is filled from other nodes before its node may lead", async (sim) => {
   await publish(sim, 150);
   await publish(sim, 10, "message", "bar");
-  await sim.agreed((node) => stored(node, "bar"));
+  await sim.converged((node) => stored(node, "bar"));
   const [one, other] = sim.followers;
   const back = restartWith(sim, one!, (files) => files.removeTree("/store/foo"));
   // An election can proceed during the repair, but this node is not elected.
@@ -150,8 +150,8 @@ test("a channel's directory is lost: it is filled from other nodes before its no
   tells(back, /disagreed: the store lacks messages that snapshot \d+ names: channel "foo": messages 1 to \d+/);
   tells(back, /done: what the store lacks is fetched from other nodes before this one may lead/);
   await sim.leader();
-  assert.equal((await sim.agreed(stored)).length, 150);
-  assert.equal((await sim.agreed((node) => stored(node, "bar"))).length, 10);
+  assert.equal((await sim.converged(stored)).length, 150);
+  assert.equal((await sim.converged((node) => stored(node, "bar"))).length, 10);
 });
 
 test("a node that lost everything gets all from the cluster's members, whatever peers it is told", async (sim) => {
@@ -165,7 +165,7 @@ test("a node that lost everything gets all from the cluster's members, whatever 
   await sim.pass(3000);
   sim.net.heal();
   await sim.clock.until(() => stored(back).length === 150, 20_000, "the messages");
-  assert.equal((await sim.agreed(stored)).length, 150);
+  assert.equal((await sim.converged(stored)).length, 150);
 });
 
 test("a store from an old backup is filled up, from the log where that holds it", async (sim) => {
@@ -178,7 +178,7 @@ test("a store from an old backup is filled up, from the log where that holds it"
     files.removeTree("/store");
     copyTree(backup, files, "/store");
   });
-  assert.equal((await sim.agreed(stored)).length, 15);
+  assert.equal((await sim.converged(stored)).length, 15);
   assert.ok(back.alive);
 });
 
@@ -191,7 +191,7 @@ test("a majority lost its messages: everybody starts, and gets them from the one
     sim.begin(name, files);
   }
   await sim.leader();
-  assert.equal((await sim.agreed(stored)).length, 150);
+  assert.equal((await sim.converged(stored)).length, 150);
   for (const node of sim.nodes.values()) assert.equal(node.fatal, undefined);
 });
 
@@ -208,8 +208,8 @@ test("all lost their messages: the cluster starts from what exists, says so, and
   tells(leader, /channel "foo": no node holds messages \d+ to \d+ any more/);
   await publish(sim, 1, "after");
   // How much of the tail each node finds in its log depends on its last snapshot.
-  assert.match((await sim.agreed((node) => stored(node).slice(-1)))[0]!, /^151 .*after/s);
-  assert.equal((await sim.agreed((node) => stored(node, "bar"))).length, 3);
+  assert.match((await sim.converged((node) => stored(node).slice(-1)))[0]!, /^151 .*after/s);
+  assert.equal((await sim.converged((node) => stored(node, "bar"))).length, 3);
 });
 
 test("a node that lost its disk and is given another list of peers gets everything from the cluster it is in", async (sim) => {

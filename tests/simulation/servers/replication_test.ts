@@ -48,7 +48,7 @@ test("a follower that is stopped under load loses nothing and comes back", async
     assert.equal(await sim.publish("me", "foo", `message ${i}`), "");
   }
   const expected = Array.from({ length: 60 }, (_, i) => `${i + 1} message ${i + 1}`);
-  assert.deepEqual(await sim.agreed(texts), expected);
+  assert.deepEqual(await sim.converged(texts), expected);
 });
 
 test("what a queue passes on to another member is with that one alone, on every node", async (sim) => {
@@ -68,7 +68,7 @@ test("what a queue passes on to another member is with that one alone, on every 
   await sim.pass(3_000);
   const pending = (node: SimulatedNode) =>
     [...node.server!.machine.state.channels.get("foo")!.subscriptions.values()].map((each) => [...each.pending.keys()]);
-  assert.deepEqual(await sim.agreed(pending), [[], []]);
+  assert.deepEqual(await sim.converged(pending), [[], []]);
   const before = [deaf.received.length, successor.received.length];
   await sim.failOver();
   await sim.pass(5_000);
@@ -85,7 +85,7 @@ test("a store that fails ends its node, and the others go on", async (sim) => {
   await publish(sim, "foo", 5, 6);
   victim.files.onCall = undefined;
   sim.restart(victim);
-  assert.equal((await sim.agreed(texts)).length, 10);
+  assert.equal((await sim.converged(texts)).length, 10);
 });
 
 const IDLE = { ...DEFAULT_LIMITS, channels: [{ ...DEFAULT_LIMITS.channels[0]!, maxInactivity: 3_000_000_000n }] };
@@ -102,11 +102,11 @@ for (const what of ["a subscription", "a publish"]) {
         if (what === "a publish") {
           assert.equal(await sim.publish("me", "foo", "message 2"), "");
           await sim.pass(1_000);
-          assert.equal(await sim.agreed(exists), true);
+          assert.equal(await sim.converged(exists), true);
         } else {
           const held = await sim.subscribe("me", "foo");
           await sim.pass(8_000);
-          assert.equal(await sim.agreed(exists), true);
+          assert.equal(await sim.converged(exists), true);
           assert.equal(await sim.publish("me", "foo", "message 2"), "");
           await sim.received(held, 1);
           assert.equal(await sim.end("unsub", "me", held), "");
@@ -139,12 +139,12 @@ test("a follower that was away for many batches has exactly the window of 234 me
   away.kill();
   await publish(sim, "foo", 600, 101);
   sim.restart(away);
-  assert.deepEqual(await sim.agreed(bounds), [467, 700, 234]);
+  assert.deepEqual(await sim.converged(bounds), [467, 700, 234]);
   const expected = Array.from({ length: 234 }, (_, i) => `${467 + i} message ${467 + i}`);
-  assert.deepEqual(await sim.agreed(texts), expected);
+  assert.deepEqual(await sim.converged(texts), expected);
   await sim.failOver();
   await publish(sim, "foo", 1, 701);
-  assert.deepEqual(await sim.agreed(bounds), [468, 701, 234]);
+  assert.deepEqual(await sim.converged(bounds), [468, 701, 234]);
 }, { limits: WINDOW });
 
 test("the position of a durable queue group outlives its members, snapshots and all nodes", async (sim) => {
@@ -175,7 +175,7 @@ test("a quorum that is lost in the middle of a batch: no gap, and what was ackno
   for (const follower of followers) sim.restart(follower);
   await sim.leader();
   await publish(sim, "foo", 5, 24);
-  const all = await sim.agreed(texts);
+  const all = await sim.converged(texts);
   const sequences = all.map((line) => Number(line.split(" ")[0]));
   assert.deepEqual(sequences, sequences.map((_, i) => i + 1));
   assert.equal(new Set(all.map((line) => line.replace(/^\d+ /, ""))).size, all.length, "nothing is stored twice");
@@ -198,8 +198,8 @@ for (const way of ["by its log", "by a snapshot"]) {
     await publish(sim, "foo", way === "by a snapshot" ? 150 : 1, 100);
     const back = sim.restart(away);
     const stored = (node: SimulatedNode) => [...node.server?.recorder.channels.keys() ?? []].sort();
-    assert.deepEqual(await sim.agreed(stored), ["foo"]);
-    await sim.agreed(bounds);
+    assert.deepEqual(await sim.converged(stored), ["foo"]);
+    await sim.converged(bounds);
     await sim.pass(100);
     assert.equal(back.log.lines.some((line) => line.includes("installed snapshot")), way === "by a snapshot");
     assert.ok(!back.files.list("/store").some(({ name }) => name === "gone"), "its files are gone too");
@@ -213,7 +213,7 @@ test("a replay of the log never deletes the newer channel of a name", async (sim
   await publish(sim, "foo", 2, 6);
   await sim.pass(500);
   await sim.restartAll();
-  assert.deepEqual(await sim.agreed(texts), ["1 message 6", "2 message 7"]);
+  assert.deepEqual(await sim.converged(texts), ["1 message 6", "2 message 7"]);
 }, { limits: IDLE });
 
 const FIVE = {
@@ -234,11 +234,11 @@ test(
       const channel = node.server?.machine.state.channels.get("foo");
       return [channel?.last, channel?.expiredBefore, node.server?.recorder.channels.get("foo")?.messages.count];
     };
-    assert.deepEqual(await sim.agreed(known), [153, 154, 0]);
+    assert.deepEqual(await sim.converged(known), [153, 154, 0]);
     sim.restart(first);
-    assert.deepEqual(await sim.agreed(known), [153, 154, 0]);
+    assert.deepEqual(await sim.converged(known), [153, 154, 0]);
     await publish(sim, "foo", 1, 154);
-    assert.deepEqual(await sim.agreed(texts), ["154 message 154"]);
+    assert.deepEqual(await sim.converged(texts), ["154 message 154"]);
   },
   { limits: FIVE },
 );

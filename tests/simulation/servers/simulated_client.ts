@@ -101,7 +101,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     const life = ++this.#life;
     this.#bus = this.#net.connect(this.id);
     this.#inbox = `_INBOX.c.${this.id}.${life}`;
-    this.#bus.subscribe(`${this.#inbox}.hb`, (message) => this.#answer(message));
+    this.#bus.subscribe(`${this.#inbox}.hb`, (message) => this.#reply(message));
     this.#bus.subscribe(`${this.#inbox}.acks`, (message) => this.#acknowledged(message));
     const request = ConnectRequest.encode({
       clientId: this.id,
@@ -112,9 +112,9 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
       pingMaxOut: 3,
     });
     for (;;) {
-      const answer = await this.#request(life, `_STAN.discover.${CLUSTER}`, request);
+      const reply = await this.#request(life, `_STAN.discover.${CLUSTER}`, request);
       // An earlier attempt of this connection may have been registered although its reply was lost.
-      const error = answer === undefined ? "none" : ConnectResponse.decode(answer).error;
+      const error = reply === undefined ? "none" : ConnectResponse.decode(reply).error;
       if (error === "" || (error === ALREADY_REGISTERED && await this.#isRegistered(life))) {
         this.connectedAt = this.#clock.now();
         return;
@@ -126,15 +126,15 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
 
   /** Returns whether the servers know this connection. */
   async #isRegistered(life: number): Promise<boolean> {
-    const answer = await this.#request(life, `_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: this.#connId }));
-    return answer !== undefined && (answer.length === 0 || PingResponse.decode(answer).error === "");
+    const reply = await this.#request(life, `_STAN.discover.${CLUSTER}.pings`, Ping.encode({ connId: this.#connId }));
+    return reply !== undefined && (reply.length === 0 || PingResponse.decode(reply).error === "");
   }
 
   /** Returns whether the servers report this connection as unknown. Rejects with Gone. */
   async isForgotten(): Promise<boolean> {
     const payload = Ping.encode({ connId: this.#connId });
-    const answer = await this.#request(this.#life, `_STAN.discover.${CLUSTER}.pings`, payload);
-    return answer !== undefined && answer.length > 0 && PingResponse.decode(answer).error !== "";
+    const reply = await this.#request(this.#life, `_STAN.discover.${CLUSTER}.pings`, payload);
+    return reply !== undefined && reply.length > 0 && PingResponse.decode(reply).error !== "";
   }
 
   /** Sends one close request. */
@@ -194,8 +194,8 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
         durableName: wanted.durable,
         startPosition: wanted.startPosition,
       });
-      const answer = await this.#request(life, `_STAN.sub.${CLUSTER}`, request);
-      const response = answer === undefined ? undefined : SubscriptionResponse.decode(answer);
+      const reply = await this.#request(life, `_STAN.sub.${CLUSTER}`, request);
+      const response = reply === undefined ? undefined : SubscriptionResponse.decode(reply);
       if (response?.error === "") {
         held.ackInbox = response.ackInbox;
         return held;
@@ -221,9 +221,9 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
 
   async #end(life: number, how: string, subject: string, inbox: string): Promise<boolean> {
     const request = UnsubscribeRequest.encode({ clientId: this.id, subject, inbox });
-    const answer = await this.#request(life, `_STAN.${how}.${CLUSTER}`, request);
+    const reply = await this.#request(life, `_STAN.${how}.${CLUSTER}`, request);
     // An unknown subscription counts as success.
-    return answer !== undefined && ENDED.has(SubscriptionResponse.decode(answer).error);
+    return reply !== undefined && ENDED.has(SubscriptionResponse.decode(reply).error);
   }
 
   get #connId(): Uint8Array {
@@ -231,9 +231,9 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   }
 
   async #request(life: number, subject: string, payload: Uint8Array): Promise<Uint8Array | undefined> {
-    const answer = await this.#bus.request(subject, payload, REQUEST);
+    const reply = await this.#bus.request(subject, payload, REQUEST);
     if (this.#life !== life) throw new Gone();
-    return answer.kind === "reply" ? answer.payload : undefined;
+    return reply.kind === "reply" ? reply.payload : undefined;
   }
 
   #received(life: number, held: { channel: string; ackInbox: string }, message: Inbound, received: Receiver): void {
@@ -248,7 +248,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
     else this.#clock.wakeAt(this.#clock.now() + delay, ack);
   }
 
-  #answer(message: Inbound): void {
+  #reply(message: Inbound): void {
     if (this.deaf || message.replyEnd === message.replyStart) return;
     this.#bus.publish(message.buffer.slice(message.replyStart, message.replyEnd), EMPTY);
   }

@@ -94,13 +94,13 @@ export class Steward {
     const head = new TextEncoder().encode(`${JSON.stringify(request)}\n`);
     const payload = new Uint8Array([...head, ...bytes ?? []]);
     for (;;) {
-      const answer = await this.#bus.request(adminSubject(CLUSTER, order), payload, REQUEST);
+      const response = await this.#bus.request(adminSubject(CLUSTER, order), payload, REQUEST);
       if (this.#losses !== this.#sim.losses) throw new Lost();
-      if (answer.kind === "reply") {
+      if (response.kind === "reply") {
         this.#orders++;
-        const end = answer.payload.indexOf(LINE_END);
-        const text = new TextDecoder().decode(end < 0 ? answer.payload : answer.payload.subarray(0, end));
-        return { ...JSON.parse(text), bytes: end < 0 ? undefined : answer.payload.slice(end + 1) };
+        const end = response.payload.indexOf(LINE_END);
+        const text = new TextDecoder().decode(end < 0 ? response.payload : response.payload.subarray(0, end));
+        return { ...JSON.parse(text), bytes: end < 0 ? undefined : response.payload.slice(end + 1) };
       }
       await this.#wait(PAUSE);
     }
@@ -108,14 +108,14 @@ export class Steward {
 
   /** Sends a command that must succeed. */
   async #order(order: AdminCommand, request: object, bytes?: Uint8Array): Promise<BusReply> {
-    let answer = await this.#ask(order, request, bytes);
-    while (BROKEN_DISK.test(answer.error)) {
+    let response = await this.#ask(order, request, bytes);
+    while (BROKEN_DISK.test(response.error)) {
       await this.#wait(PAUSE);
-      answer = await this.#ask(order, request, bytes);
+      response = await this.#ask(order, request, bytes);
     }
     this.#sim.note(`steward: ${order}`);
-    if (answer.error === undefined && answer.shared_since === undefined) return answer;
-    throw new Violation("ordered once", `${order} ${JSON.stringify(request)}: ${JSON.stringify(answer)}`);
+    if (response.error === undefined && response.shared_since === undefined) return response;
+    throw new Violation("ordered once", `${order} ${JSON.stringify(request)}: ${JSON.stringify(response)}`);
   }
 
   async #begin(): Promise<void> {

@@ -119,10 +119,10 @@ const ALL = ["a", "b", "c"];
 /** Publishes 20 messages and then 10 more. Returns the disks as they were in between. */
 async function publishBeyond(sim: Harness): Promise<Map<string, MemoryFiles>> {
   await publish(sim, 20, "old");
-  await sim.agreed(stored);
+  await sim.converged(stored);
   const before = copies(sim, ALL);
   await publish(sim, 10, "lost");
-  await sim.agreed(stored);
+  await sim.converged(stored);
   await sim.pass(2_000);
   return before;
 }
@@ -135,7 +135,7 @@ test(
     restartWithLogs(sim, before);
     await sim.leader();
     await publish(sim, 15, "new");
-    assert.deepEqual(count(await sim.agreed(stored)), { old: 20, lost: 10, new: 15 });
+    assert.deepEqual(count(await sim.converged(stored)), { old: 20, lost: 10, new: 15 });
   },
 );
 
@@ -159,7 +159,7 @@ for (const ahead of ["the leader", "a follower"] as const) {
       await sim.pass(100);
     }
     await publish(sim, 15, "new");
-    const counts = count(await sim.agreed(stored));
+    const counts = count(await sim.converged(stored));
     assert.equal(counts.old, 20);
     assert.equal(counts.new, 15);
     if (wanted) assert.equal(counts.lost, 10);
@@ -181,7 +181,7 @@ for (const [path, new_] of [["the log", 10], ["a snapshot", 100]] as const) {
       files.removeTree("/store/foo");
       copyTree(after, files, "/store/foo");
       const back = sim.begin("a", files);
-      assert.deepEqual(count(await sim.agreed(stored)), { old: 20, new: new_ });
+      assert.deepEqual(count(await sim.converged(stored)), { old: 20, new: new_ });
       const said = back.log.lines.join("\n");
       if (path === "the log") {
         assert.match(said, /channel "foo": messages 21 to 30 in the store are not those that were committed/);
@@ -190,7 +190,7 @@ for (const [path, new_] of [["the log", 10], ["a snapshot", 100]] as const) {
           /channel "foo": what the store holds, 21 to 30, is dropped: no other node holds the same/,
         );}
       await publish(sim, 5, "new");
-      assert.deepEqual(count(await sim.agreed(stored)), { old: 20, new: new_ + 5 });
+      assert.deepEqual(count(await sim.converged(stored)), { old: 20, new: new_ + 5 });
     },
   );
 }

@@ -35,7 +35,7 @@ test("a leader that flaps while it is being promoted ends in one consistent stat
   }
   const leader = await sim.leader();
   for (let i = 0; i < 5; i++) assert.equal(await sim.publish("me", "foo", `message ${i}`), "");
-  await sim.agreed((node) => node.server!.machine.state.digest);
+  await sim.converged((node) => node.server!.machine.state.digest);
   assert.deepEqual([...sim.nodes.values()].filter((node) => node.server!.machine.leading), [leader]);
   for (const node of sim.nodes.values()) {
     const notices = node.log.lines.filter((line) => /became leader|lost leadership/.test(line));
@@ -310,7 +310,7 @@ test("a publisher that retries after a fail-over is acknowledged, and nothing is
   assert.equal(lastOf(next), 20);
   assert.equal(PubAck.decode((await publishAgain(sim, "another"))!).error, "");
   assert.equal(lastOf(next), 21);
-  await sim.agreed(lastOf);
+  await sim.converged(lastOf);
 });
 
 test("a retried publish is also deduplicated by a leader that got its state from a snapshot", async (sim) => {

@@ -136,8 +136,8 @@ export class DispatchWorkload implements Workload {
       const request = { batch: random.between(1, 30), max_bytes: maxBytes };
       const cancels = isFaulty && random.chance(0.2);
       const messages = await client.pull(STREAM, history.name, request, cancels ? random.between(0, 50) : 400);
-      const answered = history.name === "pull-all" ? messages.slice(-1) : messages;
-      await Promise.all(answered.map((message) => this.#acknowledge(client, history, message)));
+      const replied = history.name === "pull-all" ? messages.slice(-1) : messages;
+      await Promise.all(replied.map((message) => this.#acknowledge(client, history, message)));
     }
   }
 

@@ -141,12 +141,12 @@ export class KeyOrderWorkload implements Workload {
   async #work(client: Client, history: KeyHistory): Promise<void> {
     for (; !this.#isOver; await client.pause(this.#environment.isFaulty() ? 150 : 10)) {
       const messages = await client.pull(STREAM, history.name, { batch: client.random.between(1, 3) }, 350);
-      for (const message of messages) this.#answer(client, history, message);
+      for (const message of messages) this.#respond(client, history, message);
     }
   }
 
   /** Acks are not confirmed, so a crash loses some of them. */
-  #answer(client: Client, history: KeyHistory, { subject, reply }: Message): void {
+  #respond(client: Client, history: KeyHistory, { subject, reply }: Message): void {
     if (this.#isStuck && subject.startsWith(STUCK)) return;
     const isFaulty = this.#environment.isFaulty();
     if (isFaulty && client.random.chance(0.03)) return;

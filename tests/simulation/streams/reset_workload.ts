@@ -27,7 +27,7 @@ export class ResetWorkload implements Workload {
     const { random, spawn } = this.#environment;
     const reader = this.#reader;
     await reader.createStream(STREAM, { subjects: ["outbox.*"], retention: random.pick(["workqueue", "interest"]) });
-    reader.subscribe("copied", (message) => message.status === 0 ? this.#take(message) : this.#answer(message));
+    reader.subscribe("copied", (message) => message.status === 0 ? this.#take(message) : this.#respond(message));
     const config = { ack_policy: "flow_control", deliver_subject: "copied", max_ack_pending: random.pick([3, 1_000]) };
     await reader.createConsumer(STREAM, "reader", config);
     this.#publisher = spawn(() => this.#publish(new Client(this.#environment, "outbox-publisher")));
@@ -60,7 +60,7 @@ export class ResetWorkload implements Workload {
   }
 
   /** Handles a flow-control request or a heartbeat. */
-  #answer({ reply, headers }: Message): void {
+  #respond({ reply, headers }: Message): void {
     if (Number(headers.get("Nats-Last-Stream") ?? 0) > this.#stored) this.#number = undefined;
     const subject = reply || headers.get("Nats-Consumer-Stalled");
     const position = { "Nats-Last-Stream": this.#stored, "Nats-Last-Consumer": this.#number ?? 0 };

@@ -99,7 +99,7 @@ export class ClientSession extends Client {
     const admission = this.server.clientPorts.authenticate(this);
     if (isLater(admission)) {
       this.identified();
-      this.waitFor(admission.then((answer) => this.#connected(answer)));
+      this.waitFor(admission.then((response) => this.#connected(response)));
     } else this.#connected(admission);
   }
 

@@ -13,23 +13,23 @@ function withHeaders(subject: string, headers: Record<string, string>, text: str
 }
 
 /** Returns what a client receives that subscribes to `foo`, `traces` and `no` and then sends `frames`. */
-async function answersTo(options: Partial<EmbeddedNatsOptions>, ...frames: string[]): Promise<string> {
-  let answer = "";
+async function repliesTo(options: Partial<EmbeddedNatsOptions>, ...frames: string[]): Promise<string> {
+  let response = "";
   await withEmbedded(options, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
     const user = { name: "Ä", headers: true, user: "u", pass: "p" };
     const subscriptions = "SUB foo 1\r\nSUB foo group 2\r\nSUB traces 3\r\nSUB no 4\r\n";
-    answer = readable(await client.ask(utf8(`${quietConnect(user)}${subscriptions}${frames.join("")}`)));
+    response = readable(await client.ask(utf8(`${quietConnect(user)}${subscriptions}${frames.join("")}`)));
     await client.close();
   });
-  return answer;
+  return response;
 }
 
-const reportsIn = (answer: string) => [...answer.matchAll(/^\{"server".*\}$/gm)].map(([text]) => JSON.parse(text));
+const reportsIn = (response: string) => [...response.matchAll(/^\{"server".*\}$/gm)].map(([text]) => JSON.parse(text));
 
 Deno.test("a traced message is delivered and reported, or only reported", async () => {
   const dest = { "Nats-Trace-Dest": "traces" };
-  const answer = await answersTo(
+  const response = await repliesTo(
     {},
     withHeaders("foo", dest, "one"),
     withHeaders("foo", { ...dest, "Nats-Trace-Only": "true" }, "two"),
@@ -37,9 +37,9 @@ Deno.test("a traced message is delivered and reported, or only reported", async 
     withHeaders("foo", { "Nats-Trace-Only": "true" }, "four"),
     withHeaders("foo", { Other: "x" }, "five"),
   );
-  const count = (text: string) => answer.split(`\r\n\r\n${text}\r\n`).length - 1;
+  const count = (text: string) => response.split(`\r\n\r\n${text}\r\n`).length - 1;
   assert.deepEqual(["one", "two", "three", "four", "five"].map(count), [2, 0, 0, 0, 2]);
-  const reports = reportsIn(answer);
+  const reports = reportsIn(response);
   assert.equal(reports.length, 3);
   for (const { server, events } of reports) {
     assert.match(server.ver, /^2\./);
@@ -58,7 +58,7 @@ Deno.test("a report is sent only to a subject that the publisher may publish to"
   const order = withHeaders("foo", { "Nats-Trace-Dest": "no" }, "one");
   const permissions = { publish: { allow: ["foo"] } };
   const users = [{ user: "u", password: "p", permissions }];
-  const refused = await answersTo({ authorization: { users } }, order);
+  const refused = await repliesTo({ authorization: { users } }, order);
   assert.match(refused, /-ERR 'Permissions Violation for Publish to "no"'/);
   assert.doesNotMatch(refused, /one/);
 });

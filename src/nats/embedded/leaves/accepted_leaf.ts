@@ -101,10 +101,10 @@ export class AcceptedLeaf extends Leaf {
     if (fault !== undefined) return this.fail(fault, "Incorrect Port");
     this.identified();
     const admission = this.#port.admission(this, connect);
-    const go = (answer: Admission | undefined) => {
+    const go = (response: Admission | undefined) => {
       if (this.closed) return;
-      if (answer === undefined) this.refuse();
-      else this.#welcome(connect, answer);
+      if (response === undefined) this.refuse();
+      else this.#welcome(connect, response);
     };
     if (isLater(admission)) this.waitFor(admission.then(go));
     else go(admission);
@@ -127,12 +127,12 @@ export class AcceptedLeaf extends Leaf {
   reauthorize(): void {
     if (this.#introduction === undefined || this.closed) return;
     const admission = this.#port.admission(this, this.#introduction);
-    const go = (answer: Admission | undefined) => {
+    const go = (response: Admission | undefined) => {
       if (this.closed) return;
-      if (answer === undefined || answer.account !== this.account) this.refuse();
+      if (response === undefined || response.account !== this.account) this.refuse();
       // Both sides learn the permissions during the handshake, so a change needs a new connection.
-      else if (rightsOf(answer) !== this.#rights) this.close("Authentication Expired");
-      else this.#expectEnd(answer.until);
+      else if (rightsOf(response) !== this.#rights) this.close("Authentication Expired");
+      else this.#expectEnd(response.until);
     };
     if (isLater(admission)) void admission.then(go);
     else go(admission);

@@ -179,11 +179,11 @@ Deno.test("a refused leaf node is told why", async (t) => {
       [connect({ ...known, cluster: "c2 $G x\r\nRMSG B note 0\r\n" }), "cluster name cannot contain spaces"],
       [connect({ ...known, version: "2.9.9" }), 'connection rejected since minimum version required is "2.9.10"'],
     ];
-    for (const [said, answer] of cases) {
-      await t.step(`${said.trim()}: ${answer}`, async () => {
+    for (const [said, response] of cases) {
+      await t.step(`${said.trim()}: ${response}`, async () => {
         const leaf = await RawNatsClient.connect(leafPort(server));
         await leaf.send(said);
-        assert.equal(await leaf.untilClosed(), `-ERR '${answer}'\r\n`);
+        assert.equal(await leaf.untilClosed(), `-ERR '${response}'\r\n`);
         await leaf.close();
       });
     }

@@ -55,8 +55,8 @@ Deno.test("a request without responders fails at once across a leaf connection",
     await responds(above, "service");
     service.unsubscribe();
     await eventually(async () => {
-      const answer = await above.request("service", bytes("?"), 200);
-      return answer.kind === "no responders" || undefined;
+      const response = await above.request("service", bytes("?"), 200);
+      return response.kind === "no responders" || undefined;
     }, "the end of the interest");
   });
 });

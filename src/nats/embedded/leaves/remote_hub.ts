@@ -150,7 +150,7 @@ export class RemoteHub {
     // A user name without a password may be a token.
     const secret = user?.password === undefined ? { auth_token: user?.user } : { pass: user.password };
     const password = user === undefined ? {} : { user: user.user, ...secret };
-    const credentials = { ...password, ...login?.answer(info.nonce) };
+    const credentials = { ...password, ...login?.respond(info.nonce) };
     await session.run(leafConnectLine(this.#deps.own(), { isHub, denied: denyImports, credentials }));
     await session.ended;
     this.#session = undefined;

@@ -43,7 +43,7 @@ export class SubjectFilter {
    * True if there is no allow list and every denied entry begins with `$` or `_S`, so most subjects need no matching.
    */
   readonly #isOpen: boolean;
-  readonly #answers = new Map<string, boolean>();
+  readonly #responses = new Map<string, boolean>();
   readonly #last = new Uint8Array(256);
   #lastLength = -1;
   #lastReply = false;
@@ -67,13 +67,13 @@ export class SubjectFilter {
       return true;
     }
     if (sameBytes(this.#last, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) return this.#lastReply;
-    const answer = this.#admitsSubject(message.subjectText);
+    const response = this.#admitsSubject(message.subjectText);
     if (subjectEnd - subjectStart <= this.#last.length) {
       this.#last.set(buffer.subarray(subjectStart, subjectEnd));
       this.#lastLength = subjectEnd - subjectStart;
-      this.#lastReply = answer;
+      this.#lastReply = response;
     }
-    return answer;
+    return response;
   }
 
   /** Whether any subject that matches the pattern is allowed. */
@@ -84,12 +84,12 @@ export class SubjectFilter {
   }
 
   #admitsSubject(subject: string): boolean {
-    const known = this.#answers.get(subject);
+    const known = this.#responses.get(subject);
     if (known !== undefined) return known;
-    const answer = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&
+    const response = (this.#allow.length === 0 || this.#allow.some((entry) => matches(entry, subject))) &&
       !this.#deny.some((entry) => matches(entry, subject));
-    if (this.#answers.size >= MAX_REMEMBERED) this.#answers.clear();
-    this.#answers.set(subject, answer);
-    return answer;
+    if (this.#responses.size >= MAX_REMEMBERED) this.#responses.clear();
+    this.#responses.set(subject, response);
+    return response;
   }
 }

@@ -158,7 +158,7 @@ function exportOf(said: Fields): ClaimedExport {
   return {
     kind: said.text("type") === "service" ? "service" : "stream",
     subject: said.text("subject"),
-    manyAnswers: ["Stream", "Chunked"].includes(said.text("response_type")),
+    manyReplies: ["Stream", "Chunked"].includes(said.text("response_type")),
     ...(threshold > 0 ? { threshold } : {}),
     ...(accountToken > 0 ? { accountToken } : {}),
     ...(said.has("service_latency") ? { latency: latencyOf(said.fields("service_latency")) } : {}),

@@ -6,11 +6,11 @@ import type { SubjectMapping } from "../../../protocol/subject_mappings.ts";
 import type { AccountOptions } from "../embedded_nats_options.ts";
 import { timeText } from "./page_texts.ts";
 
-export function exportView({ kind, subject, manyAnswers, latency, accounts = [] }: AccountExport) {
+export function exportView({ kind, subject, manyReplies, latency, accounts = [] }: AccountExport) {
   const approved = accounts.filter((name) => name !== "");
   return {
     ...{ subject, type: kind },
-    ...(kind === "service" ? { response_type: manyAnswers === true ? "Streamed" : "Singleton" } : {}),
+    ...(kind === "service" ? { response_type: manyReplies === true ? "Streamed" : "Singleton" } : {}),
     ...latencyView("service_latency", latency),
     ...(approved.length === 0 ? {} : { approved_accounts: approved }),
   };

@@ -68,7 +68,7 @@ export class ConfiguredRoute {
   }
 
   /** Records the server that replied at a host that was dialed for this route. */
-  answered(host: string, serverId: string): void {
+  replied(host: string, serverId: string): void {
     this.#servers.set(host, serverId);
   }
 

@@ -60,7 +60,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   registeredAt: Millis = 0;
   /** When the unanswered probe was sent, and when the last one was answered, on the monotonic clock. */
   askedAt: Millis | undefined = undefined;
-  answeredAt: Millis;
+  repliedAt: Millis;
   protected readonly wanted: PeerInterests;
   readonly #verbs = new Map<string, MessageVerbs>();
   #greeted = false;
@@ -72,7 +72,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     super(server.nextConnectionId(), stream, server, kind);
     this.mesh = mesh;
     this.stream = stream;
-    this.answeredAt = server.clock.now();
+    this.repliedAt = server.clock.now();
     this.dialed = dialed;
     if (dialed?.configured === true) this.configured.add(dialed);
     this.wanted = new PeerInterests(this, (subject) => mesh.permissions.mayHonour(subject));
@@ -145,16 +145,16 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   }
 
   /** Called when the peer confirms received bytes. */
-  protected answered(): void {
+  protected replied(): void {
     this.askedAt = undefined;
-    this.answeredAt = this.server.clock.now();
+    this.repliedAt = this.server.clock.now();
   }
 
   /** Resumes on another connection; see {@link RouteStream.resume}. If that is impossible, the route is closed. */
   resume(connection: Connection, from: number, ahead?: Uint8Array): void {
     if (this.stream.canResume(from)) {
       this.stream.resume(connection, from, ahead);
-      this.answered();
+      this.replied();
       this.server.log.notice(`${this} - Route goes on over another connection`);
     } else {
       void connection.close();

@@ -105,8 +105,8 @@ export class RouteDialer {
   }
 
   /** Records the server that replied on a connection that was dialed to `host`. */
-  answered(url: RouteUrl, host: string, serverId: string): void {
-    this.#configured.get(url)?.answered(host, serverId);
+  replied(url: RouteUrl, host: string, serverId: string): void {
+    this.#configured.get(url)?.replied(host, serverId);
   }
 
   /** Dials a server that was discovered, or whose route was `lost`. Configured ones are dialed anyway. */

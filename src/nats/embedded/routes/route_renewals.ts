@@ -65,7 +65,7 @@ export class RouteRenewals {
     for (const route of this.#mesh.list()) {
       if (route.dialed === undefined || !route.stream.isResumable || this.#inFlight.has(route)) continue;
       if (this.#isSilent(route)) void this.#renew(route, route.dialed);
-      else if (route.askedAt === undefined && now - route.answeredAt >= QUIET) route.ask();
+      else if (route.askedAt === undefined && now - route.repliedAt >= QUIET) route.ask();
     }
     this.#wait();
   }

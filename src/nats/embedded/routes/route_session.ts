@@ -54,14 +54,14 @@ export class RouteSession extends Route {
         break;
       case Verb.RouteReceived:
         this.stream.confirm(Number(textOf(parser.buffer, parser.argumentsStart, parser.argumentsEnd)));
-        this.answered();
+        this.replied();
         break;
       case Verb.Ping:
         this.write(PONG);
         break;
       case Verb.Pong:
         this.pings.ponged();
-        this.answered();
+        this.replied();
         break;
       case Verb.Info:
         this.#info(parser);

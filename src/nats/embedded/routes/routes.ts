@@ -259,7 +259,7 @@ export class Routes implements RouteMesh, RouteTable {
     const { serverId, serverName } = this.#host;
     session.peer = info;
     session.stream.isResumable = info.resumable;
-    if (session.dialed !== undefined) this.#dialer.answered(session.dialed, session.host, info.serverId);
+    if (session.dialed !== undefined) this.#dialer.replied(session.dialed, session.host, info.serverId);
     if (info.forClients) {
       this.#host.log.error(`${session} - attempted to connect to client port`);
       return session.close("Incorrect Port", true);

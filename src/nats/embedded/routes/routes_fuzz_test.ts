@@ -141,7 +141,7 @@ Deno.test("the route port survives hostile messages, interest and INFO, before a
     await fc.assert(
       fc.asyncProperty(fc.boolean(), fc.array(said, { maxLength: 8 }), fc.nat(2_000), async (known, lines, cut) => {
         const peer = await RawNatsClient.connect(port);
-        peer.answersPings = false;
+        peer.repliesToPings = false;
         const { cluster } = peer.info;
         const text = (known ? peerConnect({ cluster }) + peerInfo({ cluster }) : "") + lines.join("");
         await peer.send(text.slice(0, cut));

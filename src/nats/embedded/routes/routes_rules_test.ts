@@ -188,7 +188,7 @@ Deno.test("accounts travel with the messages", async () => {
 Deno.test("routes are pinged early, and closed if they never reply", async () => {
   await withCluster({}, async (_server, port) => {
     const { peer } = await joinMesh(port);
-    peer.answersPings = false;
+    peer.repliesToPings = false;
     assert.equal(await peer.untilClosed(), "-ERR 'Stale Connection'\r\n");
     assert.ok(peer.pings >= 2, `${peer.pings} pings`);
     await peer.close();

@@ -10,7 +10,7 @@ const hello = () => peerConnect() + peerInfo();
 const wrongName = (name: string) => `-ERR 'Rejecting connection, cluster name "${name}" does not match "c1"'\r\n`;
 
 /** The input, the reply, and whether the server disconnects, as recorded from nats-server 2.9.10. */
-const probes: [what: string, text: () => string, answer: string, closed: boolean][] = [
+const probes: [what: string, text: () => string, response: string, closed: boolean][] = [
   ["CONNECT and INFO", hello, "", false],
   ["INFO, then CONNECT", () => peerInfo() + peerConnect(), "", false],
   ["INFO alone", () => peerInfo(), "", false],
@@ -65,8 +65,8 @@ const probes: [what: string, text: () => string, answer: string, closed: boolean
 
 Deno.test("the route port replies as the Go server does", async (t) => {
   await withCluster({}, async (_server, port) => {
-    for (const [what, text, answer, closed] of probes) {
-      await t.step(what, async () => assert.deepEqual(await probeRoute(port, text()), [answer, closed]));
+    for (const [what, text, response, closed] of probes) {
+      await t.step(what, async () => assert.deepEqual(await probeRoute(port, text()), [response, closed]));
     }
   });
 });

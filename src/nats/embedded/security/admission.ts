@@ -61,7 +61,7 @@ export interface Authenticator {
 /** The credentials of the in-process buses. */
 export interface OwnLogin {
   /** Returns the credentials for a nonce. */
-  answer(nonce: string): Partial<Credentials>;
+  respond(nonce: string): Partial<Credentials>;
   /** The client certificate, if there is one. */
   readonly certificate?: PeerCertificate;
   /** The accounts that a login without credentials may end in; any by default. */

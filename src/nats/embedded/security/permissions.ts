@@ -106,11 +106,11 @@ export class Permissions {
     this.#replies.set(message.replyText, { since: this.#clock.now(), sent: 0 });
   }
 
-  #rememberLast(message: Message, length: number, answer: boolean): void {
+  #rememberLast(message: Message, length: number, response: boolean): void {
     if (length > this.#lastSubject.length) return;
     this.#lastSubject.set(message.buffer.subarray(message.subjectStart, message.subjectEnd));
     this.#lastLength = length;
-    this.#lastReply = answer;
+    this.#lastReply = response;
   }
 
   #mayReply(subject: string): boolean {

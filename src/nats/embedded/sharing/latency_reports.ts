@@ -52,7 +52,7 @@ export class LatencyReports {
     return isChosen || header !== undefined ? { begun: this.#host.clock.now(), requester, header } : undefined;
   }
 
-  answered(measured: Measured, { origin, subjectText }: Message): void {
+  replied(measured: Measured, { origin, subjectText }: Message): void {
     const responder = origin === undefined ? undefined : this.#host.requesterOf(origin, true);
     if (responder !== undefined) return this.#report(measured, { status: 200, responder });
     const took = this.#tookUntilNow(measured);

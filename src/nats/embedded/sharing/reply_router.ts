@@ -16,7 +16,7 @@ const THRESHOLD: Millis = 120_000;
 /** The limit on pending requests. The oldest are evicted first. */
 const MAX_WAITING = 1_000_000;
 
-type ReplyRules = Pick<AccountExport, "manyAnswers" | "threshold" | "latency">;
+type ReplyRules = Pick<AccountExport, "manyReplies" | "threshold" | "latency">;
 
 interface Waiting {
   /** The requester's reply subject. */
@@ -96,16 +96,16 @@ export class ReplyRouter implements Target {
     this.#waiting.delete(subject);
     this.#back ??= message.hasReply ? new ReplyRouter(this.#host, this.#asker, this.#asked) : undefined;
     const reply = message.hasReply && !message.replyText.startsWith("$JS.ACK.") ? this.#back!.open(message) : undefined;
-    const answer = readdressed(message, latin1Bytes(waiting.reply), reply);
-    answer.crossed = true;
+    const response = readdressed(message, latin1Bytes(waiting.reply), reply);
+    response.crossed = true;
     const { name, cache } = this.#asker;
-    const interested = cache.find(answer.buffer, 0, answer.subjectEnd);
-    const delivered = this.#host.delivery.fromClient(name, interested, answer);
+    const interested = cache.find(response.buffer, 0, response.subjectEnd);
+    const delivered = this.#host.delivery.fromClient(name, interested, response);
     if (waiting.measured !== undefined) {
-      if (delivered) this.#reports!.answered(waiting.measured, message);
+      if (delivered) this.#reports!.replied(waiting.measured, message);
       else this.#reports!.failed(waiting.measured, "the asker has gone");
     }
-    if (delivered && this.#rules.manyAnswers === true && message.size > 0) {
+    if (delivered && this.#rules.manyReplies === true && message.size > 0) {
       this.#waiting.set(subject, { reply: waiting.reply, until: now + this.#threshold, measured: undefined });
     }
     return delivered;

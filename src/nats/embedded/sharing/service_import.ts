@@ -31,7 +31,7 @@ export class ServiceImport implements Target {
   readonly #isShared: boolean;
   readonly #exporter: Account;
   readonly #outwards: (subject: string) => string;
-  readonly #answers: ReplyRouter;
+  readonly #responses: ReplyRouter;
   readonly #subscription: NatsSubscription;
   /** Set during a delivery, to break cycles of imports. */
   #busy = false;
@@ -48,7 +48,7 @@ export class ServiceImport implements Target {
     this.#isShared = one.share === true;
     this.#exporter = exporter;
     this.#outwards = outwards;
-    this.#answers = new ReplyRouter(host, exporter, importer, relied);
+    this.#responses = new ReplyRouter(host, exporter, importer, relied);
     this.#subscription = new SharingSubscription(this, here, undefined, "");
     importer.addService(this.#subscription);
   }
@@ -60,9 +60,9 @@ export class ServiceImport implements Target {
       ? this.#askerOf(message, message.origin)
       : { ...message.requester, svc: this.#importer.name };
     const reply = message.hasReply && !message.replyText.startsWith(ACK_PREFIX)
-      ? this.#answers.open(message, requester)
+      ? this.#responses.open(message, requester)
       : undefined;
-    if (!message.hasReply) this.#answers.notWanted(message, requester);
+    if (!message.hasReply) this.#responses.notWanted(message, requester);
     const subject = this.#outwards(message.subjectText);
     const request = readdressed(message, latin1Bytes(this.#exporter.map?.(subject) ?? subject), reply);
     request.crossed = true;
@@ -73,7 +73,7 @@ export class ServiceImport implements Target {
     const interested = cache.find(request.buffer, 0, request.subjectEnd);
     const delivered = this.#host.delivery.fromClient(name, interested, request);
     this.#busy = false;
-    if (!delivered && reply !== undefined) this.#answers.forget(request.replyText);
+    if (!delivered && reply !== undefined) this.#responses.forget(request.replyText);
     return delivered;
   }
 
@@ -85,6 +85,6 @@ export class ServiceImport implements Target {
 
   close(): void {
     this.#importer.removeService(this.#subscription);
-    this.#answers.close();
+    this.#responses.close();
   }
 }

@@ -62,7 +62,7 @@ export class SystemAccount {
       connections.left(subject.split(".")[2]!);
       return [];
     });
-    this.answer("$SYS.REQ.ACCOUNT.*.CONNS", (_, subject) => {
+    this.respond("$SYS.REQ.ACCOUNT.*.CONNS", (_, subject) => {
       const account = accounts.get(subject.split(".")[3]!);
       return account === undefined || account.connections === 0
         ? undefined
@@ -79,21 +79,21 @@ export class SystemAccount {
   #serveRequests(): void {
     const server = this.#server;
     const { serverId } = server;
-    this.answer("$SYS.REQ.SERVER.PING", () => this.#statistics());
+    this.respond("$SYS.REQ.SERVER.PING", () => this.#statistics());
     for (const whom of ["PING", serverId]) {
-      this.answer(`$SYS.REQ.SERVER.${whom}.STATSZ`, () => this.#statistics());
-      this.answer(`$SYS.REQ.SERVER.${whom}.IDZ`, () => {
+      this.respond(`$SYS.REQ.SERVER.${whom}.STATSZ`, () => this.#statistics());
+      this.respond(`$SYS.REQ.SERVER.${whom}.IDZ`, () => {
         return JSON.stringify({ name: server.serverName, host: server.address.host, id: serverId });
       });
       for (const [name, path] of PAGES) {
-        this.answer(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
+        this.respond(`$SYS.REQ.SERVER.${whom}.${name}`, (options) => this.#page(path, options));
       }
     }
     if (server.options.jetstream === true) {
       this.serve("$JS.API.META.LEADER.STEPDOWN", (text) => server.metaStepDown?.(text) ?? []);
     }
     for (const [name, command] of SERVER_COMMANDS) {
-      this.answer(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
+      this.respond(`$SYS.REQ.SERVER.${serverId}.${name}`, async (request) => {
         const error = await command(server, request);
         return error === undefined
           ? JSON.stringify({ server: serverView(server, ++this.#said) })
@@ -101,7 +101,7 @@ export class SystemAccount {
       });
     }
     for (const [name, path] of ACCOUNT_PAGES) {
-      this.answer(`$SYS.REQ.ACCOUNT.*.${name}`, (options, subject) => {
+      this.respond(`$SYS.REQ.ACCOUNT.*.${name}`, (options, subject) => {
         const account = subject.split(".")[3]!;
         if (account === "PING") return this.#page(path, options);
         if (server.accounts.has(account)) return this.#page(path, options, account, PARTS.get(name));
@@ -125,29 +125,29 @@ export class SystemAccount {
    * Replies to JSON requests with what `make` returns, or not at all for `undefined`. A request whose filters exclude
    * this server is ignored.
    */
-  answer(subject: string, make: (options: Fields, subject: string) => Awaitable<string | undefined>): void {
+  respond(subject: string, make: (options: Fields, subject: string) => Awaitable<string | undefined>): void {
     this.serve(subject, (text, asked) => {
       const options = optionsIn(text);
       if (options === undefined) {
         return this.enveloped(JSON.stringify({ code: 400, description: "invalid JSON" }), "error");
       }
-      const answer = this.#isMeant(options) ? make(options, asked) : undefined;
-      return isLater(answer) ? answer.then((text) => text ?? []) : answer ?? [];
+      const response = this.#isMeant(options) ? make(options, asked) : undefined;
+      return isLater(response) ? response.then((text) => text ?? []) : response ?? [];
     });
   }
 
-  /** Subscribes to a subject, and sends what `answer` returns, one message or several, as the reply. */
-  serve(subject: string, answer: (text: string, subject: string) => Awaitable<string | readonly string[]>): void {
+  /** Subscribes to a subject, and sends what `respond` returns, one message or several, as the reply. */
+  serve(subject: string, respond: (text: string, subject: string) => Awaitable<string | readonly string[]>): void {
     this.#bus.subscribe(subject, (message) => {
       const { buffer, subjectStart, subjectEnd } = message;
       const reply = buffer.slice(message.replyStart, message.replyEnd);
-      const answers = answer(payloadOf(message), textOf(buffer, subjectStart, subjectEnd));
+      const responses = respond(payloadOf(message), textOf(buffer, subjectStart, subjectEnd));
       const send = (texts: string | readonly string[]) => {
         if (reply.length === 0) return;
         for (const text of typeof texts === "string" ? [texts] : texts) this.#bus.publish(reply, encoder.encode(text));
       };
-      if (isLater(answers)) void answers.then(send);
-      else send(answers);
+      if (isLater(responses)) void responses.then(send);
+      else send(responses);
     });
   }
 
@@ -167,9 +167,9 @@ export class SystemAccount {
       };
       const cancel = clock.wakeAt(clock.now() + wait, end);
       const listening = this.#bus.subscribe(inbox, (message) => {
-        const answer = payloadOf(message);
-        if (answer === "") silent--;
-        if (heard(answer) || silent === 0) end();
+        const response = payloadOf(message);
+        if (response === "") silent--;
+        if (heard(response) || silent === 0) end();
       });
       this.#bus.publishRequest(latin1Bytes(subject), latin1Bytes(inbox), encoder.encode(text));
     });
@@ -251,7 +251,7 @@ export class SystemAccount {
   /** With `part`, the reply is only that member of the page. */
   #page(path: string, options: Fields, account?: string, part?: string): Awaitable<string | undefined> {
     const page = this.#server.pages(path.split("?")[0]!, parametersOf(path, options, account));
-    const answer = (page: Page | undefined) => {
+    const respond = (page: Page | undefined) => {
       // With `leader_only`, tools take the first reply, so a follower must send none.
       if (page === undefined || (page.status === 400 && page.body.trim() === "not leader")) return undefined;
       if (path === "/healthz") return this.enveloped(healthOf(page), "data");
@@ -263,7 +263,7 @@ export class SystemAccount {
         ? this.#refused("jetstream not enabled")
         : this.enveloped(JSON.stringify(wanted), "data");
     };
-    return isLater(page) ? page.then(answer) : answer(page);
+    return isLater(page) ? page.then(respond) : respond(page);
   }
 
   #refused(description: string, code = 500): string {

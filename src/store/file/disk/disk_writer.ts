@@ -75,10 +75,10 @@ export class DiskWriter {
   }
 
   /**
-   * Calls `flush`, which writes without fsync and tells the write-ahead log whether it is `alone`. Only flushes of very many
+   * Calls `flush`, which writes without fsync and tells the write-ahead log whether it is `isOnlyFlush`. Only flushes of very many
    * logs are spread over several turns.
    */
-  runLogged(flush: (alone: boolean) => Awaitable<void>, what: FlushKind): Awaitable<void> {
+  runLogged(flush: (isOnlyFlush: boolean) => Awaitable<void>, what: FlushKind): Awaitable<void> {
     const dirty = this.dirty[what];
     return dirty <= LOGGED_AT_ONCE ? flush(dirty <= 1) : this.#pace.run(() => flush(false)) as Awaitable<void>;
   }

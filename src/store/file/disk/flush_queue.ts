@@ -17,9 +17,9 @@ export interface Flushable {
   writeSteps(beside: boolean): WriteSteps;
   /**
    * Flushes through the write-ahead log in place of {@link writeSteps}, or returns `false` without writing. Once the writes
-   * have succeeded, a failure is fatal for the store. `alone`: no other log is dirty.
+   * have succeeded, a failure is fatal for the store. `isOnlyFlush`: no other log is dirty.
    */
-  flushLogged(alone: boolean): Awaitable<void> | false;
+  flushLogged(isOnlyFlush: boolean): Awaitable<void> | false;
   /** Called after the steps have completed. */
   flushed(): void;
   /**
@@ -106,9 +106,9 @@ export class FlushQueue {
     return this.#writer.hasLog ? this.#writer.runLogged(this.#writeLogged, this.#what) : this.#writeSynced();
   };
 
-  readonly #writeLogged = (alone: boolean): Awaitable<void> => {
+  readonly #writeLogged = (isOnlyFlush: boolean): Awaitable<void> => {
     this.#writer.check();
-    const committed = this.#log.flushLogged(alone);
+    const committed = this.#log.flushLogged(isOnlyFlush);
     return committed === false ? this.#writeSynced() : committed;
   };
 

@@ -116,12 +116,12 @@ export class LogFlusher implements Flushable {
     for (const slice of this.#full.splice(0)) if (this.#kept().includes(slice)) this.#cleanup.trim(slice);
   }
 
-  flushLogged(alone: boolean): Awaitable<void> | false {
+  flushLogged(isOnlyFlush: boolean): Awaitable<void> | false {
     const { held, tail, context: { wal } } = this.#log;
     const newest = held.slices.at(-1);
     if (wal === undefined || newest === undefined || this.#full.length > 0) return false;
     this.#begin();
-    return tail.writeLogged(newest, wal) && wal.commit(alone);
+    return tail.writeLogged(newest, wal) && wal.commit(isOnlyFlush);
   }
 
   flushed(): void {

@@ -79,7 +79,7 @@ export abstract class RecordLog implements Flushable {
     yield [this.handle];
   }
 
-  flushLogged(alone: boolean): Awaitable<void> | false {
+  flushLogged(isOnlyFlush: boolean): Awaitable<void> | false {
     const { handle, context: { wal } } = this;
     const { bytes } = this.#buffer;
     const at = this.#end;
@@ -89,7 +89,7 @@ export abstract class RecordLog implements Flushable {
     this.write(this.#buffer);
     wal.add({ handle, bytes, at });
     handle.unsynced = false;
-    return wal.commit(alone);
+    return wal.commit(isOnlyFlush);
   }
 
   flushed(): void {

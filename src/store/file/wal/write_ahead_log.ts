@@ -125,11 +125,11 @@ export class WriteAheadLog {
   }
 
   /**
-   * Makes all added appends durable. Unless the caller is `alone`, the commit waits for the end of the current task, so that
+   * Makes all added appends durable. Unless the caller is `isOnlyFlush`, the commit waits for the end of the current task, so that
    * the flushes of other channels join it. Throws or rejects with StoreFailed `io`.
    */
-  commit(alone: boolean): Awaitable<void> {
-    if (alone && this.#inFlight === undefined && this.#next === undefined) return this.#commit();
+  commit(isOnlyFlush: boolean): Awaitable<void> {
+    if (isOnlyFlush && this.#inFlight === undefined && this.#next === undefined) return this.#commit();
     return this.#next ??= this.#commitNext();
   }
 
