@@ -158,7 +158,9 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
   return problem ?? onStream(deps, request, (channel) => {
     const changed = isPedantic ? changedByLimits(given, channel.stream.config) : undefined;
     if (changed !== undefined) return changed;
-    const config = readConsumerConfig(given, channel.stream.config, deps.journal.describe !== undefined);
+    // As on nats-server, the subject's name replaces that of a durable's configuration.
+    const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
+    const config = readConsumerConfig(named, channel.stream.config, deps.journal.describe !== undefined);
     if (isApiError(config)) return config;
     if (config.order_by !== undefined && channel.stream.index === undefined) return ORDER_NEEDS_INDEX;
     const setting = extendedSettingOf(config);

@@ -257,3 +257,10 @@ virtualTest("new features stay available to a leader that has never heard of a n
   await harness.leader();
   await client.createStream({ name: "COUNTS", subjects: ["counts.*"], allow_msg_counter: true });
 });
+
+virtualTest("a durable takes its name from the request's subject", standalone, async ({ client }) => {
+  await client.createStream({ name: "N", subjects: ["n"] });
+  const config = { durable_name: "durable", name: "other", ack_policy: "explicit" };
+  const { name, config: shown } = await client.api("CONSUMER.CREATE.N.durable", { stream_name: "N", config });
+  assert.deepEqual([name, shown.name], ["durable", "durable"]);
+});
