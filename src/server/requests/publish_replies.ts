@@ -77,7 +77,8 @@ export class PublishReplies {
   /** Refuses a batch that could not be committed. */
   failed(batch: PublishBatch, error: NotCommitted): void {
     const refusal = { kind: "refused", text: error.message, byStore: error.code === "store" } as const;
-    if (batch.plainCount > 0) this.plain?.failed(batch, error.message);
+    // JetStream clients of a server that stops expect the disconnect that follows, as from nats-server.
+    if (batch.plainCount > 0 && error.code !== "stopped") this.plain?.failed(batch, error.message);
     this.#refuseBatch(batch, () => refusal, false);
   }
 
