@@ -31,7 +31,13 @@ export class JetStreamHost {
     const { jetstream: isEnabled, jetstreamDomain: domain, jetstreamLimits, cluster } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
-    const settings = { domain, clusterName: cluster.name, storeLimits: { file: -1, memory: -1, ...jetstreamLimits } };
+    const storeLimits = { file: -1, memory: -1, ...jetstreamLimits };
+    const settings = {
+      domain,
+      clusterName: cluster.name,
+      storeLimits,
+      serverLimits: this.#options.jetstreamServerLimits,
+    };
     return {
       systemAccount: nats.jetStreamAccounts?.system,
       jetstream: (deps) => {

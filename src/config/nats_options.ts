@@ -3,6 +3,7 @@ import type { AccountExport, AccountImport } from "../protocol/account_sharing.t
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { SubjectMapping } from "../protocol/subject_mappings.ts";
 import type { Millis } from "../protocol/units.ts";
+import type { ServerLimits } from "../protocol/jetstream/server_limits.ts";
 import type { TierLimits } from "../protocol/jetstream/account_limits.ts";
 
 /** Options of the embedded NATS server; logging, pid file and monitoring address also apply to the streaming part. */
@@ -78,6 +79,8 @@ export interface NatsOptions {
   declaredStreams?: readonly DeclaredStream[];
   /** `max_file_store` and `max_memory_store` in bytes. Absent or negative: no limit. */
   jetstreamLimits?: { file?: number; memory?: number };
+  /** `limits` of the jetstream block. Absent: none. */
+  jetstreamServerLimits?: ServerLimits;
   /** `key` and `cipher` of the jetstream block while files are read. They then move to the streaming options. */
   jetstreamEncryption?: { key: string; cipher: string };
   /** Whether JetStream clients are served. */

@@ -228,9 +228,10 @@ function streamingWarnings(before: Options, after: Options): string[] {
 }
 
 function jetStreamWarnings(before: NatsOptions, after: NatsOptions): string[] {
-  return same(before.jetstreamLimits, after.jetstreamLimits)
+  return same(before.jetstreamLimits, after.jetstreamLimits) &&
+      same(before.jetstreamServerLimits, after.jetstreamServerLimits)
     ? []
-    : ["STREAM: Reload: the change of max_file_store or max_memory_store takes effect with the next start"];
+    : ["STREAM: Reload: the change of max_file_store, max_memory_store or limits takes effect with the next start"];
 }
 
 function shown(value: unknown): string {

@@ -4,6 +4,7 @@ import type { NatsAccount, NatsOptions } from "../nats_options.ts";
 import { ConfigMap, type Entry, natsKind } from "../language/mod.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readDeclaredStreams } from "./declared_streams.ts";
+import { readDuration } from "./leaf_nodes_transport.ts";
 import type { NatsProblems } from "./problems.ts";
 
 /** nats-server's cipher names, and this server's. */
@@ -28,6 +29,7 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
     else if (key === "streams" || key === "buckets" || key === "object_stores") sections.set(key, part);
     else if (key === "max_file_store") (nats.jetstreamLimits ??= {}).file = readStorageSize(part, problems);
     else if (key === "max_memory_store") (nats.jetstreamLimits ??= {}).memory = readStorageSize(part, problems);
+    else if (key === "limits" && part.value instanceof ConfigMap) readServerLimits(part.value, nats, problems);
     else if (key === "encryption_key") encryption.key = problems.string(part) ?? "";
     else if (key === "cipher") encryption.cipher = readCipher(part, problems);
     else if (key === "prev_encryption_key" || key === "tpm") {
@@ -36,6 +38,16 @@ export function readJetStream(entry: Entry, nats: NatsOptions, problems: NatsPro
   }
   if (sections.size > 0) nats.declaredStreams = readDeclaredStreams(sections, problems);
   if (encryption.key !== "") nats.jetstreamEncryption = encryption;
+}
+
+function readServerLimits({ entries }: ConfigMap, nats: NatsOptions, problems: NatsProblems): void {
+  const limits = nats.jetstreamServerLimits ??= {};
+  for (const part of entries.values()) {
+    const key = part.key.toLowerCase();
+    if (key === "max_ack_pending" || key === "max_request_batch") limits[key] = problems.integer(part) ?? 0;
+    else if (key === "duplicate_window") limits[key] = readDuration(part, problems) * 1e6;
+    else nats.jetstreamUnused.push(`limits.${part.key}`);
+  }
 }
 
 /** A number of bytes, or a string such as "10G" or "10Gi" whose unit is a power of 1024. Returns -1 for no limit. */

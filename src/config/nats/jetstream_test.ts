@@ -35,3 +35,10 @@ Deno.test("a quoted number or boolean gets a hint after the Go server's error", 
   assert.match(parse('jetstream { enabled: "true" }') as string, /hint: remove the quotes/);
   assert.doesNotMatch(parse("port: many") as string, /hint/);
 });
+
+Deno.test("the server's limits are read, and those without effect are named", () => {
+  const text = 'jetstream { limits { max_ack_pending: 9, duplicate_window: "30s", max_ha_assets: 2 } }';
+  const { nats } = parse(text) as Options;
+  assert.deepEqual(nats.jetstreamServerLimits, { max_ack_pending: 9, duplicate_window: 30e9 });
+  assert.deepEqual(nats.jetstreamUnused, ["limits.max_ha_assets"]);
+});

@@ -160,7 +160,13 @@ const jetstreamRows: readonly OptionRow[] = [
     more:
       "Fields: `description`, `ttl`, `max_bytes`, `storage`, `num_replicas`, `compression`, `placement`, `metadata`.",
   },
-  { ...JETSTREAM, keys: ["limits"], help: "No effect", type: "any" },
+  {
+    ...JETSTREAM,
+    keys: ["limits"],
+    help: "Upper limits for all accounts: `max_ack_pending`, `max_request_batch` and `duplicate_window`",
+    more: "Other keys have no effect, and the log names them.",
+    type: "any",
+  },
   { ...JETSTREAM, keys: ["max_outstanding_catchup"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["extension_hint"], help: "No effect", type: "any" },
   { ...JETSTREAM, keys: ["unique_tag"], help: "No effect", type: "any" },

@@ -12,6 +12,7 @@ import {
 } from "../../protocol/jetstream/account_limits.ts";
 import { consumerPendingAboveLimit } from "../../protocol/jetstream/api_error.ts";
 import { type ApiError, ApiErrors, type ConsumerConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
+import type { ServerLimits } from "../../protocol/jetstream/server_limits.ts";
 import { type Channel, type State, type StorageBytes, streamsOf } from "../../streaming/mod.ts";
 import type { Publisher } from "../requests/mod.ts";
 import type { KeyedQueue } from "./keyed_queue.ts";
@@ -21,6 +22,7 @@ export interface QuotaDependencies {
   readonly machine: { readonly state: State };
   /** Returns the account's current limits. Absent: it has none. */
   readonly accountLimits?: (() => AccountLimits) | undefined;
+  readonly serverLimits?: ServerLimits | undefined;
   /** The publishes that are admitted but not counted in the state yet. */
   readonly unstored?: Pick<Publisher, "unstoredBytes" | "unstoredByChannel">;
 }
@@ -108,9 +110,10 @@ export function withinAckLimit(
   isDefault: boolean,
 ): ConsumerConfig | ApiError {
   const limits = limitsOf(deps);
-  const limit = limits.get(tierName(limits, config.num_replicas || stream.num_replicas))?.max_ack_pending;
-  if (limit === undefined) return NO_TIER;
-  if (limit <= 0 || (config.max_ack_pending ?? 0) <= limit) return config;
+  const ofAccount = limits.get(tierName(limits, config.num_replicas || stream.num_replicas))?.max_ack_pending;
+  if (ofAccount === undefined) return NO_TIER;
+  const limit = Math.min(...[ofAccount, deps.serverLimits?.max_ack_pending ?? 0].filter((each) => each > 0));
+  if ((config.max_ack_pending ?? 0) <= limit) return config;
   return isDefault && stream.consumer_limits?.max_ack_pending === undefined
     ? { ...config, max_ack_pending: limit }
     : consumerPendingAboveLimit(limit);

@@ -16,6 +16,7 @@ import {
   readConsumerConfig,
   refusalToChangeConsumer,
 } from "../../protocol/jetstream/mod.ts";
+import { withinBatchLimit } from "../../protocol/jetstream/server_limits.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
 import { EXTENDED_STREAMS_VERSION, type Operation, type Start } from "../../protocol/operations.ts";
 import { isRefusal } from "../../protocol/outcomes.ts";
@@ -160,7 +161,8 @@ function create(deps: ConsumerDependencies, request: ApiRequest, durably: boolea
     if (changed !== undefined) return changed;
     // As on nats-server, the subject's name replaces that of a durable's configuration.
     const named = name !== "" && new JsonFields(given).text("durable_name") === name ? { ...given, name } : given;
-    const config = readConsumerConfig(named, channel.stream.config, deps.journal.describe !== undefined);
+    const read = readConsumerConfig(named, channel.stream.config, deps.journal.describe !== undefined);
+    const config = isApiError(read) ? read : withinBatchLimit(deps.serverLimits ?? {}, read);
     if (isApiError(config)) return config;
     if (config.order_by !== undefined && channel.stream.index === undefined) return ORDER_NEEDS_INDEX;
     const setting = extendedSettingOf(config);

@@ -6,10 +6,12 @@ import {
   ApiErrors,
   extendedPublishOption,
   invalidStream,
+  JsonFields,
   readStreamConfig,
   settingOfNewerRelease,
   type StreamConfig,
 } from "../../protocol/jetstream/mod.ts";
+import { type ServerLimits, withinWindowLimit } from "../../protocol/jetstream/server_limits.ts";
 import { EXTENDED_STREAMS_VERSION, STRICT_STREAMS_VERSION } from "../../protocol/operations.ts";
 import { matches } from "../../protocol/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -22,6 +24,7 @@ export interface AdmissionDependencies {
   readonly journal: Journal;
   readonly clock: Clock;
   readonly clusterName: string;
+  readonly serverLimits?: ServerLimits | undefined;
 }
 
 /** How long a request waits for the nodes of a new cluster to become voters. Clients wait 5 s by default. */
@@ -42,7 +45,10 @@ export async function admitStream(
     const isClustered = journal.describe !== undefined;
     return readStreamConfig(given, { replicas, isClustered, clusterName: deps.clusterName, present: configOf(name) });
   };
-  const requested = read(Infinity);
+  const unlimited = read(Infinity);
+  if (isApiError(unlimited)) return unlimited;
+  const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
+  const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
   if (isApiError(requested)) return requested;
   // The `nats` tool sets `allow_atomic` unasked, so during an upgrade the reply shows it off and batches are refused.
   const { allow_atomic: _atomic, ...withoutAtomic } = requested;

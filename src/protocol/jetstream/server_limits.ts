@@ -1,0 +1,36 @@
+/** The `limits` of the server's `jetstream` block, which cap settings of the streams and consumers of all accounts. */
+import { type ApiError, invalidStream } from "./api_error.ts";
+import type { ConsumerConfig } from "./consumer_config.ts";
+import type { StreamConfig } from "./stream_config.ts";
+
+/** An absent limit, or one that is not positive, is no limit. */
+export interface ServerLimits {
+  max_ack_pending?: number;
+  max_request_batch?: number;
+  /** In nanoseconds. */
+  duplicate_window?: number;
+}
+
+/** Lowers a default duplicate window to the limit, and refuses a larger one that the client has asked for. */
+export function withinWindowLimit(
+  { duplicate_window: limit = 0 }: ServerLimits,
+  config: StreamConfig,
+  isDefault: boolean,
+): StreamConfig | ApiError {
+  if (limit <= 0 || config.duplicate_window <= limit) return config;
+  return isDefault
+    ? { ...config, duplicate_window: limit }
+    : invalidStream(`duplicates window can not be larger then server limit of ${limit / 1e9}s`);
+}
+
+/** Gives a pull consumer without `max_batch` the limit, and refuses a larger one. */
+export function withinBatchLimit(
+  { max_request_batch: limit = 0 }: ServerLimits,
+  config: ConsumerConfig,
+): ConsumerConfig | ApiError {
+  if (limit <= 0 || config.deliver_subject !== undefined) return config;
+  const { max_batch: batch = limit } = config;
+  return batch <= limit
+    ? { ...config, max_batch: batch }
+    : { code: 400, err_code: 10125, description: `consumer max request batch exceeds server limit of ${limit}` };
+}
