@@ -78,6 +78,8 @@ class Channels {
     if (!this.channels.has(channel)) this.channels.set(channel, { messages: new Log() });
   }
 
+  setCompression(): void {}
+
   limit(channel: string, { maxMessages }: ChannelLimits): void {
     assert.ok(this.channels.has(channel) && maxMessages === 0);
   }

@@ -22,7 +22,7 @@ class Fixture {
     const bus = this.net.connect("server");
     const outbound = {
       leaderEpoch: 1,
-      response: (to: Uint8Array, payload: Uint8Array) => bus.publish(to, payload),
+      sendReply: (to: Uint8Array, payload: Uint8Array) => bus.publish(to, payload),
       replyWhenLeased: (run: () => void) => run(),
     };
     const journal = {
