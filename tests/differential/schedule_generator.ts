@@ -7,7 +7,7 @@ import type { Fields, History, Message, Step } from "./history.ts";
 
 const SCHEDULES = ["s.1", "s.2", "s.3"];
 const TARGETS = ["t.1", "t.2"];
-const PAST = "@at 2001-02-03T04:05:06Z";
+export const DUE_SCHEDULE = "@at 2001-02-03T04:05:06Z";
 const LATER = ["@at 2200-01-01T00:00:00+01:00", "@every 100h", "0 0 0 29 feb ?"];
 const INVALID_PATTERNS = ["@at tomorrow", "@every 10ms", "@every 1d", "* * * * *", "0 0 0 30 2 *", "0 0 0 * * 7"];
 /** Each makes most schedules invalid. */
@@ -32,7 +32,7 @@ export function generateScheduleHistory(seed: number, length: number): History {
   });
   const schedule = (): Message =>
     message(random.pick(SCHEDULES), {
-      "Nats-Schedule": random.chance(0.3) ? PAST : random.pick(LATER),
+      "Nats-Schedule": random.chance(0.3) ? DUE_SCHEDULE : random.pick(LATER),
       "Nats-Schedule-Target": random.pick(TARGETS),
       ...maybe(0.25, { "Nats-Schedule-Source": "sensor" }),
       ...maybe(0.2, { "Nats-Schedule-TTL": random.pick(["1h", "7200", "never"]) }),

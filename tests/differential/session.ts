@@ -10,6 +10,7 @@ import {
 import { matches } from "../../src/protocol/subjects.ts";
 import type { Fields, Json, Message, Step } from "./history.ts";
 import { describeMessage, normalize } from "./observation.ts";
+import { DUE_SCHEDULE } from "./schedule_generator.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 /** The wait for the no-responders status of a publish that the stream does not capture. */
@@ -182,7 +183,17 @@ export class Session {
       reply === undefined ? { error: "timeout" } : bodyOf(reply)
     );
     for (const [i, { seq, duplicate }] of acks.entries()) {
-      if (typeof seq === "number" && seq > 0 && !duplicate) this.published.set(seq, messages[i]!.subject);
+      if (typeof seq !== "number" || seq === 0 || duplicate) continue;
+      this.published.set(seq, messages[i]!.subject);
+      if (messages[i]!.fields["Nats-Schedule"] === DUE_SCHEDULE) await this.#awaitFiring(seq);
+    }
+  }
+
+  /** Two servers that have both not fired yet would look equal and stable. A schedule is removed when it fires. */
+  async #awaitFiring(seq: number): Promise<void> {
+    const end = performance.now() + REPLY_TIMEOUT_MS;
+    while (performance.now() < end) {
+      if ((await this.#query(`STREAM.MSG.GET.${this.#stream}`, { seq })).error !== undefined) return;
     }
   }
 
