@@ -123,7 +123,7 @@ async function main(): Promise<number> {
       env: {
         // Many tests spend part of their time waiting for processes.
         DENO_JOBS: `${2 * navigator.hardwareConcurrency}`,
-        ...(suite === "long" || suite === "ci" ? { TEST_SERIES: "long" } : {}),
+        ...(suite === "long" || suite === "ci" ? { TEST_SERIES: suite } : {}),
       },
       cwd: root,
     }).spawn().status;

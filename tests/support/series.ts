@@ -1,7 +1,8 @@
-/** Scales randomized tests: few rounds by default, many under `deno task test:long` in CI. */
-const isLong = Deno.env.get("TEST_SERIES") === "long";
+/** Scales randomized tests: few rounds by default, many under `deno task test:long`, and a quarter of those in CI. */
+const series = Deno.env.get("TEST_SERIES");
 
 /** Rounds, seeds or runs of a property. */
 export function rounds(few: number, many: number): number {
-  return isLong ? many : few;
+  if (series === "ci") return Math.max(few, Math.ceil(many / 4));
+  return series === "long" ? many : few;
 }

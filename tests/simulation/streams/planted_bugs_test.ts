@@ -9,7 +9,8 @@ import { rounds } from "../../support/series.ts";
 import { failureText, type InvariantName, Violation } from "../simulation.ts";
 import { simulateStreams } from "./stream_simulation.ts";
 
-const SEEDS = rounds(0, 40);
+/** The search ends at the first seed that finds a bug, so CI may try as many as the long series. */
+const SEEDS = 40 * rounds(0, 1);
 
 interface PlantedBug {
   readonly bug: string;
