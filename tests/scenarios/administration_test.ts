@@ -235,7 +235,7 @@ scenario(
     const tls = (name: string, more = "") => {
       const file = `${fixture.folder}/${name}.conf`;
       const [certificate, key] = [certificatePath(`${name}.pem`), certificatePath(`${name}.key`)];
-      Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}"${more} }`);
+      Deno.writeTextFileSync(file, `tls { cert_file: "${certificate}", key_file: "${key}", timeout: 60${more} }`);
       return file;
     };
     const authority = certificatePath("authority.pem");

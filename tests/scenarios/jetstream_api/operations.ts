@@ -1,6 +1,6 @@
 /** Every operation of the JetStream API with a valid request, for the tests of permissions and of accounts. */
 import assert from "node:assert/strict";
-import type { NatsConnection } from "@nats-io/transport-node";
+import type { Msg, NatsConnection } from "@nats-io/transport-node";
 import type { Json } from "./virtual_jetstream.ts";
 
 export const STREAM = { name: "S", subjects: ["app.s.*"], allow_direct: true };
@@ -63,6 +63,17 @@ export async function prepareOperations(owner: NatsConnection, message: object =
 }
 
 /**
+ * Recognizes the request with which a server looks for other JetStream servers after a route change, its reply and its
+ * audit advisory. They stay within the streaming account. Unlike a client's inbox, the probe's has only two tokens.
+ */
+function probeFilter(): (message: Msg) => boolean {
+  const inbox = /^_INBOX\.\w+$/;
+  return (message) =>
+    inbox.test(message.subject === "$JS.API.INFO" ? message.reply ?? "" : message.subject) ||
+    (message.subject === "$JS.EVENT.ADVISORY.API" && message.json<Json>().subject === "$JS.API.INFO");
+}
+
+/**
  * Gives another account a stream and a consumer of the same names, and runs `action`. That account must then have received
  * nothing, and have them unchanged.
  */
@@ -77,13 +88,15 @@ export async function unnoticedBy(other: NatsConnection, what: string, action: (
   await prepareOperations(other, { of: "the other account" });
   const before = await look();
   const received: string[] = [];
-  const spy = other.subscribe(">", { callback: (_, { subject }) => void received.push(subject) });
+  const isProbe = probeFilter();
+  const spy = other.subscribe(">", {
+    callback: (_, message) => void (isProbe(message) || received.push(message.subject)),
+  });
   await other.flush();
   await action();
   await other.flush();
   spy.unsubscribe();
-  // Nodes tell each other their ids on these inboxes, which carry no stored data.
-  assert.deepEqual(received.filter((subject) => !subject.startsWith("_INBOX.raft.")), [], what);
+  assert.deepEqual(received, [], what);
   assert.deepEqual(await look(), before, what);
   await ask("STREAM.DELETE.S");
 }
