@@ -293,7 +293,8 @@ function checkCredentials(options: Options): StartRefusal | undefined {
     hint,
   });
   if (nats.operators.keys.length > 0) {
-    if (isNatsOnly(options)) return undefined;
+    // With JetStream and no login, the system account is the streaming account.
+    if (isNatsOnly(options) || (nats.jetstream && hasSystemAccount(nats))) return undefined;
     return refusal("with an operator, streaming needs credentials of a user: name their file as streaming.credentials");
   }
   if (streaming.nkeySeedFile !== "") return undefined;
@@ -318,4 +319,9 @@ function checkCredentials(options: Options): StartRefusal | undefined {
   }
   if (BCRYPT.test(user.password) || user.password === password) return undefined;
   return refusal(`streaming.password is not that of the user "${name}"`);
+}
+
+/** Whether the file or the operator's JWT names a system account. */
+function hasSystemAccount({ systemAccount, operators }: NatsOptions): boolean {
+  return [systemAccount, ...operators.systemAccounts].some((name) => name !== "" && name !== "$SYS");
 }

@@ -171,6 +171,8 @@ Deno.test("in operator mode streaming needs credentials, unless the file has no 
   assert.equal(login(({ streaming }) => streaming.clusterId = "shop"), violation);
   assert.equal(login(({ streaming }) => streaming.cluster.clustered = true), violation);
   assert.equal(login(({ nats }) => nats.jetstream = true), violation);
+  const withSystemAccount = ({ nats }: Options) => Object.assign(nats, { jetstream: true, systemAccount: "ASYS" });
+  assert.equal(login(withSystemAccount), undefined);
 });
 
 Deno.test("in operator mode each remote names its account by public key", () => {
