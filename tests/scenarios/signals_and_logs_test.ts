@@ -171,7 +171,9 @@ scenario("pid and ports files obey the umask, and the ports file is removed on e
     Deno.umask(umask)
   );
   const ports = await eventually(() => files(fixture, "").find((name) => name.endsWith(".ports")), "the ports file");
-  assert.deepEqual(JSON.parse(read(fixture, ports)), { nats: [url] });
+  // The file is created before it is written.
+  const text = await eventually(() => read(fixture, ports) || undefined, "the contents of the ports file");
+  assert.deepEqual(JSON.parse(text), { nats: [url] });
   const modeOf = (name: string) => (Deno.statSync(`${fixture.folder}/${name}`).mode! & 0o777).toString(8);
   assert.deepEqual([modeOf("f.pid"), modeOf(ports)], ["640", "640"]);
   await server.terminate("SIGINT");
