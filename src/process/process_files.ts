@@ -4,7 +4,15 @@ import type { Log } from "../ports/log.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import type { RunningServer } from "../compose/mod.ts";
 import { hostPort } from "../protocol/addresses.ts";
-import { isAnyHost, machineAddresses, processId, programName, removeFile, writeText } from "../system/mod.ts";
+import {
+  isAnyHost,
+  machineAddresses,
+  processId,
+  programName,
+  removeFile,
+  writeText,
+  writeTextAtomically,
+} from "../system/mod.ts";
 
 /** Permission bits before the umask. */
 const PID_FILE_MODE = 0o660;
@@ -29,7 +37,7 @@ export class ProcessFiles {
     if (problem !== undefined) throw new StartFailed(problem, 1, { isWholeLine: true });
   }
 
-  /** Writes the ports file. A failure is only logged. */
+  /** Writes the ports file atomically, because launchers poll for it. A failure is only logged. */
   started(server: RunningServer): void {
     const { nats, streaming } = this.#options;
     if (streaming.natsServer !== "" || nats.portsFileDir === "") return;
@@ -40,7 +48,7 @@ export class ProcessFiles {
       ...(server.routeUrl === "" ? {} : { cluster: everyUrl(server.routeUrl, nats.cluster.host) }),
       ...(server.webSocketUrl === "" ? {} : { websocket: everyUrl(server.webSocketUrl, nats.webSocket.host) }),
     };
-    const problem = attempt(path, () => writeText(path, JSON.stringify(ports)));
+    const problem = attempt(path, () => writeTextAtomically(path, JSON.stringify(ports)));
     if (problem === undefined) this.#portsFile = path;
     else this.#log.error(`Error writing ports file (${path}): ${problem}`);
   }

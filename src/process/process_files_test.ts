@@ -29,3 +29,19 @@ Deno.test("the ports file lists every local address for a wildcard listener", as
   assert.deepEqual([...Deno.readDirSync(folder)], []);
   await Deno.remove(folder);
 });
+
+Deno.test("the ports file is never written in place, where a launcher could read half of it", async () => {
+  const folder = await Deno.makeTempDir();
+  const options = defaultOptions();
+  Object.assign(options.nats, { portsFileDir: folder, host: "127.0.0.1" });
+  const at = (url: string) => ({ url, monitorUrl: "", routeUrl: "", webSocketUrl: "" }) as RunningServer;
+  const files = new ProcessFiles(options, silentLog);
+  files.started(at("nats://127.0.0.1:1"));
+  const { name } = [...Deno.readDirSync(folder)][0]!;
+  const reader = await Deno.open(`${folder}/${name}`);
+  files.started(at("nats://127.0.0.1:2"));
+  assert.deepEqual(await new Response(reader.readable).json(), { nats: ["nats://127.0.0.1:1"] });
+  assert.deepEqual(JSON.parse(await Deno.readTextFile(`${folder}/${name}`)), { nats: ["nats://127.0.0.1:2"] });
+  assert.deepEqual([...Deno.readDirSync(folder)].map((entry) => entry.name), [name]);
+  await Deno.remove(folder, { recursive: true });
+});

@@ -101,6 +101,18 @@ export function writeText(path: string, text: string, mode = 0o666): void {
   }
 }
 
+/** Writes a file under another name and renames it, so that a reader who finds the file finds all of it. */
+export function writeTextAtomically(path: string, text: string): void {
+  const temporary = `${path}.new`;
+  try {
+    writeText(temporary, text);
+    nodeFs().renameSync(temporary, path);
+  } catch (error) {
+    if (nodeFs().existsSync(temporary)) removeFile(temporary);
+    throw error;
+  }
+}
+
 /** Removes a file; a missing one is fine. */
 export function removeFile(path: string): void {
   nodeFs().rmSync(path, { force: true });
