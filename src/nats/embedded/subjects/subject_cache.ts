@@ -4,6 +4,7 @@
  * miss, so single-use inboxes cost no memory. An entry is valid only for the tree version that it was made for.
  * Clients number their inboxes, `_INBOX.<client>.<request>`, and subscribe with one wildcard. If no pattern names a
  * last token, one entry covers all subjects that differ only there. Its key ends in a dot, which no subject does.
+ * Ack subjects differ in several tokens after a prefix that decides their match. The latest such prefix is cached too.
  */
 import { sameBytes } from "../../../protocol/bytes.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
@@ -35,6 +36,8 @@ export class SubjectCache<Local extends Interest, Route> {
   #old = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
   /** The hashes of recent misses. It is small until the account has seen some traffic, because most accounts are idle. */
   #seen = new Int32Array(SMALL_DOORKEEPER_SIZE);
+  /** The key is a prefix that ends in a dot. */
+  #byPrefix: Entry<Match<Local, RemoteInterest<Route>>> | undefined;
   #sinceSweep = 0;
   #lookups = 0;
   #hits = 0;
@@ -68,6 +71,14 @@ export class SubjectCache<Local extends Interest, Route> {
   /** Returns the interest in the subject `buffer[start, end)`. */
   find(buffer: Uint8Array, start: number, end: number): Match<Local, RemoteInterest<Route>> {
     this.#lookups++;
+    const byPrefix = this.#byPrefix;
+    if (byPrefix !== undefined && continues(byPrefix.key, buffer, start, end)) {
+      if (this.#tree.version(byPrefix.slot) === byPrefix.version) {
+        this.#hits++;
+        return byPrefix.result;
+      }
+      this.#byPrefix = undefined;
+    }
     const lastToken = startOfLastToken(buffer, start, end);
     // An invalid subject matches nothing.
     if (lastToken === end) return this.#tree.match("");
@@ -79,6 +90,9 @@ export class SubjectCache<Local extends Interest, Route> {
       return entry.result;
     }
     const result = this.#tree.match(textOf(buffer, start, end));
+    if (result.prefixLength > 0 && result.prefixLength < lastToken - start) {
+      this.#byPrefix = this.#entryOf(result, buffer, start, start + result.prefixLength);
+    }
     if (entry !== undefined && (result.anyLastToken || entry.key.length === end - start)) {
       entry.result = result;
       entry.version = this.#tree.version(entry.slot);
@@ -112,9 +126,12 @@ export class SubjectCache<Local extends Interest, Route> {
       this.#seen[bucket] = hash | 0;
       return;
     }
+    this.#remember(hash, this.#entryOf(result, buffer, start, end));
+  }
+
+  #entryOf<Result>(result: Result, buffer: Uint8Array, start: number, end: number): Entry<Result> {
     const slot = this.#tree.slotAt(buffer, start, end);
-    const key = buffer.slice(start, end);
-    this.#remember(hash, { key, slot, version: this.#tree.version(slot), result, next: undefined });
+    return { key: buffer.slice(start, end), slot, version: this.#tree.version(slot), result, next: undefined };
   }
 
   #remember(hash: number, entry: Entry<Match<Local, RemoteInterest<Route>>>): void {
@@ -133,6 +150,7 @@ export class SubjectCache<Local extends Interest, Route> {
   #sweep(): void {
     this.#sinceSweep = 0;
     const holds = ({ slot, version }: Entry<unknown>) => this.#tree.version(slot) === version;
+    if (this.#byPrefix !== undefined && !holds(this.#byPrefix)) this.#byPrefix = undefined;
     for (const generation of [this.#young, this.#old]) {
       for (const [hash, entry] of generation) {
         if (entry.next !== undefined && !holds(entry.next)) entry.next = undefined;
@@ -149,6 +167,14 @@ function startOfLastToken(buffer: Uint8Array, start: number, end: number): numbe
   let at = end;
   while (at > start && buffer[at - 1] !== DOT) at--;
   return at;
+}
+
+/** Whether the subject consists of `prefix`, which ends in a dot, and at least one more token, none of them empty. */
+function continues(prefix: Uint8Array, buffer: Uint8Array, start: number, end: number): boolean {
+  const rest = start + prefix.length;
+  if (rest >= end || !sameBytes(prefix, 0, prefix.length, buffer, start, rest)) return false;
+  for (let at = rest; at < end; at++) if (buffer[at] === DOT && buffer[at - 1] === DOT) return false;
+  return buffer[end - 1] !== DOT;
 }
 
 function entryIn<Result>(

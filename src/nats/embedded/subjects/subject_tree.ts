@@ -68,6 +68,8 @@ export interface Match<Local, Remote> {
   readonly groups: readonly MatchedGroup<Local, Remote>[];
   /** Whether the result is the same for any last token, because no pattern on the path names one. */
   readonly anyLastToken: boolean;
+  /** Every valid subject that continues this many characters has the same result. Infinity if the whole subject counts. */
+  readonly prefixLength: number;
 }
 
 interface MatchInProgress<Local, Remote> {
@@ -75,6 +77,7 @@ interface MatchInProgress<Local, Remote> {
   remotes: Remote[];
   groups: MatchedGroup<Local, Remote>[];
   anyLastToken: boolean;
+  prefixLength: number;
 }
 
 /** Version counters by the first token, so that churn of inboxes leaves results for other subjects valid. */
@@ -196,9 +199,11 @@ export class SubjectTree<Local extends Interest, Route> {
       remotes: [],
       groups: [],
       anyLastToken: false,
+      prefixLength: Infinity,
     };
     if (!validLiteral(subject)) return found;
     found.anyLastToken = true;
+    found.prefixLength = 0;
     walk(this.#root, subject, 0, found);
     return found;
   }
@@ -318,8 +323,10 @@ type Found<Local, Route> = MatchInProgress<Local, RemoteInterest<Route>>;
 
 function walk<Local, Route>(node: Node, subject: string, at: number, found: Found<Local, Route>): void {
   if (node.rest !== undefined) collectMatches(node.rest, found);
+  if (node.star === undefined && node.children === undefined && node.only === undefined) return;
   const dot = subject.indexOf(".", at);
   const last = dot < 0;
+  found.prefixLength = Math.max(found.prefixLength, last ? Infinity : dot + 1);
   if (node.star !== undefined) {
     if (last) collectMatches(node.star, found);
     else walk(node.star, subject, dot + 1, found);
