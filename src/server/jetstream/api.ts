@@ -25,6 +25,7 @@ import {
 } from "../../protocol/jetstream/mod.ts";
 import { exceedsApiLevel } from "../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../protocol/nuid.ts";
+import { decodeText } from "../../protocol/text.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { Outbound } from "../replica/mod.ts";
 import { type Publisher, replyTo } from "../requests/mod.ts";
@@ -192,13 +193,13 @@ export class Api {
     const reply = replyTo(message);
     if (reply === undefined) return;
     const { buffer, subjectStart, subjectEnd, payloadStart, payloadEnd } = message;
-    const subject = decoder.decode(buffer.subarray(subjectStart, subjectEnd));
+    const subject = decodeText(buffer, subjectStart, subjectEnd);
     // A consumer's delivery shows another subject than the one it was sent to. Where an account imports the whole API,
     // messages for buckets arrive here as well: `$JS.API.$KV.<bucket>.<key>`.
     if (!subject.startsWith(prefix) || subject[prefix.length] === "$") return;
-    const route = routeOf(this.#operations, subject.slice(prefix.length).split("."));
+    const route = routeOf(this.#operations, subject.slice(prefix.length));
     const size = payloadEnd - payloadStart;
-    const text = size > JSON_LENGTH_MAX ? "" : decoder.decode(buffer.subarray(payloadStart, payloadEnd)).trim();
+    const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
     const request = { names: route?.names ?? [], text, reply, subject };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)

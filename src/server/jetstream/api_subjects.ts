@@ -33,17 +33,28 @@ export function apiPrefixes(domain: string): readonly string[] {
   return domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
 }
 
-/** Finds the operation for the tokens that follow the API prefix. */
-export function routeOf<T>(operations: ReadonlyMap<string, T>, tokens: readonly string[]): Route<T> | undefined {
-  for (let length = Math.min(OPERATION_TOKENS_MAX, tokens.length); length > 0; length--) {
-    const key = tokens.slice(0, length).join(".");
+/** Finds the operation for the part of a subject that follows the API prefix. The longest key wins. */
+export function routeOf<T>(operations: ReadonlyMap<string, T>, subject: string): Route<T> | undefined {
+  for (let tokens = OPERATION_TOKENS_MAX; tokens > 0; tokens--) {
+    const end = endOfTokens(subject, tokens);
+    const key = subject.slice(0, end);
     const operation = operations.get(key);
     if (operation === undefined) continue;
-    const names = tokens.slice(length);
+    const names = end === subject.length ? [] : subject.slice(end + 1).split(".");
     const [min, max] = nameCountOf(key);
     return { operation, names, isWellFormed: names.length >= min && names.length <= max && !names.includes("") };
   }
   return undefined;
+}
+
+/** Returns the offset after the first `count` tokens, or the subject's length if it has no more. */
+function endOfTokens(subject: string, count: number): number {
+  let end = -1;
+  for (let i = 0; i < count; i++) {
+    end = subject.indexOf(".", end + 1);
+    if (end < 0) return subject.length;
+  }
+  return end;
 }
 
 /** A stream operation names a stream, a consumer operation a stream and a consumer, and any other operation nothing. */

@@ -1,12 +1,12 @@
 /** `DIRECT.GET`: the reply is the message itself or a status. A batch is a series of messages that ends with a status. */
 import type { MessageBus } from "../../ports/message_bus.ts";
-import { SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
+import { JsonFields, SUBJECTS_MAX } from "../../protocol/jetstream/mod.ts";
 import { subjectFilter } from "../../protocol/subject_filter.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import { isLeft, type Machine, SubjectPatterns } from "../../streaming/mod.ts";
+import { sendWithAddedHeaders } from "./added_headers.ts";
 import { type ApiRequest, fieldsOf } from "./api.ts";
 import { messagesAfter } from "./contents.ts";
-import { withAddedHeaders } from "./republishing.ts";
 import { sendStatus } from "./statuses.ts";
 import { apiTime, readStored, type StoredCopy } from "./stored_copy.ts";
 import type { StreamChannel } from "./stream_info.ts";
@@ -30,6 +30,8 @@ const BATCH_BYTES_MAX = 32 * 1024 * 1024;
 const SLICE = MULTI_LAST_MAX;
 
 const NONE = new Uint8Array(0);
+/** A KV get has no payload: its subject names the key. */
+const EMPTY_REQUEST = readGetRequest(new JsonFields({}));
 
 interface Batch {
   readonly sequences: readonly Sequence[];
@@ -66,7 +68,7 @@ function responderOf(machine: Machine, request: ApiRequest): StreamChannel | und
 
 /** Returns a status if the request is invalid. */
 export function wantedBy(request: ApiRequest): GetRequest | string {
-  const wanted = readGetRequest(fieldsOf(request));
+  const wanted = request.text === "" ? EMPTY_REQUEST : readGetRequest(fieldsOf(request));
   const subject = request.names.slice(1).join(".");
   // Permissions may confine a user to the subject in the request's own, so the payload cannot select other messages.
   if (subject !== "") {
@@ -162,11 +164,7 @@ export function sendMessage(
   { headers, data, sequence, subject, time }: StoredCopy,
   lines: string | undefined,
 ): void {
-  const payload = lines === undefined ? data : withAddedHeaders(
-    headers,
-    `Nats-Stream: ${stream.config.name}\r\nNats-Subject: ${subject}\r\nNats-Sequence: ${sequence}\r\n` +
-      `Nats-Time-Stamp: ${apiTime(time)}\r\n${lines}`,
-    data,
-  );
-  bus.publishAs!(reply, reply, NONE, payload, 0, payload.length - data.length, payload.length);
+  if (lines === undefined) return void bus.publishAs!(reply, reply, NONE, data, 0, 0, data.length);
+  const origin = `Nats-Stream: ${stream.config.name}\r\nNats-Subject: ${subject}\r\nNats-Sequence: ${sequence}\r\n`;
+  sendWithAddedHeaders(bus, reply, headers, `${origin}Nats-Time-Stamp: ${apiTime(time)}\r\n${lines}`, data);
 }

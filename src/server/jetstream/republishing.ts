@@ -14,13 +14,12 @@ import { type SubjectFilter, subjectFilter } from "../../protocol/subject_filter
 import { BadTransform, type SubjectTransform } from "../../protocol/subject_transform.ts";
 import type { Nanos } from "../../protocol/units.ts";
 import { type Channel, isOfInterest } from "../../streaming/mod.ts";
+import { sendWithAddedHeaders } from "./added_headers.ts";
 import { apiTime } from "./stored_copy.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const NONE = new Uint8Array(0);
-const EMPTY_HEADERS = encoder.encode("NATS/1.0\r\n\r\n");
-const CRLF_LENGTH = 2;
 /**
  * Ends cycles that lead through mirrors, sources or other servers. It is above 1 because streams in different domains may
  * have the same name.
@@ -87,18 +86,6 @@ export class Republishing {
       `Nats-Last-Sequence: ${previous}\r\n` +
       (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
     const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
-    const payload = withAddedHeaders(headers, lines, data);
-    this.#bus.publishAs!(to, to, NONE, payload, 0, payload.length - data.length, payload.length);
+    sendWithAddedHeaders(this.#bus, to, headers, lines, data);
   }
-}
-
-/** Returns a message's header block, which may be empty, extended by `lines` and followed by `data`. */
-export function withAddedHeaders(headers: Uint8Array, lines: string, data: Uint8Array): Uint8Array {
-  const own = (headers.length === 0 ? EMPTY_HEADERS : headers).subarray(0, -CRLF_LENGTH);
-  const added = encoder.encode(`${lines}\r\n`);
-  const payload = new Uint8Array(own.length + added.length + data.length);
-  payload.set(own);
-  payload.set(added, own.length);
-  payload.set(data, own.length + added.length);
-  return payload;
 }

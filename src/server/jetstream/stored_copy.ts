@@ -1,9 +1,12 @@
 /** Reads single messages from the store. */
 import { MessageParts } from "../../protocol/message_headers.ts";
+import { decodeText } from "../../protocol/text.ts";
 import { millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/varint.ts";
 import { type Channel, isLeft } from "../../streaming/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
+
+const NONE = new Uint8Array(0);
 
 /** Access to the channels' message logs. */
 export interface MessageStores {
@@ -47,9 +50,9 @@ function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: numb
   reader.reset(buffer, parts.timeStart, end);
   return {
     sequence,
-    subject: new TextDecoder().decode(buffer.subarray(parts.subjectStart, parts.subjectEnd)),
+    subject: decodeText(buffer, parts.subjectStart, parts.subjectEnd),
     time: parts.timeStart === 0 ? 0n : reader.readInt64(),
-    headers: buffer.slice(parts.headersStart, parts.headersEnd),
+    headers: parts.headersEnd > parts.headersStart ? buffer.slice(parts.headersStart, parts.headersEnd) : NONE,
     data: buffer.slice(parts.dataStart, parts.dataEnd),
   };
 }
@@ -57,7 +60,17 @@ function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: numb
 /** Formats a time as RFC 3339 with nanoseconds, as the JetStream API does. 0 becomes Go's zero time. */
 export function apiTime(time: Nanos): string {
   if (time === 0n) return "0001-01-01T00:00:00Z";
-  const seconds = new Date(Math.floor(millisFromNanos(time) / 1_000) * 1_000).toISOString().slice(0, 19);
+  const seconds = secondsText(Math.floor(millisFromNanos(time) / 1_000));
   const fraction = String(time % 1_000_000_000n).padStart(9, "0").replace(/0+$/, "");
   return fraction === "" ? `${seconds}Z` : `${seconds}.${fraction}Z`;
+}
+
+/** The last result of {@link secondsText}. Formatting a date is slow, and neighboring messages share their second. */
+let formatted = { seconds: NaN, text: "" };
+
+function secondsText(seconds: number): string {
+  if (seconds !== formatted.seconds) {
+    formatted = { seconds, text: new Date(seconds * 1_000).toISOString().slice(0, 19) };
+  }
+  return formatted.text;
 }

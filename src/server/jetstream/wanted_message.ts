@@ -25,7 +25,10 @@ const LOOKUP_ATTEMPTS = 100;
 
 /** Throws WrongField. */
 export function readGetRequest(fields: JsonFields): GetRequest {
-  const timeOf = (name: string) => parseApiTime(fields.time(name) ?? "");
+  const timeOf = (name: string) => {
+    const text = fields.time(name);
+    return text === undefined ? undefined : parseApiTime(text);
+  };
   return {
     sequence: fields.sequence("seq") ?? 0,
     startTime: timeOf("start_time"),
